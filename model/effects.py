@@ -92,7 +92,7 @@ class StepGroup(NamedTuple):
     step: Step  # its footprint, hints, cost and guards are those of the whole group
     action: BranchingAction | None
     # Groups with equal keys have the same cost, and the same effects for a footprint, message and
-    # values. That also holds between models that share their `ReductionHints.learned`.
+    # values. That also holds between models that differ only in their number of steps.
     key: Hashable
 
     def evaluate(

@@ -310,13 +310,6 @@ class ReductionHints:
         default_factory=dict
     )
     commute: Callable[[Slot, Step, Step], bool] = never_commute
-    # Where engines keep memo tables for the next search. Models share it if they differ only in the
-    # number of steps per action. None: nothing is kept.
-    learned: dict[Any, Any] | None = None
-    symmetry: Any = None  # a `checker.engines.symmetry.canonical.Symmetry`; engines must use it
-    findings: Any = None  # a `checker.verdicts.findings.Findings`, where engines record paths
-    # Receives the memo tables of a search in Python, so that the audit can test them.
-    keep_tables: Callable[[Any], object] | None = None
 
 
 NO_HINTS = ReductionHints()
@@ -393,7 +386,7 @@ def undeclared_idle(slot: Slot, value: Value) -> bool:
     raise AssertionError("Model.idle was called, but the model does not define it")
 
 
-@deprecated.former_keywords("unordered", "symmetries")
+@deprecated.former_keywords("unordered", "symmetries", "cut_offs")
 @dataclass(frozen=True, slots=True)
 class Model:
     """A finite transition system with properties.
@@ -428,8 +421,6 @@ class Model:
     )
     # The record behind `describe_bounds`: by constraint, the places at which it has pruned.
     exceeded_bounds: dict[str, set[str]] = field(default_factory=dict, compare=False, repr=False)
-    # A `compiler.cut_offs.CutOffs`, to which engines report steps that stay in the constraints.
-    cut_offs: Any = field(default=None, compare=False, repr=False)
 
     @property
     def declares_quiescence(self) -> bool:

@@ -29,11 +29,12 @@ from .results.assembly import (
 from .results.early import Announcer, EarlyViolation, ViolationListener
 from .results.kept import aborted_search, casts_doubt, with_findings
 from .results.result import Result
+from .search.context import Cache
 from .support.options import EngineOptions
 from .system.system import ExcludeFailure, ModelBuilder, OtherMeaning, System, Uses
 from .verdicts.exit_code import ExitCode
 from .verdicts.failures import NO_EXCEPTION
-from .verdicts.findings import Findings, record_failure
+from .verdicts.findings import Findings
 from .verdicts.stats import Stats
 from .verdicts.unreached import Caveat
 from .verdicts.verdict import (
@@ -198,7 +199,6 @@ class Check:
         in `self.earlier` and raises ExcludeFailure. The builder then prunes the steps that raise
         there, and calls this method again.
         """
-        searches: list[MemoizedSearch] = []
         watch = (
             None
             if self.refinement.scale is None
@@ -206,14 +206,13 @@ class Check:
         )
         is_awaited = self.announcer is not None or watch is not None
         self.findings.listener = partial(self.on_finding, watch, model) if is_awaited else None
-        watched = self.findings.watch(model)
-        watched = replace(watched, hints=replace(watched.hints, keep_tables=searches.append))
+        context = self.builder.context._replace(findings=self.findings, for_audit=Cache())
         progress = self.progress if watch is None else watch.observe
         with self.refinement.retrying_exactly():
             exploration = dispatch.explore(
-                self.builder, watched, self.engine, self.options, progress
+                self.builder, model, self.engine, self.options, progress, context
             )
-            record_failure(watched, exploration.failed)
+            self.findings.record_failure(model, exploration.failed)
             latest = self.result_of(model, exploration)
             latest = self.refinement.with_real_rest(latest, model, self.options.max_states)
         result = latest if self.earlier is None else combine(self.earlier, latest)
@@ -223,7 +222,7 @@ class Check:
             if self.options.audit != 0 and has_claim(result):
                 from .audit.run import audited
 
-                search = next(iter(searches), None)
+                search = context.for_audit.get(MemoizedSearch)
                 result = audited(result, self.builder, search, self.options.audit)
             # The audit may have run code, or changed objects, that the search left alone.
             later = (text for text in self.builder.review().doubts() if text not in result.warnings)
@@ -315,4 +314,7 @@ class Check:
         """Search for the first exception alone, without reduction."""
         options = EngineOptions(MAX_STATES_TO_SHORTEN, reduce=False)
         model = replace(model, properties=())
-        return dispatch.explore(self.builder, model, self.engine, options, self.progress)
+        builder = self.builder
+        return dispatch.explore(
+            builder, model, self.engine, options, self.progress, builder.context
+        )

@@ -17,6 +17,7 @@ from roamcheck.nodes.errors import UsageError
 from .checkpoints import checkpoint_inputs
 from .engines import auto
 from .search import reference
+from .search.context import SearchContext
 from .support.options import EngineOptions
 from .system.system import ModelBuilder
 from .verdicts.failures import NO_EXCEPTION
@@ -41,7 +42,7 @@ class Engine(ABC):
 
     @abstractmethod
     def bound(self, builder: ModelBuilder, model: Model, options: EngineOptions) -> Explore:
-        """Return the function that explores `model`. It takes the model and the limits."""
+        """Return the function that explores `model`. It takes the model, limits and context."""
 
 
 def explore(
@@ -50,6 +51,7 @@ def explore(
     engine: Engine,
     options: EngineOptions,
     progress: Observer | None,
+    context: SearchContext,
 ) -> Exploration:
     """Explore `model`, the latest one of `builder`."""
     # With `first`, a search that has only reachability goals ends once all are reached. If the user
@@ -57,18 +59,21 @@ def explore(
     awaits_exception = NO_EXCEPTION in builder.system.selected and all(
         prop.kind is PropertyKind.REACHABILITY for prop in model.properties
     )
+    bound = engine.bound(builder, model, options)
+    model, context = builder.with_symmetry(model, context)
     search = partial(
-        engine.bound(builder, model, options),
+        bound,
         max_states=options.max_states,
         max_depth=options.max_depth,
         first=options.first and not awaits_exception,
         observe=progress,
+        context=context,
     )
-    if (symmetric := builder.symmetric_model(model)) is not None:
+    if context.symmetry is not None:
         from .engines.symmetry.reduction import as_reduced
 
-        # `symmetric` is the model prepared for symmetry reduction. `as_reduced` labels the result.
-        return as_reduced(search(symmetric, reduce=False), symmetric)  # no partial-order reduction
+        # The two reductions are not combined.
+        return as_reduced(search(model, reduce=False), model, context.symmetry)
     if model.semantics.declares_premises:
         from .verdicts import vacuity
 

@@ -91,7 +91,12 @@ class Refinement:
         names = [name for name in at_rest if isinstance(result[name].verdict, Holds)]
         if self.scale is None or not names:
             return result
-        found = auto.explore(replace(model, properties=(RESTS,)), max_states=max_states, first=True)
+        found = auto.explore(
+            replace(model, properties=(RESTS,)),
+            max_states=max_states,
+            first=True,
+            context=self.builder.context,
+        )
         if found.interrupted:
             raise KeyboardInterrupt
         if (path := found.paths.get(RESTS.name)) is None:

@@ -109,10 +109,10 @@ class Analysis:
     def attempt(self, model: Model, layout: NodeLayout) -> list[ProbabilityResult]:
         skipped = self.skipped(model)
         # A search goes on where it was if the model has only gained steps.
-        learned = {} if model.hints.learned is None else model.hints.learned
-        search = learned.get(LossSearch)
-        if search is None or not adopt(search, model):
-            search = learned[LossSearch] = LossSearch(model, self.options.max_depth)
+        context = self.builder.context
+        search = context.cache.get(LossSearch)
+        if search is None or not adopt(search, model, context):
+            search = context.cache.put(LossSearch(model, self.options.max_depth, context))
         search.prepare(self.losses)
         run = Run(self, search, layout, [p for p in model.properties if p.name not in skipped])
         with gc_disabled():

@@ -16,6 +16,7 @@ from roamcheck.checker.core.dispatch import Observer
 from roamcheck.checker.core.engines.memoized.engine import MemoizedSearch
 from roamcheck.checker.core.engines.memoized.memo_tables import Case, Row, make_precondition
 from roamcheck.checker.core.liveness.graph import PRUNED
+from roamcheck.checker.core.search.context import SearchContext
 from roamcheck.checker.core.search.reference import PROGRESS_INTERVAL
 from roamcheck.checker.core.support.interrupts import check_interrupt
 from roamcheck.model.interface import Disabled, Model, PropertyKind, fire
@@ -36,8 +37,8 @@ class LossSearch(MemoizedSearch):
     A *layer* is the states that need the same number of losses.
     """
 
-    def __init__(self, model: Model, depth_limit: int | None) -> None:
-        super().__init__(model, max_states=None, max_depth=None, first=False)
+    def __init__(self, model: Model, depth_limit: int | None, context: SearchContext) -> None:
+        super().__init__(model, max_states=None, max_depth=None, first=False, context=context)
         self.depth_limit = depth_limit  # on the path by which a state was first reached
         self.is_too_deep = False  # whether that left a state unexpanded
         self.expanded = array("i")

@@ -16,12 +16,12 @@ from roamcheck.checker.core.engines.compiled.engine import collision_bound
 from roamcheck.checker.core.engines.compiled.storage.manifest import CheckpointError
 from roamcheck.checker.core.engines.compiled.storage.store import StoreError
 from roamcheck.checker.core.engines.compiled.termination import Cycles, no_cycles
+from roamcheck.checker.core.search.context import NO_CONTEXT, SearchContext
 from roamcheck.checker.core.search.reference import StopSearch
 from roamcheck.checker.core.storage.scratch import scratch
 from roamcheck.checker.core.support.extras import install_hint
 from roamcheck.checker.core.support.interrupts import defer_interrupts
 from roamcheck.checker.core.system.system import ModelBuilder
-from roamcheck.checker.core.verdicts.findings import is_awaited, publish, record
 from roamcheck.checker.core.verdicts.verdict import (
     BASIC_KINDS,
     LIVENESS_KINDS,
@@ -108,6 +108,7 @@ def explore(
     observe: Callable[[Progress], None] | None = None,
     options: SparkOptions | None = None,
     cluster: SparkCluster | None = None,
+    context: SearchContext = NO_CONTEXT,
 ) -> Exploration:
     """Explore `model`, the latest one of `builder`, on Spark, and return the verdicts.
 
@@ -123,7 +124,7 @@ def explore(
 
         folder = options.folder or stack.enter_context(scratch())
         search = DistributedSearch(
-            Replica(model, builder),
+            Replica(model, builder, context),
             model_factory=model_factory,
             cluster=cluster,
             manifest=DistributedManifest(folder.absolute(), options.identity, options.resume),
@@ -205,7 +206,7 @@ def record_violations(search: DistributedSearch) -> dict[str, Counterexample]:
     """Build the paths to the violating states, record them for the check, and return them."""
     with defer_interrupts():
         paths = search.counterexamples()
-        record(search.model, paths, count(search), are_shortest=True)
+        search.findings.record(search.model, paths, count(search), are_shortest=True)
     return paths
 
 
@@ -215,10 +216,10 @@ def violation_publisher(search: DistributedSearch) -> Callable[[], None]:
 
     def publish_violations() -> None:
         nonlocal recorded
-        if is_awaited(search.model) and len(search.violations) > recorded:
+        if search.findings.is_awaited and len(search.violations) > recorded:
             recorded = len(search.violations)
             record_violations(search)
-        publish(search.model)
+        search.findings.publish()
 
     return publish_violations
 

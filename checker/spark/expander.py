@@ -22,6 +22,7 @@ from roamcheck.checker.core.engines.compiled.graphs.quiescence import Quiescence
 from roamcheck.checker.core.engines.compiled.search import CompiledSearch
 from roamcheck.checker.core.engines.compiled.storage.arrays import I64, U32, U64, StateVectors
 from roamcheck.checker.core.engines.compiled.storage.store import Chunk
+from roamcheck.checker.core.search.context import NO_CACHE
 from roamcheck.checker.core.search.reference import PER_STATE_KINDS
 from roamcheck.model.interface import Model, PropertyKind
 from roamcheck.native import extension as kernels
@@ -54,7 +55,8 @@ class Expander:
         self.model = model
         self.derives_quiescence = not model.declares_quiescence
         self.search = CompiledSearch(
-            checked_on_discovery(model) if self.derives_quiescence else model
+            checked_on_discovery(model) if self.derives_quiescence else model,
+            context=replica.context._replace(cache=NO_CACHE),  # it needs tables of its own
         )
         self.tables = self.search.tables
         # A user's network may hold classes of the same name, which only the codec tells apart.
@@ -400,9 +402,8 @@ def checked_on_discovery(model: Model) -> Model:
         else replace(prop, kind=PropertyKind.EVERY_STATE, predicates=())
         for prop in model.properties
     )
-    hints = replace(model.hints, learned=None)  # each expander needs tables of its own
     # This turns reachability goals into invariants, whose counterexamples are the witnesses.
-    return invariants_only(replace(model, properties=properties, hints=hints))
+    return invariants_only(replace(model, properties=properties))
 
 
 _CURRENT: dict[str, Expander] = {}  # at most one entry, by search ID

@@ -88,6 +88,7 @@ class DistributedSearch:
         """
         model = self.model = replica.model
         self.replica = replica
+        self.findings = replica.context.findings
         self.model_factory = model_factory
         self.cluster = cluster
         self.manifest = manifest

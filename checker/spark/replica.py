@@ -13,6 +13,7 @@ from roamcheck.checker.core.loading.libraries import require_libraries
 from roamcheck.checker.core.networks.builder import NetworkBuilder
 from roamcheck.checker.core.networks.observations import Observations
 from roamcheck.checker.core.networks.system import NetworkSystem
+from roamcheck.checker.core.search.context import NO_CONTEXT, SearchContext
 from roamcheck.checker.core.system.system import ModelBuilder, System, Uses, json_digest
 from roamcheck.checker.core.verdicts import vacuity
 from roamcheck.model.interface import Model
@@ -33,13 +34,16 @@ NONDETERMINISM_HINT = (
 class Replica:
     """A model with the builder that made it, if there is one."""
 
-    def __init__(self, model: Model, builder: ModelBuilder | None = None) -> None:
+    def __init__(
+        self, model: Model, builder: ModelBuilder | None = None, context: SearchContext = NO_CONTEXT
+    ) -> None:
         """Choose the codec with which the model's values travel between processes.
 
         `compiler` and `network` are None unless the model is a user's network. `lowering` is set
         only if it has mutable class nodes, whose snapshots need a codec of their own.
         """
         self.model = model
+        self.context = context
         self.system = system = None if builder is None else builder.system
         self.observations = Observations(model, builder)
         self.compiler = builder.compiler if isinstance(builder, NetworkBuilder) else None
@@ -62,7 +66,8 @@ class Replica:
             return cls(built)
         builder = built.builder()
         builder.prepare(Uses(reach=True))
-        return cls(builder.with_model(as_explored), builder)
+        model = builder.with_model(as_explored)
+        return cls(model, builder, builder.context)
 
     def imports(self) -> AbstractContextManager[object]:
         """Return the context in which the model's code can run."""

@@ -11,7 +11,7 @@ from roamcheck.app.results import Reporter
 from roamcheck.checker.core.engines import auto, handover
 from roamcheck.checker.core.results import early
 from roamcheck.checker.core.search import reference
-from roamcheck.checker.core.verdicts import findings
+from roamcheck.checker.core.verdicts.findings import Findings
 from roamcheck.checker.explorer.sampling import sampler
 from support.commands import roamcheck
 from support.fault_traces import pair
@@ -250,11 +250,13 @@ def test_first_reports_the_violation_only_once(run, impatient):
 
 
 def test_path_that_does_not_replay_is_not_reported(run, impatient, monkeypatch):
-    def record_wrong_path(model, paths, *arguments):
-        cut = {name: replace(path, steps=path.steps[:-1]) for name, path in paths.items()}
-        findings.record(model, cut, *arguments)
+    record = Findings.record
 
-    monkeypatch.setattr(reference, "record", record_wrong_path)
+    def record_wrong_path(findings, model, paths, *arguments):
+        cut = {name: replace(path, steps=path.steps[:-1]) for name, path in paths.items()}
+        record(findings, model, cut, *arguments)
+
+    monkeypatch.setattr(Findings, "record", record_wrong_path)
     process = run("check")
     assert (process.returncode, process.stderr) == (1, "")
 

@@ -82,10 +82,10 @@ def count_states(
         return None if is_costly else len(search.states) + STATES_PER_TEST
 
     def count(model: Model) -> Count:
-        model = builder.symmetric_model(model) or model
+        model, context = builder.with_symmetry(model, builder.context)
         steps = tuple(step for step in model.steps if not without or fault_of(step) != without)
         model = replace(model, steps=steps, properties=())
-        search = MemoizedSearch(model, max_states, MAX_DEPTH, first=False)
+        search = MemoizedSearch(model, max_states, MAX_DEPTH, first=False, context=context)
         search.milestone = STATES_PER_TEST
         search.on_milestone = next_milestone
         is_complete = False

@@ -12,9 +12,9 @@ from functools import cached_property
 from time import monotonic
 from typing import TYPE_CHECKING, Any
 
+from roamcheck.checker.core.search.context import NO_CONTEXT, SearchContext
 from roamcheck.checker.core.support.interrupts import defer_interrupts
 from roamcheck.checker.core.support.options import UNREDUCED, EngineOptions
-from roamcheck.checker.core.verdicts.findings import publish
 from roamcheck.checker.core.verdicts.verdict import RECURRENCE_KINDS, Exploration, Progress
 from roamcheck.model.interface import Model
 from roamcheck.nodes.errors import RebuildModel
@@ -46,6 +46,7 @@ def explore(
     *,
     observe: Callable[[Progress], None] | None = None,
     checkpoint: Checkpoint | None = None,
+    context: SearchContext = NO_CONTEXT,
     **changes: Any,
 ) -> Exploration:
     """Explore `model` and return a verdict for each property, like `reference.explore`.
@@ -58,7 +59,7 @@ def explore(
     began = monotonic()
     options = replace(options, **changes)
     limits = options.max_states, options.max_depth, options.first
-    phase = PythonPhase(model, limits, options.reduce and is_reducible(model))
+    phase = PythonPhase(model, context, limits, options.reduce and is_reducible(model))
     notes: tuple[str, ...] = ()
     if (options.max_memory is None and checkpoint is None and not options.debug) or needs_python(
         model
@@ -74,7 +75,8 @@ def explore(
             " finishes quickly",
         )
     try:
-        publish(model, is_urgent=True)  # the compiled engine needs time to find them again
+        # The compiled engine needs time to find the violations again.
+        context.findings.publish(is_urgent=True)
         with defer_interrupts():  # an interrupted import would leave NumPy half loaded
             from .compiled import engine as compiled  # slow to import
             from .compiled.tables.value_table import Memos
@@ -85,6 +87,7 @@ def explore(
             options,
             observe=observe,
             checkpoint=checkpoint,
+            context=context,
             memos=None if search is None else Memos(search, search.predicates),
             # Smaller models are not reduced. 0 skips that test for one known to be large enough.
             reduction_threshold=COMPILE_THRESHOLD if phase.discovered < COMPILE_THRESHOLD else 0,
@@ -103,11 +106,24 @@ def needs_python(model: Model) -> bool:
     return any(prop.kind in RECURRENCE_KINDS for prop in model.properties)
 
 
+class Decisions:
+    """What `PythonPhase` has decided about one task, so that a rebuilt model need not repeat it."""
+
+    hand_over: tuple[MemoizedSearch, int] | None = None  # the search, and its number of states
+    has_tried_reduction = False  # in vain, before the compiled engine
+    has_postponed_reduction = False
+
+
+class DecisionsByTask(dict[tuple[object, ...], Decisions]):
+    """A class of its own, since that is the key in a `Cache`."""
+
+
 @dataclass
 class PythonPhase:
     """The memoized search, and what it passes on to the compiled engine."""
 
     model: Model
+    context: SearchContext
     limits: tuple[int | None, int | None, bool]  # max_states, max_depth, first
     reduce: bool  # whether partial-order reduction is allowed and sound
     search: MemoizedSearch | None = None  # after the hand-over, only its tables are left
@@ -115,32 +131,30 @@ class PythonPhase:
     discovered: int = 0  # the states at the hand-over, which may have been before a rebuild
 
     @cached_property
-    def learned(self) -> dict[Any, Any]:
+    def decisions(self) -> Decisions:
         """The decisions about this search, which outlive a rebuild that only adds steps."""
-        shared = {} if self.model.hints.learned is None else self.model.hints.learned
-        key = (PythonPhase, self.limits, self.reduce, task(self.model))
-        decisions: dict[Any, Any] = shared.setdefault(key, {})
-        return decisions
+        cache = self.context.cache
+        by_task = cache.get(DecisionsByTask) or cache.put(DecisionsByTask())
+        key = (self.limits, self.reduce, task(self.model, self.context))
+        return by_task.setdefault(key, Decisions())
 
     def run(self, observe: Callable[[Progress], None] | None) -> Exploration | None:
         """Return the final result, or None to hand over.
 
         To hand over is to leave the model to the compiled engine. The decision is kept in
-        `learned`, so that a rebuilt model skips this phase.
+        `decisions`, so that a rebuilt model skips this phase.
         """
-        model = self.model
-        learned = self.learned
-        if "hand-over" in learned:
-            self.search, self.discovered = learned["hand-over"]
+        decisions = self.decisions
+        if decisions.hand_over is not None:
+            self.search, self.discovered = decisions.hand_over
             return None
-        search = self.search = resume_or_start(model, *self.limits)
-        if model.hints.keep_tables is not None:
-            model.hints.keep_tables(search)
+        search = self.search = resume_or_start(self.model, *self.limits, self.context)
+        self.context.for_audit.put(search)
         attempt = ReductionAttempt(hand_over_if_wide, observe)
         self.schedule(search, attempt)
         result = search.explore(observe)
         if attempt.is_postponed:
-            learned["postponed"] = True
+            decisions.has_postponed_reduction = True
         # The attempt at partial-order reduction has taken over from the plain search.
         if attempt.reduced is not None:
             result = attempt.result(search, result)
@@ -154,7 +168,7 @@ class PythonPhase:
         self.partial = result
         self.leave(search)
         self.discovered = result.counts.states
-        learned["hand-over"] = search, self.discovered
+        decisions.hand_over = search, self.discovered
         return None
 
     def try_reduction(
@@ -168,9 +182,11 @@ class PythonPhase:
         That search can neither spill nor be saved. So it counts only if it fits in `max_memory`,
         and leaves nothing for a resumed search to do.
         """
-        if "tried" in self.learned or (checkpoint is not None and checkpoint.is_stored()):
+        if self.decisions.has_tried_reduction or (
+            checkpoint is not None and checkpoint.is_stored()
+        ):
             return None
-        search = resume_or_start(self.model, *self.limits)
+        search = resume_or_start(self.model, *self.limits, self.context)
         max_states = sys.maxsize
         if max_memory is not None:
             state_bytes = STATE_BYTES + SLOT_BYTES * len(self.model.layout.slots)
@@ -190,7 +206,7 @@ class PythonPhase:
                 return result
             if is_decided(search, result) or result.failed is not None:
                 return replace(result, notes=(NO_CHECKPOINT,))
-        self.learned["tried"] = True
+        self.decisions.has_tried_reduction = True
         self.leave(search)
         return None
 
@@ -221,7 +237,8 @@ class PythonPhase:
     ) -> Exploration:
         """Return the final result. A network that was too large gets its postponed reduction."""
         max_states, _, _ = self.limits
-        if "postponed" in self.learned and is_too_large(result, max_states):
+        if self.decisions.has_postponed_reduction and is_too_large(result, max_states):
             self.search = None  # free its states
-            result = finish_reduced(MemoizedSearch(self.model, *self.limits), result, observe)
+            tables = MemoizedSearch(self.model, *self.limits, self.context)
+            result = finish_reduced(tables, result, observe)
         return result

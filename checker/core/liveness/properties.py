@@ -17,7 +17,7 @@ from functools import cache, partial
 from math import inf
 from typing import Any, TypeAlias
 
-from roamcheck.checker.core.verdicts.findings import publish, record
+from roamcheck.checker.core.verdicts.findings import Findings
 from roamcheck.checker.core.verdicts.verdict import Counterexample, nontermination
 from roamcheck.model.interface import Model, Predicate, Property, PropertyKind, state_after
 from roamcheck.nodes.violation import Violation
@@ -100,7 +100,9 @@ class LivenessResult:
         )
 
 
-def check_liveness(graph: ExploredGraph, is_constrained: bool = False) -> LivenessResult:
+def check_liveness(
+    graph: ExploredGraph, findings: Findings, is_constrained: bool = False
+) -> LivenessResult:
     """Check the model's liveness properties. `is_constrained`: a state constraint pruned a step."""
     result = LivenessResult()
     # RUN and TERMINATION properties both require termination, so they share one search.
@@ -123,8 +125,8 @@ def check_liveness(graph: ExploredGraph, is_constrained: bool = False) -> Livene
         if refutation.best is not None:
             result.counterexamples[prop.name] = refutation.best
             result.lower_bounds[prop.name] = refutation.lower_bound
-            record(graph.model, {prop.name: refutation.best})
-            publish(graph.model)
+            findings.record(graph.model, {prop.name: refutation.best})
+            findings.publish()
     # If the constraint cuts every fair execution short, the properties hold only vacuously.
     if is_constrained and not result.counterexamples and not graph.members(graph.terminal):
         result.has_fair_execution = bool(graph.fair_region(graph.states, graph.states).sccs)

@@ -16,6 +16,7 @@ from typing import TYPE_CHECKING, Any, NoReturn
 from warnings import catch_warnings
 
 from roamcheck.checker.core.engines.symmetry.applicability import SymmetryUnavailable
+from roamcheck.checker.core.search.context import Cache, SearchContext
 from roamcheck.checker.core.system.system import (
     ExcludeFailure,
     ModelBuilder,
@@ -170,18 +171,16 @@ class NetworkBuilder(ModelBuilder):
             if system.network.every_step:
                 self.compiler.step_checks = self.make_step_checks(self.compiler)
             model = compile_model(self.compiler, system.name, system.excluded_failures)
-            model = restricted(model, system.selected)
-            # The engines keep their memo tables in `learned`, for the next search of this model.
-            self.model = replace(model, hints=replace(model.hints, learned={}))
+            self.model = restricted(model, system.selected)
+            self.context = SearchContext(cache=Cache(), cut_offs=self.compiler.cut_offs)
         # Steps were found to have more outcomes, which adds steps but changes no state.
         elif self.compiler.learned != system.learned:
             self.model = self.compiler.with_more_steps(self.model, system.learned)
         return self.model, self.compiler
 
     def discard_model(self) -> None:
-        """Free the engines' tables, since the model itself may live on in a result."""
-        if self.model is not None and self.model.hints.learned is not None:
-            self.model.hints.learned.clear()
+        """Free the engines' tables, since the builder may live on."""
+        self.context.cache.clear()
         if self.compiler is not None:
             self.compiler.effect_cache.clear()
         self.model = None
@@ -266,13 +265,12 @@ class NetworkBuilder(ModelBuilder):
     def uses_symmetry(self) -> bool:
         return bool(self.system.network.symmetric) and not self.system.symmetry_obstacle
 
-    def symmetric_model(self, model: Model) -> Model | None:
-        """Return the model prepared for symmetry reduction, or None if that is not used."""
+    def with_symmetry(self, model: Model, context: SearchContext) -> tuple[Model, SearchContext]:
         if not self.uses_symmetry or self.compiler is None:
-            return None
-        from roamcheck.checker.core.engines.symmetry.reduction import symmetric_model
+            return model, context
+        from roamcheck.checker.core.engines.symmetry.reduction import with_symmetry
 
-        return symmetric_model(model, self.compiler)
+        return with_symmetry(model, context, self.compiler)
 
     def can_exclude(self, error: BaseException) -> bool:
         """Return whether `error` has a known source location whose steps are not pruned yet."""
@@ -390,7 +388,6 @@ def compile_model(
             constraints=tuple(bounds.predicates),
             describe_bounds=bounds.describe,
             exceeded_bounds=bounds.exceeded,
-            cut_offs=compiler.cut_offs,
         )
     except HandlerError as error:
         failure = error

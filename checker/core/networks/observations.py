@@ -47,7 +47,7 @@ class Observations:
             result += [("line", key, str(line)) for key, line in sorted(recorder.lines)]
             result += [("disturbed", *message) for message in sorted(recorder.disturbed)]
             result += [("gaps",)] if recorder.has_gaps else []
-        if (cut_offs := self.model.cut_offs) is not None:
+        if (cut_offs := self.compiler.cut_offs) is not None:
             result += [("made", *call) for call in sorted(cut_offs.made)]
             result += [("inside", *call) for call in sorted(cut_offs.inside)]
         return result
@@ -59,7 +59,7 @@ class Observations:
         if builder is None or compiler is None:
             return
         recorder = builder.recorder
-        cut_offs = self.model.cut_offs
+        cut_offs = compiler.cut_offs
         for observation in observations:
             match observation:
                 case "event", node, event:

@@ -1,20 +1,25 @@
-"""Tell a model's `CutOffs` which transitions of a search in Python stay inside the bounds."""
+"""Tell `CutOffs` which transitions of a search in Python stay inside the bounds."""
 
 from __future__ import annotations
 
 from collections.abc import Callable
+from typing import TYPE_CHECKING
 
 from roamcheck.checker.core.liveness.graph import PRUNED
 from roamcheck.model.interface import Model, State
 from roamcheck.nodes.values.identity import ExactTuple
 
+if TYPE_CHECKING:
+    from roamcheck.model.compiler.cut_offs import CutOffs
+
 
 class Admissions:
     """Reports each input of an awaited step once."""
 
-    def __init__(self, model: Model) -> None:
-        # `model.cut_offs` keeps this mapping up to date. It is nearly always empty.
-        self.awaited = {} if model.cut_offs is None else model.cut_offs.awaited
+    def __init__(self, cut_offs: CutOffs | None) -> None:
+        self.cut_offs = cut_offs
+        # `cut_offs` keeps this mapping up to date. It is nearly always empty.
+        self.awaited = {} if cut_offs is None else cut_offs.awaited
         self.reported: set[ExactTuple] = set()
 
     def report(
@@ -29,8 +34,9 @@ class Admissions:
 
         `steps` are numbered as in `model`, which gains steps when a search resumes.
         """
+        assert self.cut_offs is not None
         target_by_step = dict(zip(steps, targets, strict=True))
-        for index in model.cut_offs.awaited_steps(model):
+        for index in self.cut_offs.awaited_steps(model):
             step = model.steps[index]
             # A step that needs an effect has no edge where it is a self-loop.
             has_edge = index in target_by_step
@@ -41,4 +47,4 @@ class Admissions:
             key = ExactTuple((step.action, step.arguments, *inputs))
             if key not in self.reported:
                 self.reported.add(key)
-                model.cut_offs.admit(model, index, decode(row))
+                self.cut_offs.admit(model, index, decode(row))

@@ -16,7 +16,6 @@ from time import monotonic
 from roamcheck.checker.core.liveness.graph import PRUNED, Adjacency, ListGraph, cyclic_sccs
 from roamcheck.checker.core.liveness.properties import LIVENESS, LivenessResult, check_liveness
 from roamcheck.checker.core.support.system_memory import OUT_OF_MEMORY, RESERVED_BYTES, available
-from roamcheck.checker.core.verdicts.findings import publish, record
 from roamcheck.checker.core.verdicts.verdict import (
     BASIC_KINDS,
     LIVENESS_KINDS,
@@ -45,6 +44,7 @@ from roamcheck.model.interface import (
 from roamcheck.nodes.violation import Violation
 
 from .admissions import Admissions
+from .context import NO_CONTEXT, SearchContext
 
 PER_STATE_KINDS = {PropertyKind.EVERY_STATE, PropertyKind.REACHABILITY}
 SCENARIO_KINDS = BASIC_KINDS.union(RECURRENCE_KINDS, PER_STATE_KINDS)
@@ -58,13 +58,14 @@ def explore(
     max_depth: int | None = None,
     first: bool = False,
     observe: Callable[[Progress], None] | None = None,
+    context: SearchContext = NO_CONTEXT,
 ) -> Exploration:
     """Explore `model` and return a verdict for each property.
 
     The search stops early beyond `max_states` or `max_depth`, on Ctrl-C, when a step raises, and
     with `first` once `is_outcome_decided`. Nothing is then claimed about unexplored states.
     """
-    return ReferenceSearch(model, max_states, max_depth, first).explore(observe)
+    return ReferenceSearch(model, max_states, max_depth, first, context).explore(observe)
 
 
 class StopSearch(Exception):
@@ -75,10 +76,16 @@ class ReferenceSearch:
     """A breadth-first search that identifies states by their order of discovery."""
 
     def __init__(
-        self, model: Model, max_states: int | None, max_depth: int | None, first: bool
+        self,
+        model: Model,
+        max_states: int | None,
+        max_depth: int | None,
+        first: bool,
+        context: SearchContext = NO_CONTEXT,
     ) -> None:
         """With `first`, the search ends as soon as the outcome of the check is decided."""
         self.model = model
+        self.context = context
         self.max_states = max_states
         self.max_depth = max_depth
         self.first = first
@@ -97,7 +104,7 @@ class ReferenceSearch:
         self.keeps_edges = self.has_move_budget or has_liveness
         self.classify_steps()
         self.pruned: set[State] = set()  # by the state constraint
-        self.admissions = Admissions(model)
+        self.admissions = Admissions(context.cut_offs)
         self.liveness = LivenessResult()
         self.unfair_cycles = self.waiting_cycles = 0  # SCCs, as counted by `count_cycles`
         self.hit_state_limit = False
@@ -156,7 +163,7 @@ class ReferenceSearch:
         # Stop before the system kills the process. Short searches skip the test.
         if seconds > PROGRESS_INTERVAL and available() < RESERVED_BYTES:
             raise MemoryError
-        publish(self.model)
+        self.context.findings.publish()
         if observe is not None:
             count = len(self.states)
             observe(Progress(count, sum(self.fired), count - i, self.depth(i), seconds))
@@ -276,7 +283,9 @@ class ReferenceSearch:
                 continue
             if (violation := self.first_violation(prop, self.states[i])) is not None:
                 self.counterexamples[prop.name] = Counterexample(*self.path(i), None, violation)
-                record(self.model, self.counterexamples, self.counts(), not self.is_reduced)
+                self.context.findings.record(
+                    self.model, self.counterexamples, self.counts(), not self.is_reduced
+                )
                 if self.first and is_outcome_decided(self.model, self.counterexamples):
                     raise StopSearch
 
@@ -321,7 +330,7 @@ class ReferenceSearch:
         """Check the liveness properties on the subgraph of `states`, which must be expanded."""
         if states and any(prop.kind in LIVENESS for prop in self.model.properties):
             self.liveness = check_liveness(
-                ListGraph(self, states), is_constrained=bool(self.pruned)
+                ListGraph(self, states), self.context.findings, is_constrained=bool(self.pruned)
             )
 
     def count_cycles(self) -> list[int]:

@@ -19,6 +19,7 @@ from dataclasses import dataclass, field, replace
 from hashlib import sha256
 from typing import TYPE_CHECKING, Any, ClassVar, Self, TypeVar
 
+from roamcheck.checker.core.search.context import NO_CONTEXT, SearchContext
 from roamcheck.checker.core.traces.trace import Presenter, TraceFiles
 from roamcheck.checker.core.verdicts.unreached import Unreached
 from roamcheck.checker.core.verdicts.verdict import Exploration, Verdict
@@ -224,6 +225,7 @@ class ModelBuilder(ABC):
     """
 
     system: System  # the one that the latest model was built from
+    context: SearchContext = NO_CONTEXT  # for the searches of that model
 
     @abstractmethod
     def with_layout(self, use: Callable[[Model, NodeLayout], T]) -> T:
@@ -246,9 +248,9 @@ class ModelBuilder(ABC):
 
     # ---- about the latest model ------------------------------------------------------------------
 
-    def symmetric_model(self, model: Model) -> Model | None:
-        """Return the model prepared for symmetry reduction, if the system uses it."""
-        return None
+    def with_symmetry(self, model: Model, context: SearchContext) -> tuple[Model, SearchContext]:
+        """Return both, prepared for symmetry reduction if the system uses it."""
+        return model, context
 
     def can_exclude(self, error: BaseException) -> bool:
         """Return whether `ExcludeFailure(error)` would prune steps that the model still has."""

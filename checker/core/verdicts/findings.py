@@ -63,59 +63,58 @@ class Findings:
 
     found: list[Finding] = field(default_factory=list)
     counts: Counts = NO_COUNTS  # of the largest search so far
-    listener: Callable[[bool], None] | None = None  # takes the `is_urgent` of `publish`
+    # Takes the `is_urgent` of `publish`.
+    listener: Callable[[bool], None] | None = field(default=None, repr=False)
 
-    def watch(self, model: Model) -> Model:
-        """Return the model on which searches record their paths here."""
-        return replace(model, hints=replace(model.hints, findings=self))
+    @property
+    def is_awaited(self) -> bool:
+        """Whether anyone wants to know the paths before the search ends."""
+        return self.listener is not None
+
+    def record(
+        self,
+        model: Model,
+        paths: Mapping[str, Counterexample],
+        counts: Counts | None = None,
+        are_shortest: bool = False,
+    ) -> None:
+        """Keep the `paths` through `model`, which are by property name.
+
+        `counts` is the extent of the search so far. `are_shortest` says that it has explored all
+        shorter executions.
+        """
+        if counts is not None and counts.states > self.counts.states:
+            self.counts = counts
+        # The part of the graph that the search has not seen may have a shorter lasso.
+        liveness = {prop.name for prop in model.properties if prop.kind in LIVENESS_KINDS}
+        states = counts.states if counts else 0
+        for name, path in paths.items():
+            is_shortest = are_shortest and name not in liveness
+            self.found.append(Finding(name, path, model, is_shortest, states))
+
+    def record_failure(self, model: Model, failed: StepFailed | None) -> None:
+        """Keep the path to a step that raised, if that violates `no_exception`."""
+        if failed is not None and model.semantics.is_failure(failed.cause):
+            self.record(model, {NO_EXCEPTION: path_to_failure(failed)})
+
+    def publish(self, is_urgent: bool = False) -> None:
+        """Let the check report the violations that have been recorded so far.
+
+        It replays them, so no other thread may be running the model's code. `is_urgent` says that
+        the next call is a long time away. Raises ModelError, RebuildModel.
+        """
+        if self.listener is not None:
+            self.listener(is_urgent)
 
 
-def record(
-    model: Model,
-    paths: Mapping[str, Counterexample],
-    counts: Counts | None = None,
-    are_shortest: bool = False,
-) -> None:
-    """Keep `paths`, which are by property name, if a check is watching `model`.
+class NoFindings(Findings):
+    """Keeps nothing, for a search whose own result is all that its caller wants."""
 
-    `counts` is the extent of the search so far. `are_shortest` says that it has explored all
-    shorter executions.
-    """
-    findings: Findings | None = model.hints.findings
-    if findings is None:
+    def record(self, *arguments: object, **keywords: object) -> None:
         return
-    if counts is not None and counts.states > findings.counts.states:
-        findings.counts = counts
-    # The part of the graph that the search has not seen may have a shorter lasso.
-    liveness = {prop.name for prop in model.properties if prop.kind in LIVENESS_KINDS}
-    for name, path in paths.items():
-        is_shortest = are_shortest and name not in liveness
-        findings.found.append(
-            Finding(name, path, model, is_shortest, counts.states if counts else 0)
-        )
 
 
-def is_awaited(model: Model) -> bool:
-    """Return whether anyone wants to know the paths through `model` before the search ends."""
-    findings: Findings | None = model.hints.findings
-    return findings is not None and findings.listener is not None
-
-
-def publish(model: Model, is_urgent: bool = False) -> None:
-    """Let the check report the violations that have been recorded so far.
-
-    It replays them, so no other thread may be running the model's code. `is_urgent` says that the
-    next call is a long time away. Raises ModelError, RebuildModel.
-    """
-    findings: Findings | None = model.hints.findings
-    if findings is not None and findings.listener is not None:
-        findings.listener(is_urgent)
-
-
-def record_failure(model: Model, failed: StepFailed | None) -> None:
-    """Keep the path to a step that raised, if that violates `no_exception`."""
-    if failed is not None and model.semantics.is_failure(failed.cause):
-        record(model, {NO_EXCEPTION: path_to_failure(failed)})
+NO_FINDINGS = NoFindings()
 
 
 def path_to_failure(failed: StepFailed) -> Counterexample:

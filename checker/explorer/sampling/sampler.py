@@ -11,7 +11,7 @@ from roamcheck.checker.core.liveness.properties import LIVENESS
 from roamcheck.checker.core.support.interrupts import check_interrupt
 from roamcheck.checker.core.traces.violations import find_violations
 from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION, summarize
-from roamcheck.checker.core.verdicts.findings import publish, record
+from roamcheck.checker.core.verdicts.findings import NO_FINDINGS, Findings
 from roamcheck.checker.core.verdicts.verdict import (
     LIVENESS_KINDS,
     Counterexample,
@@ -182,11 +182,12 @@ class Sampler:
         max_steps: int = 200,
         seconds: float | None = None,
         observe: Callable[[SamplingProgress], None] | None = None,
+        findings: Findings = NO_FINDINGS,
     ) -> None:
         """Allow `examples` runs of at most `max_steps` steps each, within `seconds` in total.
 
         `measures` are numeric functions of the state that a strategy may maximize. `observe`
-        receives progress reports.
+        receives progress reports, and `findings` the counterexamples as they are found.
         """
         self.model = model
         self.graph = LazyGraph(model, measures)
@@ -195,6 +196,7 @@ class Sampler:
         self.max_steps = max_steps
         self.seconds = seconds
         self.observe = observe
+        self.findings = findings
         # Property names by index, including the built-in no_exception.
         self.names = {**dict(enumerate(p.name for p in model.properties)), EXCEPTION: NO_EXCEPTION}
         self.pending = set(self.names)  # indices of the properties without a trace so far
@@ -263,7 +265,7 @@ class Sampler:
         # Publishing reads the processor time, which can take longer than a run.
         if is_due or self._has_news:
             self._has_news = False
-            self.catching(publish, self.model)
+            self.catching(self.findings.publish)
         if not is_due:
             return
         if self.observe is not None:
@@ -299,7 +301,7 @@ class Sampler:
                     path, self.run_count if previous is None else previous.example
                 )
                 counts = Counts(len(self.graph.nodes), self.steps, self.max_depth, quiescent=0)
-                record(self.model, {name: path}, counts)
+                self.findings.record(self.model, {name: path}, counts)
                 self._has_news = True
         self.pending -= run.violations.keys()
 

@@ -24,7 +24,7 @@ from roamcheck.checker.core.support.options import SamplingOptions
 from roamcheck.checker.core.system.system import ModelBuilder, System, Uses
 from roamcheck.checker.core.traces.trace import Trace
 from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
-from roamcheck.checker.core.verdicts.findings import Findings
+from roamcheck.checker.core.verdicts.findings import NO_FINDINGS, Findings
 from roamcheck.checker.core.verdicts.stats import Stats
 from roamcheck.checker.core.verdicts.verdict import LIVENESS_KINDS, Unknown, Violated, path_of
 from roamcheck.model import formats
@@ -75,7 +75,7 @@ def search_system(
     result = builder.with_model(attempt)
     if result.stats.interrupted or not result.traces or not options.compare:
         return result
-    lengths = builder.with_model(partial(shortest_lengths, result.traces, options.compare))
+    lengths = builder.with_model(partial(shortest_lengths, builder, result.traces, options.compare))
     properties = dict(result.properties)
     for name, prop in result.properties.items():
         if name in lengths and prop.discovery and prop.trace:
@@ -100,17 +100,16 @@ def search_model(
     The model is built again when a step reveals behaviour that it lacks. `start_time` is the
     `monotonic()` time at which the first attempt began.
     """
-    watched = model
     if announcer is not None:
         announcer.findings.listener = partial(announcer.announce, model)
-        watched = announcer.findings.watch(model)
     sampler = Sampler(
-        watched,
+        model,
         measures=builder.measures(),
         examples=options.examples,
         max_steps=options.max_steps,
         seconds=options.seconds,
         observe=progress,
+        findings=NO_FINDINGS if announcer is None else announcer.findings,
     )
     sampler.start_time = start_time  # the time limit includes attempts before a rebuild
     interrupted = run_strategy(
@@ -212,7 +211,9 @@ def import_hypothesis_guide() -> ModuleType:
     return hypothesis_guide
 
 
-def shortest_lengths(traces: Mapping[str, Trace], max_states: int, model: Model) -> dict[str, int]:
+def shortest_lengths(
+    builder: ModelBuilder, traces: Mapping[str, Trace], max_states: int, model: Model
+) -> dict[str, int]:
     """Return the minimum trace lengths that a bounded breadth-first search can establish."""
     model = replace(model, properties=tuple(p for p in model.properties if p.name in traces))
     # Only a lasso needs the states beyond a known trace. One more level shows which are quiescent.
@@ -220,7 +221,9 @@ def shortest_lengths(traces: Mapping[str, Trace], max_states: int, model: Model)
     max_depth = (
         None if has_liveness else max(trace.unfolded.length for trace in traces.values()) + 1
     )
-    exploration = auto.explore(model, max_states=max_states, max_depth=max_depth)
+    exploration = auto.explore(
+        model, max_states=max_states, max_depth=max_depth, context=builder.context
+    )
     paths = {
         name: path_of(exploration.verdicts[name]) for name in shortest_traces(model, exploration)
     }

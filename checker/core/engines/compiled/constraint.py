@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import numpy as np
 
+from roamcheck.model.compiler.cut_offs import CutOffs
+
 from .expand import BatchExpander
 from .reconstruct import materialise_candidates
 from .storage.arrays import Integers, StateVectors
@@ -37,9 +39,10 @@ def prune_candidates(search: BatchExpander, batch: Chunk) -> None:
     for lo in range(0, len(varying), search.memory.batch):
         selected = varying[lo : lo + search.memory.batch]
         outcomes[selected[table.outside(successors(selected))]] = OUTSIDE
-    if search.model.cut_offs is not None and search.model.cut_offs.awaited:
+    cut_offs = search.context.cut_offs
+    if cut_offs is not None and cut_offs.awaited:
         inside = outcomes != OUTSIDE
-        report_admitted(search, batch, origin[inside], indices[inside])
+        report_admitted(search, cut_offs, batch, origin[inside], indices[inside])
     outside = np.flatnonzero(outcomes == OUTSIDE)
     # The liveness check must be able to tell these steps from real self-loops.
     if len(outside) and search.quiescence is not None:
@@ -50,16 +53,16 @@ def prune_candidates(search: BatchExpander, batch: Chunk) -> None:
 
 
 def report_admitted(
-    search: BatchExpander, batch: Chunk, origin: Integers, indices: Integers
+    search: BatchExpander, cut_offs: CutOffs, batch: Chunk, origin: Integers, indices: Integers
 ) -> None:
-    """Tell `model.cut_offs` of the steps that it awaits, once for each of their reactions.
+    """Tell `cut_offs` of the steps that it awaits, once for each of their reactions.
 
     `indices` are the candidates that stay in bounds, and `origin` their rows in `batch`.
     """
     model = search.model
     steps = search.candidates.step.take(indices)
     is_awaited = np.zeros(len(model.steps), bool)
-    is_awaited[model.cut_offs.awaited_steps(model)] = True
+    is_awaited[cut_offs.awaited_steps(model)] = True
     selected = np.flatnonzero(is_awaited[steps])
     reactions = search.candidates.reaction.take(indices[selected])
     distinct, first = np.unique(reactions, return_index=True)
@@ -68,4 +71,4 @@ def report_admitted(
         if reaction not in reported:
             reported.add(reaction)
             state = search.tables.state(batch.rows[origin[k]].tolist())
-            model.cut_offs.admit(model, int(steps[k]), state)
+            cut_offs.admit(model, int(steps[k]), state)

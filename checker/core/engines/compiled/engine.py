@@ -12,11 +12,11 @@ from weakref import proxy
 import numpy as np
 
 from roamcheck.checker.core.engines.memoized.partial_order.attempt import is_reducible
+from roamcheck.checker.core.search.context import NO_CONTEXT, SearchContext
 from roamcheck.checker.core.search.reference import StopSearch
 from roamcheck.checker.core.support.collector import gc_disabled
 from roamcheck.checker.core.support.interrupts import defer_interrupts
 from roamcheck.checker.core.support.options import UNREDUCED, EngineOptions
-from roamcheck.checker.core.verdicts.findings import is_awaited, publish, record
 from roamcheck.checker.core.verdicts.verdict import (
     BASIC_KINDS,
     NETWORK_KINDS,
@@ -49,6 +49,7 @@ def explore(
     checkpoint: Checkpoint | None = None,
     reduction_threshold: int = 0,
     memos: Memos | None = None,
+    context: SearchContext = NO_CONTEXT,
     **changes: Any,
 ) -> Exploration:
     """Explore `model` and return a verdict for each property, like `reference.explore`.
@@ -73,10 +74,11 @@ def explore(
             checkpoint=checkpoint,
             previous=previous,
             memos=memos,
+            context=context,
         )
         if derives_quiescence:
             search.quiescence = QuiescenceChecker(model)
-        if is_awaited(model):
+        if context.findings.is_awaited:
             search.between_batches = ViolationPublisher(search, model)
         return search
 
@@ -195,7 +197,8 @@ def record_violations(search: CompiledSearch, model: Model) -> dict[str, Counter
             paths[search.model.properties[prop].name] = search.counterexample(prop)
         if search.quiescence is not None:
             paths.update(search.quiescence.counterexamples(search.path))
-        record(model, paths, count(search), are_shortest=search.reduction is None)
+        are_shortest = search.reduction is None
+        search.context.findings.record(model, paths, count(search), are_shortest)
     return paths
 
 
@@ -215,7 +218,7 @@ class ViolationPublisher:
             search.drain()
             self.recorded = self.count_violations()
             record_violations(search, self.model)
-            publish(self.model, is_urgent=True)
+            search.context.findings.publish(is_urgent=True)
 
     def count_violations(self) -> int:
         quiescence = self.search.quiescence

@@ -15,6 +15,7 @@ from pathlib import Path
 
 import numpy as np
 
+from roamcheck.checker.core.search.context import NO_CONTEXT, SearchContext
 from roamcheck.model.interface import Model, Slot, StepConstraint, Value
 from roamcheck.native import extension as kernels
 
@@ -48,6 +49,7 @@ class BatchExpander(StateGraph):
         max_memory: int | None,
         previous: StateGraph | None = None,
         memos: Memos | None = None,
+        context: SearchContext = NO_CONTEXT,
     ) -> None:
         """Create an empty graph, and the buffers of each parallel task.
 
@@ -63,6 +65,7 @@ class BatchExpander(StateGraph):
             folder=folder,
             previous=previous,
             memos=memos,
+            context=context,
         )
         self.max_states = MAX_STATES
         self.first = False  # whether to stop as soon as the outcome is decided

@@ -33,7 +33,7 @@ def check_expanded(
     rows = recording.rows() if recording.count == count else expand_again(search, recording, count)
     edges = recording.edges()
     graph = ArrayGraph(model, search.tables.values, rows, edges, search.depth, search.path)
-    return check_liveness(graph, is_constrained)
+    return check_liveness(graph, search.context.findings, is_constrained)
 
 
 def expand_again(search: BatchExpander, recording: RecordedGraph, count: int) -> StateVectors:

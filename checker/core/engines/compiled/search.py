@@ -23,6 +23,7 @@ from typing import Any
 
 import numpy as np
 
+from roamcheck.checker.core.search.context import NO_CONTEXT, SearchContext
 from roamcheck.checker.core.search.reference import PROGRESS_INTERVAL, StopSearch
 from roamcheck.checker.core.support.interrupts import check_interrupt
 from roamcheck.checker.core.support.options import UNREDUCED, EngineOptions
@@ -65,6 +66,7 @@ class CompiledSearch(BatchExpander):
         checkpoint: Checkpoint | None = None,
         previous: StateGraph | None = None,
         memos: Memos | None = None,
+        context: SearchContext = NO_CONTEXT,
         **changes: Any,
     ) -> None:
         """Set up a search, which `initialize` and `run` then carry out.
@@ -83,6 +85,7 @@ class CompiledSearch(BatchExpander):
             max_memory=options.max_memory,
             previous=previous,
             memos=memos,
+            context=context,
         )
         self.max_states = options.max_states or MAX_STATES
         self.max_depth = options.max_depth
@@ -90,7 +93,7 @@ class CompiledSearch(BatchExpander):
         self.workers = options.workers
         self.checkpoint = checkpoint
         self.debug = options.debug
-        symmetry = model.hints.symmetry
+        symmetry = self.context.symmetry
         # Under symmetry reduction, this gives all renamings of a state one fingerprint.
         self.orbits = None if symmetry is None else OrbitFingerprints(self, symmetry)
         self.spare_buffers: list[Candidates] = []  # of committed batches, for reuse

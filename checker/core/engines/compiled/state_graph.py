@@ -11,6 +11,7 @@ from time import monotonic
 import numpy as np
 from numpy.typing import DTypeLike
 
+from roamcheck.checker.core.search.context import NO_CONTEXT, SearchContext
 from roamcheck.checker.core.verdicts.verdict import (
     Counterexample,
     Progress,
@@ -47,24 +48,28 @@ class StateGraph:
         folder: Path | None,
         previous: StateGraph | None = None,
         memos: Memos | None = None,
+        context: SearchContext = NO_CONTEXT,
     ) -> None:
         """Create an empty graph for a search on `workers` threads.
 
         `wide` selects 128-bit fingerprints and `reduce` partial-order reduction. Spilled data goes
-        to `folder`, or to the temporary folder if that is None. The memo tables and the start time
-        of `previous`, an earlier search of the same model, are reused. Otherwise new tables are
-        built on `memos`.
+        to `folder`, or to the temporary folder if that is None. The memo tables, context and start
+        time of `previous`, an earlier search of the same model, are reused. Otherwise new tables
+        are built on `memos`.
         """
         assert len(model.steps) < 1 << 16, "steps are numbered with 16 bits"
         self.began: float = monotonic() if previous is None else previous.began
         self.model = model
+        self.context: SearchContext = context if previous is None else previous.context
         self.folder = folder
         self.threads = Workers(workers)
         self.starmap = self.threads.starmap
         self.split = self.threads.split
         views = 2 if workers > 1 else 1  # a committing thread needs its own view of the tables
         self.tables: Tables = (
-            tables_for(model, memos, wide, views) if previous is None else previous.tables
+            tables_for(model, context.cache, memos, wide, views)
+            if previous is None
+            else previous.tables
         )
         self.width = self.tables.width  # 64-bit words per fingerprint
         self.reduction: Reduction | None = None

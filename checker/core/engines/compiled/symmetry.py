@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 from random import Random
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, cast
 
 import numpy as np
 
+from roamcheck.checker.core.search.context import SymmetryGroup
 from roamcheck.native.extension import canonical_fingerprints
 
 from .expand import BatchExpander
@@ -27,9 +28,9 @@ class OrbitFingerprints:
     member is found by sorting the nodes with swaps.
     """
 
-    def __init__(self, search: BatchExpander, symmetry: Symmetry) -> None:
+    def __init__(self, search: BatchExpander, group: SymmetryGroup) -> None:
         self.search = search
-        self.symmetry = symmetry
+        symmetry = self.symmetry = cast("Symmetry", group)  # the kernels need its tables
         # A fixed seed makes the fingerprints reproducible.
         self.random = Random(1)
         self.translation = Column(np.uint32)  # from the engine's value ids

@@ -92,7 +92,8 @@ def classify_cycles(
         columns = source[kept], graph.target[kept], graph.step[kept]
         edges = EdgeArrays.from_list(len(states), columns)
         termination = replace(model, properties=properties)
-        liveness = check_liveness(ArrayGraph(termination, [], states.rows, edges, depth, path))
+        final = ArrayGraph(termination, [], states.rows, edges, depth, path)
+        liveness = check_liveness(final, search.context.findings)
     return Cycles(
         unfair=int(np.count_nonzero(is_spent[first] & ~is_fair)),
         waiting=int(np.count_nonzero(is_waiting)),

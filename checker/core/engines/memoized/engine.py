@@ -18,6 +18,7 @@ from roamcheck import native
 from roamcheck.checker.core.liveness.graph import PRUNED
 from roamcheck.checker.core.liveness.properties import LivenessResult
 from roamcheck.checker.core.search import reference
+from roamcheck.checker.core.search.context import NO_CONTEXT, SearchContext
 from roamcheck.checker.core.search.reference import PER_STATE_KINDS, StopSearch
 from roamcheck.checker.core.support.collector import gc_disabled
 from roamcheck.checker.core.verdicts.verdict import Exploration, Growth, Progress, StepFailed
@@ -68,20 +69,26 @@ class MemoizedSearch(MemoTables, reference.ReferenceSearch):
     """
 
     def __init__(
-        self, model: Model, max_states: int | None, max_depth: int | None, first: bool
+        self,
+        model: Model,
+        max_states: int | None,
+        max_depth: int | None,
+        first: bool,
+        context: SearchContext = NO_CONTEXT,
     ) -> None:
         """Set up the search. With `first`, it stops once a trace decides the check's outcome."""
         MemoTables.__init__(self, model)
         self.predicates = PredicateMemos(self.values)
+        self.context = context
         self.start_afresh(max_states, max_depth, first)
 
     def start_afresh(self, max_states: int | None, max_depth: int | None, first: bool) -> None:
         """Forget all states and findings, but keep the memo tables."""
-        model = self.model
-        reference.ReferenceSearch.__init__(self, model, max_states, max_depth, first)
+        context = self.context
+        reference.ReferenceSearch.__init__(self, self.model, max_states, max_depth, first, context)
         self.canonical: Callable[[Row], Row] | None = None  # maps a row to its representative
-        if model.hints.symmetry is not None:
-            self.canonical = model.hints.symmetry.representatives(self.values)
+        if context.symmetry is not None:
+            self.canonical = context.symmetry.representatives(self.values)
         # Called at `milestone` states. It returns the next milestone, or None to hand over.
         self.on_milestone: Callable[[MemoizedSearch], int | None] = lambda search: None
         self.milestone: int | None = None

@@ -12,6 +12,7 @@ from contextlib import suppress
 from dataclasses import replace
 from time import monotonic
 
+from roamcheck.checker.core.search.context import SearchContext
 from roamcheck.checker.core.verdicts.verdict import StepFailed
 from roamcheck.model.effects import BranchLimitExceeded
 from roamcheck.model.interface import Model
@@ -22,15 +23,14 @@ from .engine import MemoizedSearch
 def suspend(search: MemoizedSearch, failed: StepFailed) -> None:
     """Keep the search for the rebuilt model, if a branch limit has ended it.
 
-    A branch limit bounds the outcomes of one handler call. The search is stored in the hints that
-    outlive a rebuild. The steps already counted in the failed state are subtracted. Without a
+    A branch limit bounds the outcomes of one handler call. The search is put in the cache that
+    outlives a rebuild. The steps already counted in the failed state are subtracted. Without a
     `failed_state`, the search will start afresh.
     """
     model = search.model
-    # `learned` is None if the model keeps nothing across rebuilds.
-    if not isinstance(failed.cause, BranchLimitExceeded) or model.hints.learned is None:
+    if not isinstance(failed.cause, BranchLimitExceeded):
         return
-    model.hints.learned[MemoizedSearch] = search
+    search.context.cache.put(search)
     # A violated constraint (a condition on a step's source state) records a pruned edge for each
     # outcome of a handler. The rebuilt model has more outcomes, so the stored edges would be
     # incomplete, and the search must start afresh.
@@ -46,41 +46,42 @@ def suspend(search: MemoizedSearch, failed: StepFailed) -> None:
 
 
 def resume_or_start(
-    model: Model, max_states: int | None, max_depth: int | None, first: bool
+    model: Model, max_states: int | None, max_depth: int | None, first: bool, context: SearchContext
 ) -> MemoizedSearch:
     """Return the suspended search if it had the same task, or else a new one.
 
     A search is suspended when its model has to be rebuilt with more steps. It can resume only if
     its steps all exist in `model`, unambiguously and in the same order.
     """
-    search: MemoizedSearch | None = (model.hints.learned or {}).pop(MemoizedSearch, None)
+    search = context.cache.pop(MemoizedSearch)
     if (
         search is not None
         and (search.max_states, search.max_depth, search.first) == (max_states, max_depth, first)
-        and adopt(search, model)
+        and adopt(search, model, context)
     ):
         if search.failed_state is None:
             search.start_afresh(max_states, max_depth, first)
         return search
-    return MemoizedSearch(model, max_states, max_depth, first)
+    return MemoizedSearch(model, max_states, max_depth, first, context)
 
 
-def adopt(search: MemoizedSearch, model: Model) -> bool:
+def adopt(search: MemoizedSearch, model: Model, context: SearchContext) -> bool:
     """Switch the search to `model` if that only adds steps, and return whether it does."""
-    if task(search.model) != task(model):
+    if task(search.model, search.context) != task(model, context):
         return False
     indices = {(step.action, step.arguments): i for i, step in enumerate(model.steps)}
     # By old step index: the new one, or -1 if the step is gone.
     moved = [indices.get((step.action, step.arguments), -1) for step in search.model.steps]
     if len(indices) != len(model.steps) or -1 in moved or moved != sorted(moved):
         return False
+    search.context = context
     renumber_steps(search, model, moved)
     return True
 
 
-def task(model: Model) -> tuple[object, ...]:
+def task(model: Model, context: SearchContext) -> tuple[object, ...]:
     """Return a key for what is checked, which a rebuild that only adds steps leaves unchanged."""
-    parts = (*model.properties, *model.constraints, model.hints.symmetry)
+    parts = (*model.properties, *model.constraints, context.symmetry)
     return model.initial_states, *map(id, parts)
 
 

@@ -1,15 +1,16 @@
-"""Attach a verified symmetry to a model, and account for it in the result of a search."""
+"""Give a search a verified symmetry, and account for it in its result."""
 
 from __future__ import annotations
 
 import re
 from collections.abc import Collection, Sequence
 from dataclasses import replace
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, NamedTuple
 
+from roamcheck.checker.core.search.context import SearchContext, SymmetryGroup
 from roamcheck.checker.core.verdicts.verdict import SYMMETRY, Exploration
 from roamcheck.model.compiler.network_compiler import NetworkCompiler
-from roamcheck.model.interface import Model, Predicate, Step
+from roamcheck.model.interface import Model, Predicate, Property, Step
 
 from .applicability import require_applicable
 from .canonical import Symmetry
@@ -39,14 +40,23 @@ def symmetric_compiler(
     return compiler
 
 
-def symmetric_model(model: Model, compiler: NetworkCompiler) -> Model:
-    """Return the model with its group as a hint, and with predicates that verify themselves.
+class VerifiedSymmetry(NamedTuple):
+    """A model's group, with its properties and constraints wrapped to verify their symmetry."""
+
+    group: Symmetry
+    properties: tuple[Property, ...]
+    constraints: tuple[Predicate, ...]
+
+
+def with_symmetry(
+    model: Model, context: SearchContext, compiler: NetworkCompiler
+) -> tuple[Model, SearchContext]:
+    """Return the model with predicates that verify themselves, and the context with its group.
 
     Both outlive a rebuild that only adds steps, as the engines' tables do.
     """
     assert isinstance(compiler, SymmetricCompiler)
-    learned = {} if model.hints.learned is None else model.hints.learned
-    if SYMMETRY not in learned:
+    if (verified := context.cache.get(VerifiedSymmetry)) is None:
         group = Symmetry(compiler.groups, compiler.automorphisms.values())
 
         def verifying(name: str, predicates: Sequence[Predicate]) -> tuple[Predicate, ...]:
@@ -55,20 +65,20 @@ def symmetric_model(model: Model, compiler: NetworkCompiler) -> Model:
             return PredicateCheck(compiler, group, name, predicates, filler).predicates
 
         wrapped = (replace(p, predicates=verifying(p.name, p.predicates)) for p in model.properties)
-        learned[SYMMETRY] = group, tuple(wrapped), verifying("constraint", model.constraints)
-    symmetry, properties, constraints = learned[SYMMETRY]
-    hints = replace(model.hints, symmetry=symmetry)
-    return replace(model, properties=properties, constraints=constraints, hints=hints)
+        constraints = verifying("constraint", model.constraints)
+        verified = context.cache.put(VerifiedSymmetry(group, tuple(wrapped), constraints))
+    model = replace(model, properties=verified.properties, constraints=verified.constraints)
+    return model, context._replace(symmetry=verified.group)
 
 
-def as_reduced(exploration: Exploration, model: Model) -> Exploration:
+def as_reduced(exploration: Exploration, model: Model, symmetry: SymmetryGroup) -> Exploration:
     """Mark a result as reduced by symmetry, and correct its list of steps that never fired.
 
     The search visits one renaming of each state, so a step counts as fired if one that differs only
     in symmetric names has.
     """
     # Longest first, so that the pattern matches "s10" rather than its prefix "s1".
-    names = sorted(model.hints.symmetry.names, key=len, reverse=True)
+    names = sorted(symmetry.names, key=len, reverse=True)
     pattern = re.compile("|".join(map(re.escape, names)))
     unfired = {*exploration.unfired}
 

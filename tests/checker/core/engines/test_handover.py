@@ -179,14 +179,15 @@ def test_branch_limit_met_by_the_reduction_repeats_only_that_step(
 ):
     monkeypatch.setattr(auto, "COMPILE_THRESHOLD", 200)
     network = Network({f"n{number}": Climber() for number in range(6)}, [])
+    builder = load(network).builder()
 
     def explore(model):
-        result = auto.explore(model, reduce=True, **options)
+        result = auto.explore(model, reduce=True, context=builder.context, **options)
         if result.failed is not None:
             raise result.failed.cause
         return result
 
-    result = load(network).with_model(explore)
+    result = builder.with_model(explore)
     assert result.reductions
     assert result.counts.quiescent == 2**6
     assert len(evaluations) == len(set(evaluations)) + 1

@@ -15,7 +15,7 @@ from roamcheck.checker.core.engines.memoized.partial_order import attempt
 from roamcheck.checker.core.engines.symmetry.applicability import SymmetryUnavailable
 from roamcheck.checker.core.liveness.properties import Refutation
 from roamcheck.checker.core.networks.builder import NetworkBuilder
-from roamcheck.checker.core.verdicts.findings import Finding, record
+from roamcheck.checker.core.verdicts.findings import Finding
 from roamcheck.model.effects import too_many_outcomes
 from roamcheck.nodes.errors import EngineSetupError, ModelError
 from roamcheck.nodes.learned import Learned, RebuildWith
@@ -167,8 +167,8 @@ def test_abort_after_a_rebuild_keeps_traces(monkeypatch, reason, cause):
 def test_limit_after_a_rebuild_keeps_traces(monkeypatch, reason, limit):
     explore = dispatch.explore
 
-    def limited(builder, model, name, options, progress):
-        return explore(builder, model, name, replace(options, **limit), progress)
+    def limited(builder, model, name, options, *args):
+        return explore(builder, model, name, replace(options, **limit), *args)
 
     restart_once(monkeypatch, reason, then=limited)
     result = check(small_payments())
@@ -285,7 +285,8 @@ def test_recorded_path_that_does_not_replay_is_dropped(monkeypatch):
 
     def mislabel(builder, model, *args):
         exploration = explore(builder, model, *args)
-        record(model, {"refunded": exploration.paths["charged"]})
+        context = args[-1]
+        context.findings.record(model, {"refunded": exploration.paths["charged"]})
         return exploration
 
     monkeypatch.setattr(dispatch, "explore", mislabel)

@@ -28,7 +28,7 @@ class ConstraintTable:
         self.constraints = constraints
         self.batch = batch
         self.outcomes = Column(np.uint8)
-        self.reported: set[int] = set()  # the reactions that `Model.cut_offs` knows to stay inside
+        self.reported: set[int] = set()  # the reactions that `CutOffs` knows to stay inside
         self._read_with: dict[Slot, set[Slot]] = {}  # by slot: all that its constraints read
         for constraint in constraints:
             for slot in constraint.observed:

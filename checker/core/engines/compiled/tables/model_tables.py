@@ -7,6 +7,7 @@ the model's pure function is then evaluated here, once. The stored results must 
 
 from __future__ import annotations
 
+from roamcheck.checker.core.search.context import Cache
 from roamcheck.model.interface import Model
 from roamcheck.native.extension import TableArrays
 
@@ -85,16 +86,15 @@ class Tables(StepTables):
         return len(self.lookup.entries)
 
 
-def tables_for(model: Model, memos: Memos | None, wide: bool, views: int) -> Tables:
+def tables_for(model: Model, cache: Cache, memos: Memos | None, wide: bool, views: int) -> Tables:
     """Return new tables, or those of the search that ended because a branch limit had to grow.
 
-    The branch limit is the number of outcomes that an action has steps for. `hints.learned` is a
-    dict that outlives a rebuild of the model, and keeps the latest tables. `wide` selects 128-bit
+    The branch limit is the number of outcomes that an action has steps for. `cache`
+    outlives a rebuild of the model, and keeps the latest tables. `wide` selects 128-bit
     fingerprints, and `views` is the number of the kernels' copies of the trie. New tables adopt
     `memos`, those of the search that has handed over.
     """
-    learned = {} if model.hints.learned is None else model.hints.learned
-    tables: Tables | None = learned.pop("compiled", None)
+    tables = cache.pop(Tables)
     # `widen` discards failures, so a single failed outcome would come to look disabled.
     if (
         tables is not None
@@ -106,14 +106,13 @@ def tables_for(model: Model, memos: Memos | None, wide: bool, views: int) -> Tab
         tables.widen(model)
     else:
         tables = Tables(model, memos or Memos.empty(model), wide, views)
-    learned["compiled"] = tables
-    return tables
+    return cache.put(tables)
 
 
 def only_has_more_steps(model: Model, old: Model) -> bool:
     """Return whether `model` is `old` with further steps, so that the tables of `old` stay valid.
 
-    Sharing `learned` does not imply that: either model may have been derived for another task.
+    Sharing a cache does not imply that: either model may have been derived for another task.
     """
     steps = {(step.action, step.arguments) for step in model.steps}
     old_steps = {(step.action, step.arguments) for step in old.steps}

@@ -9,7 +9,6 @@ from roamcheck import native
 from roamcheck.checker.core.engines.memoized.engine import MemoizedSearch
 from roamcheck.checker.core.engines.memoized.memo_tables import BY_CHANNEL, NEVER_ENABLED, Row
 from roamcheck.checker.core.search.reference import ReferenceSearch, StopSearch
-from roamcheck.checker.core.verdicts.findings import record_failure
 from roamcheck.checker.core.verdicts.verdict import Exploration, Progress, StepFailed
 from roamcheck.model.interface import Predicate, State
 from roamcheck.nodes.violation import Violation
@@ -36,7 +35,7 @@ class ReducedSearch(ReferenceSearch):
         may_give_up: bool = True,
     ) -> None:
         """With `may_give_up`, the pass stops if it too often postpones nothing."""
-        super().__init__(full.model, max_states, max_depth, full.first)
+        super().__init__(full.model, max_states, max_depth, full.first, full.context)
         self.is_reduced = True
         self.may_give_up = may_give_up
         self.full = full
@@ -91,7 +90,9 @@ class ReducedSearch(ReferenceSearch):
         self, complete: bool, interrupted: bool, failed: StepFailed | None = None
     ) -> Exploration:
         """Return the result. It is incomplete if the record of dependencies has grown."""
-        record_failure(self.model, failed)  # the attempt may discard this result
+        self.context.findings.record_failure(
+            self.model, failed
+        )  # the attempt may discard this result
         complete = complete and self.sets.version == self.initial_version
         return replace(
             super().result(complete, interrupted, failed),

@@ -9,6 +9,7 @@ from roamcheck import ALL, Network
 from roamcheck.checker.core import check, dispatch
 from roamcheck.checker.core.engines import auto
 from roamcheck.checker.core.engines.compiled import engine as compiled
+from roamcheck.checker.core.engines.compiled.tables.model_tables import Tables
 from roamcheck.checker.core.networks.system import NetworkSystem
 from roamcheck.checker.core.search import reference
 from roamcheck.model.compiler.branching import NodeAction
@@ -56,15 +57,16 @@ def system(raises_in=None, **options):
     return NetworkSystem(Network(nodes, always=[stays_small], **options))
 
 
-def attempt(explore, model):
-    result = explore(model)
+def attempt(explore, model, builder):
+    result = explore(model, context=builder.context)
     if result.failed is not None and isinstance(result.failed.cause, RebuildModel):
         raise result.failed.cause
     return result
 
 
 def summary(explore, **options):
-    result = system(**options).with_model(lambda model: attempt(explore, model))
+    builder = system(**options).builder()
+    result = builder.with_model(lambda model: attempt(explore, model, builder))
     failure = result.failed and (result.failed.steps, result.failed.index)
     return result.counts, result.verdicts, result.steps_by_action, result.unfired, failure
 
@@ -92,8 +94,10 @@ def test_tables_kept_over_rebuilds_match_the_reference_explorer(options):
 
 @pytest.mark.parametrize("explore", MEMOIZING)
 def test_steps_of_an_unordered_channel_share_nothing_without_hints(explore):
-    unhinted = summary(lambda model: explore(replace(model, hints=NO_HINTS)), order="any")
-    assert unhinted == summary(reference.explore, order="any")
+    def unhinted(model, context):
+        return explore(replace(model, hints=NO_HINTS))
+
+    assert summary(unhinted, order="any") == summary(reference.explore, order="any")
 
 
 def test_no_input_is_evaluated_twice_across_rebuilds_and_engines(monkeypatch):
@@ -104,16 +108,17 @@ def test_no_input_is_evaluated_twice_across_rebuilds_and_engines(monkeypatch):
         return effect(action, outcome, footprint, values)
 
     monkeypatch.setattr(NodeAction, "effect", record)
-    system(order="any").with_model(lambda model: [attempt(each, model) for each in MEMOIZING])
+    builder = system(order="any").builder()
+    builder.with_model(lambda model: [attempt(each, model, builder) for each in MEMOIZING])
     assert len(inputs) == len({*inputs}) > 0
 
 
 def test_compiled_engine_keeps_its_tables_when_a_branch_limit_grows():
     tables = []
 
-    def explore(model):
-        result = compiled.explore(model)
-        tables.append(model.hints.learned["compiled"])
+    def explore(model, context):
+        result = compiled.explore(model, context=context)
+        tables.append(context.cache.get(Tables))
         return result
 
     summary(explore, order="any")

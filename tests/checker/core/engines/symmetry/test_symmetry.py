@@ -56,7 +56,6 @@ def test_one_state_per_orbit_is_explored():
     result = check(counters())
     assert (result.stats.states, result.warnings) == (4, ())
     assert result.to_json()["reductions"] == ["symmetry"]
-    assert result.model.hints.symmetry is None  # others search this model for other goals
 
 
 @pytest.mark.integration

@@ -122,6 +122,10 @@ class Search(Protocol):
 
     def path(self, i: int) -> Path: ...
 
+    def busy(self, i: int) -> frozenset[int]: ...
+
+    def is_budget_spent(self, i: int) -> bool: ...
+
 
 class ListGraph(ExploredGraph):
     """The given fully expanded `states` of a search, with sets of states as Python sets.

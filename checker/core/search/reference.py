@@ -13,7 +13,7 @@ from collections.abc import Callable, Collection, Iterator
 from dataclasses import replace
 from time import monotonic
 
-from roamcheck.checker.core.liveness.graph import PRUNED, Adjacency, ListGraph, cyclic_sccs
+from roamcheck.checker.core.liveness.graph import PRUNED, Adjacency, ListGraph
 from roamcheck.checker.core.liveness.properties import LIVENESS, LivenessResult, check_liveness
 from roamcheck.checker.core.support.system_memory import OUT_OF_MEMORY, RESERVED_BYTES, available
 from roamcheck.checker.core.verdicts.verdict import (
@@ -38,7 +38,6 @@ from roamcheck.model.interface import (
     PropertyKind,
     Pruned,
     State,
-    StepKind,
     fire,
 )
 from roamcheck.nodes.violation import Violation
@@ -318,13 +317,15 @@ class ReferenceSearch:
 
     def check_cycles(self) -> None:
         """Check the liveness and recurrence properties on the complete graph."""
-        if self.has_move_budget:
-            self.check_liveness(self.count_cycles())
-            from roamcheck.checker.core.liveness.recurrence import check_recurrence
-
-            self.counterexamples |= check_recurrence(self)
-        else:
+        if not self.has_move_budget:
             self.check_liveness(range(len(self.states)))
+            return
+        from roamcheck.checker.core.liveness.protocol_cycles import count_cycles
+        from roamcheck.checker.core.liveness.recurrence import check_recurrence
+
+        final, self.unfair_cycles, self.waiting_cycles = count_cycles(self)
+        self.check_liveness(final)
+        self.counterexamples |= check_recurrence(self)
 
     def check_liveness(self, states: Collection[int]) -> None:
         """Check the liveness properties on the subgraph of `states`, which must be expanded."""
@@ -332,42 +333,6 @@ class ReferenceSearch:
             self.liveness = check_liveness(
                 ListGraph(self, states), self.context.findings, is_constrained=bool(self.pruned)
             )
-
-    def count_cycles(self) -> list[int]:
-        """Count the protocol's cycles for `Counts`; return their states where no move remains.
-
-        A slot (a state variable, such as a channel) is *busy* while it holds pending work, and the
-        step that processes that work *serves* it. A *move* is a step of the environment.
-        A strongly connected component (SCC) of the nodes' steps *starves* a slot that is busy in
-        all its states and served by none of its steps. It adds to `unfair_cycles` if it starves one
-        and no move remains, and to `waiting_cycles` if it starves none and the remaining moves are
-        all disabled.
-        """
-        edges = self.graph.edges
-        steps = self.model.steps
-        is_protocol = self.is_node_step
-        spent = [self.is_budget_spent(i) for i in range(len(self.states))]
-
-        # An edge is (step, target j). A negative j means that the target was pruned.
-        def successors(i: int) -> list[int]:
-            return [
-                j for step, j in edges(i) if is_protocol[step] and j >= 0 and spent[j] == spent[i]
-            ]
-
-        on_final_cycles: list[int] = []
-        for scc in cyclic_sccs(range(len(spent)), successors):
-            inner_steps = {step for i in scc for step, j in edges(i) if j in scc}
-            served = {steps[step].serves for step in inner_steps if is_protocol[step]}
-            always_busy = frozenset.intersection(*map(self.busy, scc))
-            # Fairness does not require that the `unfair_slots` are ever served.
-            starved = always_busy - served - self.model.unfair_slots
-            if spent[min(scc)]:  # all states of an SCC agree on this
-                on_final_cycles += scc
-                self.unfair_cycles += bool(starved)
-            elif not starved:
-                kinds = {steps[step].kind for i in scc for step, _ in edges(i)}
-                self.waiting_cycles += StepKind.ENVIRONMENT not in kinds
-        return on_final_cycles
 
     def counts(self) -> Counts:
         return Counts(

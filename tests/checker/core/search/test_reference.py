@@ -13,7 +13,7 @@ from typing import Any
 import pytest
 from hypothesis import given
 
-from roamcheck.checker.core.liveness import lasso
+from roamcheck.checker.core.liveness import lasso, protocol_cycles
 from roamcheck.checker.core.liveness.region import FairRegion
 from roamcheck.checker.core.search import reference
 from roamcheck.checker.core.search.reference import explore
@@ -527,7 +527,7 @@ def test_interrupt_during_cycle_detection_leaves_liveness_unknown(
     def interrupt(*_: object) -> None:
         raise KeyboardInterrupt
 
-    monkeypatch.setattr(reference, "cyclic_sccs", interrupt)
+    monkeypatch.setattr(protocol_cycles, "cyclic_sccs", interrupt)
     exploration = explore(counter(3, TERMINATES))
     assert exploration.interrupted
     assert isinstance(partial_verdicts(exploration, TERMINATES.name)[0], Unknown)

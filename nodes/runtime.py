@@ -67,6 +67,10 @@ class Runtime:
         """Return what traces show of an opaque node."""
         return node
 
+    def stored_name(self, name: str) -> str:
+        """Return the name that states have for a definition, given its "module:qualname"."""
+        return name
+
     def subclass(self, base: type[T]) -> type[T]:
         """Return the class that does the job of `base` in a network with such nodes.
 

@@ -17,6 +17,14 @@ from .runtime.refusals import REFUSED_FUNCTIONS
 from .runtime.time_functions import TIME_STUBS
 
 T = TypeVar("T")
+# A program's state names the classes of its loop and sockets, with their modules. So these names
+# enter the digests in stored traces, and decide the order of a step's outcomes. They must stay as
+# release 0.3 had them. The first prefix that matches applies.
+STORED_MODULES = (
+    ("roamcheck.programs.runtime.clock_readings:", "roamcheck.nodes.programs.readings:"),
+    ("roamcheck.programs.runtime.", "roamcheck.nodes.programs."),
+    ("roamcheck.programs.", "roamcheck.nodes.programs."),
+)
 
 
 class ProgramRuntime(Runtime):
@@ -41,6 +49,12 @@ class ProgramRuntime(Runtime):
 
     def outline(self, node: object) -> object:
         return outline(node)
+
+    def stored_name(self, name: str) -> str:
+        for current, stored in STORED_MODULES:
+            if name.startswith(current):
+                return stored + name.removeprefix(current)
+        return name
 
     def subclass(self, base: type[T]) -> type[T]:
         return subclasses().get(base, base)

@@ -31,7 +31,7 @@ from roamcheck.nodes.analysis.origins import (
     module_origin,
 )
 from roamcheck.nodes.class_node import Node
-from roamcheck.nodes.runtime import Hashes, Reader, Runtime
+from roamcheck.nodes.runtime import PLAIN_RUNTIME, Hashes, Reader, Runtime
 from roamcheck.nodes.values.identity import SCALARS, canonical, is_standard
 
 from .class_layout import ClassLayout, class_layout, is_native, reader_layout
@@ -69,6 +69,7 @@ class References:
         self.readers: dict[type, Reader] = {}  # those of the node classes among the roots
         self.hashes: Hashes | None = None  # likewise
         self.uncollected: Callable[[], AbstractContextManager[None]] = nullcontext  # likewise
+        self._stored_name = PLAIN_RUNTIME.stored_name  # likewise
         self.local_names: set[str] = set()
         self.is_searching = False  # if so, which constants are added depends on the process
         self._uses: Counter[str] = Counter()  # how many namesakes each name has had
@@ -173,7 +174,8 @@ class References:
 
     def _add_importable(self, constants: Iterable[tuple[str, object]]) -> None:
         """Hold by reference constants whose names any process can look up."""
-        for name, instance in constants:
+        for path, instance in constants:
+            name = self._stored_name(path)
             self.objects[name] = instance
             self.constants.setdefault(id(instance), (REFERENCE, name))
 
@@ -185,6 +187,9 @@ class References:
                 label = path.rpartition("/")[2]
                 self.add_constant(label if label.isidentifier() else "sentinel", item)
         items = [item for _, item in walk if isinstance(item, (*DEFINITIONS, ModuleType))]
+        for item in items:
+            if isinstance(item, type) and issubclass(item, Node):
+                self._add_runtime(item.__runtime__)
         for item in items:
             is_own = is_user_code(item)
             # A class that was created dynamically claims to belong to one of these modules.
@@ -199,14 +204,12 @@ class References:
             if isinstance(item, FunctionType) and item.__globals__.get("__name__") in self._aliases:
                 self._namespaces[id(item.__globals__)] = item.__globals__
                 self._add_code("", item.__code__, item.__globals__)
-        for item in items:
-            if isinstance(item, type) and issubclass(item, Node):
-                self._add_runtime(item.__runtime__)
 
     def _add_runtime(self, runtime: Runtime) -> None:
         self.readers.update(runtime.readers)
         if runtime.is_opaque:
             self.uncollected = runtime.uncollected
+            self._stored_name = runtime.stored_name
         if self.hashes is None and runtime.hashes is not None:
             self.hashes = runtime.hashes(self)
 
@@ -268,9 +271,10 @@ class References:
     def _define(self, name: str, item: object) -> Term:
         """Return the term of a part of the program, naming it if it is new."""
         if id(item) not in self.terms:
+            stored = self._stored_name(name)
             if ":" in name and (owner := self._find(name)) is not None:
-                self.objects.setdefault(name, owner)  # the importable namesake has no number
-            self.terms[id(item)] = REFERENCE, self._register(name, item)
+                self.objects.setdefault(stored, owner)  # the importable namesake has no number
+            self.terms[id(item)] = REFERENCE, self._register(stored, item)
         return self.terms[id(item)]
 
     def _register(self, name: str, item: object) -> str:

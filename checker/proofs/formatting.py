@@ -12,10 +12,10 @@ from roamcheck.spec.messages import describe
 
 from .induction import LinkCounterexample, StepCounterexample
 from .prover import ALL_STRENGTHENINGS, EXCLUSIONS, Proof, scope_of
+from .transfer import UnboundedProof
 from .unbounded.example import SUMMARY, example_run
 from .unbounded.invariant import INVARIANT, name_of
 from .unbounded.theorems import ASSUMPTIONS
-from .unbounded.transfer import UnboundedProof
 from .witness import NoWitness, Witness
 
 

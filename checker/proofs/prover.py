@@ -47,8 +47,8 @@ from .induction import (
 )
 from .next_hops import NO_HOP_CYCLE
 from .symbolic import Oracle
+from .transfer import ONLY_CHECKED, Transfer, UnboundedProof, why_outside_assumptions
 from .unbounded.theorems import THEOREMS
-from .unbounded.transfer import ONLY_CHECKED, Transfer, UnboundedProof, why_outside_assumptions
 from .universe import SCOPE, Universe, universes
 from .witness import NoWitness, Witness, find_witness
 

@@ -4,8 +4,7 @@ import json
 
 import pytest
 
-from roamcheck.checker.proofs import arrow_links, next_hops, prover, witness
-from roamcheck.checker.proofs.unbounded import transfer
+from roamcheck.checker.proofs import arrow_links, next_hops, prover, transfer, witness
 from roamcheck.checker.proofs.unbounded.refinement_check import Refinement
 from roamcheck.spec.repaired import mftr_alg2_events
 from support.commands import roamcheck

@@ -8,8 +8,8 @@ from itertools import combinations, product
 import pytest
 import z3
 
-from roamcheck.checker.proofs import witness
-from roamcheck.checker.proofs.unbounded import protocol, transfer
+from roamcheck.checker.proofs import transfer, witness
+from roamcheck.checker.proofs.unbounded import protocol
 from roamcheck.checker.proofs.unbounded.example import BROKERS, example_run, pending
 from roamcheck.checker.proofs.unbounded.invariant import broken_conjuncts, has_number
 from roamcheck.checker.proofs.unbounded.obligations import decide

@@ -11,16 +11,16 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import cached_property
 
-from roamcheck.checker.proofs.witness import NoWitness, Witness, find_witnesses
 from roamcheck.checker.pubsub.solver import Undecided
 from roamcheck.checker.pubsub.variants.variant import Variant
 from roamcheck.nodes.violation import Violation
 from roamcheck.spec.readings import REPAIRED, Readings
 
-from .obligations import discharge
-from .refinement_check import Refinement, check_refinement
-from .scenarios import why_too_faulty
-from .theorems import THEOREMS, Lemma, Theorem, induction
+from .unbounded.obligations import discharge
+from .unbounded.refinement_check import Refinement, check_refinement
+from .unbounded.scenarios import why_too_faulty
+from .unbounded.theorems import THEOREMS, Lemma, Theorem, induction
+from .witness import NoWitness, Witness, find_witnesses
 
 ONLY_CHECKED = "no proof covers changed handlers; only checked"
 

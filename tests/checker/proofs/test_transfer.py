@@ -4,8 +4,8 @@ import json
 
 import pytest
 
-from roamcheck.checker.proofs import arrow_links, witness
-from roamcheck.checker.proofs.unbounded import refinement_check, transfer
+from roamcheck.checker.proofs import arrow_links, transfer, witness
+from roamcheck.checker.proofs.unbounded import refinement_check
 from roamcheck.checker.proofs.unbounded.theorems import ASSUMPTIONS, THEOREMS
 from roamcheck.checker.pubsub.scenario_files import load_scenario
 from support.commands import roamcheck

@@ -26,7 +26,6 @@ from roamcheck.checker.core.verdicts.verdict import ExitCode
 from roamcheck.checker.core.wording.display import display_violation
 from roamcheck.nodes.errors import ReplayMismatch, UsageError
 from roamcheck.nodes.quoting import printable
-from roamcheck.spec.messages import describe
 
 from .interactive_replay import Session
 
@@ -183,6 +182,8 @@ def print_recording(
     successfully. `form` is the value of `--to`, and `lines` receives each step as JSON.
     """
     header = recording.header
+    from roamcheck.spec.messages import describe  # only a scenario's trace gets here
+
     text = [f"{system.name}: {header.length} recorded steps"]
     for step in recording.steps:
         record = export.step_record(

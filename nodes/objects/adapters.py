@@ -30,6 +30,8 @@ from struct import Struct, calcsize
 from types import FrameType
 from typing import Any
 
+from roamcheck.nodes.values.adapters import read_only_array
+
 from .forms import MAPPING, NATIVE, OBJECT, OPAQUE, SEQUENCE, SET, UnsupportedState
 from .hash_tables import CHANGED_KEY, has_current_hashes
 from .interpreter import (
@@ -363,14 +365,6 @@ def read_reduced(base: Any, value: Any) -> Iterable[Any]:
     if base.__name__ == "ndarray" and not isinstance(value.base, bytes | None):
         return *content, value.base, buffer_offset(value, value.base), value.strides
     return content
-
-
-def read_only_array(constructor: Callable[..., Any], arguments: Any, state: Any) -> Any:
-    """Rebuild a NumPy array from its pickled parts, and forbid writing to it."""
-    value = constructor(*arguments)
-    value.__setstate__(state)
-    value.flags.writeable = False
-    return value
 
 
 def without_deprecation(base: type) -> AbstractContextManager[None]:

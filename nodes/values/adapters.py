@@ -1,0 +1,14 @@
+"""The functions that frozen objects name. Stored digests include this module's path."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import Any
+
+
+def read_only_array(constructor: Callable[..., Any], arguments: Any, state: Any) -> Any:
+    """Rebuild a NumPy array from its pickled parts, and forbid writing to it."""
+    value = constructor(*arguments)
+    value.__setstate__(state)
+    value.flags.writeable = False
+    return value

@@ -1,6 +1,6 @@
 """Turn a target into a `System`. This is the only module that tells the kinds of input apart.
 
-The code for scenarios is imported on demand, which shortens the start-up for Python models.
+The code for scenarios and stored traces is imported on demand, which shortens the start-up.
 """
 
 from __future__ import annotations
@@ -12,7 +12,6 @@ from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, TypeAlias, TypedDict, Unpack
 
-from roamcheck.checker.core.results.recorded import replay_recording
 from roamcheck.model import formats
 from roamcheck.model.network import ALL, Network
 from roamcheck.model.worlds import WORLDS
@@ -22,26 +21,18 @@ from roamcheck.nodes.errors import UsageError
 from .core.loading.factories import as_params
 from .core.loading.projects import FILE_TARGET
 from .core.networks import system as networks
-from .core.networks.loading import (
-    LocatedTarget,
-    is_edited,
-    load_network,
-    load_network_recording,
-    without_unset,
-)
+from .core.networks.loading import LocatedTarget, load_network, without_unset
 from .core.networks.system import NetworkSystem
 from .core.storage.files import FileError, exists, read_text
-from .core.storage.manifests import read_manifest
 from .core.support.options import require_integer, require_known
 from .core.system.system import System
-from .core.traces import network_reader
 from .core.traces.folder import read_header
-from .core.traces.recording import Recording
 from .core.traces.trace import Trace
 
 if TYPE_CHECKING:
     from roamcheck.model.scenario import Scenario
 
+    from .core.traces.recording import Recording
     from .pubsub.config import ScenarioConfig
     from .pubsub.trace_format import Header
     from .pubsub.variants.variant import ProtocolChoice
@@ -217,6 +208,9 @@ def load_recording(
 
     A trace of a TOML scenario contains the scenario.
     """
+    from .core.networks.recordings import load_network_recording
+    from .core.traces import network_reader
+
     if protocol is not None and (is_python(target) or isinstance(target, NetworkSystem)):
         raise UsageError("--protocol applies only to a scenario's trace, which needs no --model")
     text = read_text(path)
@@ -286,6 +280,10 @@ def system_for_scenario_trace(path: str, config: ScenarioConfig, target: Target 
 
 def replay_loaded(system: System, recording: Recording) -> Trace:
     """Replay the result of `load_recording`, with a warning if the model has been edited."""
+    from .core.networks.recordings import is_edited
+    from .core.results.recorded import replay_recording
+    from .core.traces import network_reader
+
     trace = replay_recording(system, recording)
     if isinstance(recording, network_reader.NetworkRecording):
         if is_edited(system, recording):
@@ -298,6 +296,8 @@ def replay_loaded(system: System, recording: Recording) -> Trace:
 
 def protocol_change(system: System, recording: Recording) -> str | None:
     """Return how the algorithms differ from those that recorded a scenario's trace, if they do."""
+    from .core.traces import network_reader
+
     if isinstance(recording, network_reader.NetworkRecording):
         return None
     from .pubsub.system import ScenarioSystem
@@ -313,6 +313,8 @@ def load_for_logs(folder: Path, target: Target | None = None, **options: Any) ->
 
     Reading logs never runs code, so the logs of a network need their `target`.
     """
+    from .core.storage.manifests import read_manifest
+
     if not folder.is_dir():
         raise FileError(f"{folder}: not a folder; expected a folder with one NAME.ndjson per node")
     if isinstance(target, System) and target.world != "real":

@@ -31,7 +31,6 @@ from roamcheck.app.options import (
 from roamcheck.app.results import Reporter
 from roamcheck.checker import loader
 from roamcheck.checker.core.check import check_system
-from roamcheck.checker.core.checkpoints import checkpoint_file
 from roamcheck.checker.core.results.result import Result
 from roamcheck.checker.core.storage.files import FileError
 from roamcheck.checker.core.support.options import ENGINES, EngineOptions
@@ -376,6 +375,8 @@ def warn_if_stopped(target: str, result: Result, options: EngineOptions) -> None
     ended_by_exception = result.failure and not is_past_failures
     ended_by_first = options.first and result.exit_code is ExitCode.VIOLATED
     if result.stats.stopped is not None and not (ended_by_exception or ended_by_first):
+        from roamcheck.checker.core.checkpoints import checkpoint_file
+
         why = result.stats.stopped.removeprefix("the search did not finish").lstrip(": ")
         hint = "; --resume continues from the last level" if checkpoint_file(options) else ""
         detail = f": {why}" if why else ""

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from contextlib import suppress
+from contextlib import AbstractContextManager, nullcontext, suppress
 from dataclasses import dataclass, field, replace
 from functools import partial
 from time import monotonic
@@ -12,7 +12,7 @@ from roamcheck.model.compiler.faults.ticks import Scale
 from roamcheck.model.interface import Model
 from roamcheck.nodes.errors import RebuildModel, RoamcheckError
 
-from . import checkpoints, dispatch
+from . import dispatch
 from .diagnosis.run import Diagnostician, with_note
 from .dispatch import TABLED, Engine, Observer
 from .engines.memoized.engine import MemoizedSearch
@@ -150,12 +150,15 @@ class Check:
 
     def run(self) -> Result:
         """Return the result. Whatever ends a later attempt, the traces found so far are kept."""
-        checkpoints.prepare_checkpoint(self.builder, self.options, self.engine.is_local)
-        attempt = checkpoints.discarded_on_rebuild(self.options)(self.attempt)
-        with (
-            checkpoints.lock_checkpoint(self.options),
-            self.engine.running(self.builder, self.options),
-        ):
+        attempt = self.attempt
+        lock: AbstractContextManager[None] = nullcontext()
+        if self.options.checkpoint is not None:
+            from . import checkpoints
+
+            checkpoints.prepare_checkpoint(self.builder, self.options, self.engine.is_local)
+            attempt = checkpoints.discarded_on_rebuild(self.options)(attempt)
+            lock = checkpoints.lock_checkpoint(self.options)
+        with lock, self.engine.running(self.builder, self.options):
             self.began = monotonic()
             try:
                 return self.refinement.completed(self.builder.with_model(attempt))

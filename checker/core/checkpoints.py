@@ -6,18 +6,16 @@ import logging
 from collections.abc import Iterator
 from contextlib import AbstractContextManager, contextmanager, nullcontext, suppress
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from roamcheck.model.interface import Model
 from roamcheck.nodes.errors import RebuildModel, UsageError
 
 from .storage.files import FileError
+from .storage.scratch import exclusive
 from .storage.sources import version
 from .support.options import EngineOptions
 from .system.system import ModelBuilder
-
-if TYPE_CHECKING:
-    pass
 
 LOG = logging.getLogger("roamcheck")
 BRANCHING = "branch limits"
@@ -89,10 +87,9 @@ def prepare_checkpoint(builder: ModelBuilder, options: EngineOptions, is_local: 
 
 def lock_checkpoint(options: EngineOptions) -> AbstractContextManager[None]:
     """Keep other searches out of the checkpoint folder. Raises FileError if it is in use."""
-    if options.checkpoint is None or "://" in str(options.checkpoint):  # a URI is no folder
+    assert options.checkpoint is not None
+    if "://" in str(options.checkpoint):  # a URI is no folder
         return nullcontext()
-    from .storage.scratch import exclusive
-
     return exclusive(Path(options.checkpoint))
 
 

@@ -14,7 +14,6 @@ from typing import ClassVar, TypeAlias
 from roamcheck.model.interface import Model, PropertyKind
 from roamcheck.nodes.errors import UsageError
 
-from .checkpoints import checkpoint_inputs
 from .engines import auto
 from .search import reference
 from .search.context import SearchContext
@@ -104,6 +103,7 @@ class TabledEngine(Engine):
                     raise UsageError(problem)
                 LOG.warning("warning: %s", problem)
         elif options.checkpoint is not None:
+            from .checkpoints import checkpoint_inputs
             from .engines.compiled.checkpoint import Checkpoint  # loads numpy
             from .networks.observations import Observations
 

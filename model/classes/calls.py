@@ -17,7 +17,7 @@ from traceback import clear_frames, walk_tb
 from typing import Any, NamedTuple, TypeVar
 
 from roamcheck.nodes.analysis.origins import OWN_PROGRAMS
-from roamcheck.nodes.analysis.set_usage import Usage
+from roamcheck.nodes.analysis.usage import Usage
 from roamcheck.nodes.class_node import (
     CONSTRUCTION,
     Effects,

@@ -24,7 +24,7 @@ from functools import cached_property, partial
 from typing import Any, NamedTuple
 
 from roamcheck.model.compiler.channels import sort_key
-from roamcheck.nodes.analysis.set_usage import Usage
+from roamcheck.nodes.analysis.usage import Usage
 from roamcheck.nodes.class_node import Node, allocate, has_handler
 from roamcheck.nodes.errors import ModelError
 from roamcheck.nodes.guards.trial import Record

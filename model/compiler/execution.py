@@ -23,7 +23,6 @@ from roamcheck.nodes.recording import LINK_DOWN, RECEIVER_DOWN, blocked_by
 from roamcheck.nodes.sends import Raised, ResetTimer, Send
 
 from .channels import is_overdue, payload
-from .dialling import make_requests, parts_of, serve
 from .layout import HALF_OPEN, ORIGIN, Channel, NodeLayout, SlotName
 from .validation import require_node
 
@@ -197,6 +196,8 @@ class StepExecution:
 
     def request_links(self, node: str, dials: Sequence[Open | Close]) -> None:
         """Queue the `Open` and `Close` requests of one handler call, if there are any."""
+        from .dialling import make_requests
+
         if not dials:
             return
         for dial in dials:
@@ -356,6 +357,8 @@ class StepExecution:
 
     def serve_request(self, node: str) -> Iterator[Outcome | Disabled]:
         """Yield the outcomes of serving the node's first `Close` and `Open` request."""
+        from .dialling import parts_of, serve
+
         requests = ("wish", node, "")
         queue = self.values[requests]
         # Part 1 of a request lists the peers to open.

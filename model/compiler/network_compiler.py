@@ -8,10 +8,10 @@ A network thus pays only for the slots and steps that it uses.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import replace
 from functools import cache, cached_property, partial
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from roamcheck.model.interface import (
     Disabled,
@@ -40,15 +40,16 @@ from roamcheck.nodes.values.set_order import SkippedOrders
 
 from .branching import EffectCache
 from .budget import BudgetCost, depends_on_fairness
-from .dialling import Queue, peers_of
 from .execution import Outcome, StepExecution
 from .faults.base import Fault
 from .faults.registry import used_faults
-from .layout import BUDGET, Accesses, without_origin
+from .layout import BUDGET, Accesses, SlotName, without_origin
 from .moves import action_steps, apply_move, move_accesses, move_label, move_outcomes
 from .network_layout import NetworkLayout
-from .start_orders import StartOrders
 from .steps import Act, SlotValues, StepFactory
+
+if TYPE_CHECKING:
+    from .dialling import Queue
 
 
 class NetworkCompiler(NetworkLayout):
@@ -138,13 +139,17 @@ class NetworkCompiler(NetworkLayout):
         yield from self.move_steps()
         for channel in self.channels:
             if self.losses.limit(*channel):
-                yield from self.factory.lose(channel, self.losses.cost(*channel))
+                from .faults.losses import lose
+
+                yield from lose(self.factory, channel, self.losses.cost(*channel))
             # If delivered messages stay on their channel, plain delivery already repeats them.
             if self.duplicates.limit(*channel) and not self.factory.keeps_messages(channel):
                 cost = self.duplicates.cost(*channel)
                 yield from self.factory.deliver(channel, duplicate=True, cost=cost)
                 if self.losses.is_random and self.losses.limit(*channel):
-                    yield from self.factory.lose_duplicate(channel, cost)
+                    from .faults.losses import lose_duplicate
+
+                    yield from lose_duplicate(self.factory, channel, cost)
         for fault in self.faults:
             yield from fault.steps(self.factory)
 
@@ -179,6 +184,8 @@ class NetworkCompiler(NetworkLayout):
         The step reads the whole queue: whether a new request is dropped depends on what is pending,
         so serving does not commute with appending as it does on a channel.
         """
+        from .dialling import peers_of
+
         requests = ("wish", node, "")
         idle = Disabled(f"{node} has a pending Open or Close")
 
@@ -330,19 +337,17 @@ class NetworkCompiler(NetworkLayout):
 
         The origin is the slot that records which initial nodes a restart returns to.
         """
-        configurations = [StartOrders(self, slots) for slots in self.states_before_start()]
         seen = set()
         repeats = []
         reordered = []
-        for orders in configurations:
-            listed = [*map(self.started_state, orders.run(()))]
-            others = [*map(self.started_state, orders.other_branches())]
+        for slots in [*self.states_before_start()]:
+            listed = [*map(self.started_state, self.begin_step(slots).start([*self.nodes]))]
+            others = [*map(self.started_state, self.reordered_starts(slots))]
             if not listed and not others:
                 raise ModelError(
                     "start() sends over a synchronous link to a node that returns LATER, so the"
                     " network cannot start; accept the message, or use an ordinary link"
                 )
-            self.has_sampled_starts |= orders.is_sampled
             reordered += others
             for state in listed:
                 key = identity(without_origin(state))
@@ -353,6 +358,15 @@ class NetworkCompiler(NetworkLayout):
                     yield state
         yield from repeats
         yield from reordered
+
+    def reordered_starts(self, slots: Mapping[SlotName, Any]) -> Iterator[StepExecution]:
+        """Yield a branch for each result of starting the nodes that the listed order lacks."""
+        if self.observers or self.policy.synchronous:  # nothing else can tell the order
+            from .start_orders import StartOrders
+
+            orders = StartOrders(self, slots)
+            yield from orders.other_branches()
+            self.has_sampled_starts |= orders.is_sampled
 
     def started_state(self, branch: StepExecution) -> tuple[Value, ...]:
         """Return the state after a branch in which all nodes have started."""

@@ -50,7 +50,6 @@ from roamcheck.nodes.values.set_order import call_order_free
 
 from .budget import FaultBudget, NetworkBudget, keyword_of
 from .channels import append_distinct, append_unordered
-from .dialling import enqueue
 from .execution import StepExecution
 from .guards import NetworkGuards
 from .layout import (
@@ -618,6 +617,8 @@ class NetworkLayout(NodeLayout):
         elif name in self.channels and name in self.policy.set_channels:
             append = partial(append_distinct, append_unordered)
         elif has_tag(name, "wish"):
+            from .dialling import enqueue
+
             append = partial(enqueue, connections=self.connections)
         for fault in self.faults:
             append = fault.append_function(name, append)

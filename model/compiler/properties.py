@@ -16,21 +16,17 @@ from operator import is_
 from typing import TYPE_CHECKING, Any
 
 from roamcheck.model.interface import Predicate, Property, PropertyKind
-from roamcheck.model.network import Net, Network
+from roamcheck.model.network import Network
 from roamcheck.model.text import stable_str
 from roamcheck.nodes.analysis.field_reads import node_reads
-from roamcheck.nodes.analysis.none_results import none_is_success, uses_assert
 from roamcheck.nodes.class_node import NO_EXCEPTION, Node
 from roamcheck.nodes.errors import ModelError
 from roamcheck.nodes.mutation import warn
-from roamcheck.nodes.snapshot import PropertyCall, Snapshot, node_class, unpack
-from roamcheck.nodes.values.set_order import convert_sets, decisive_result, property_view
-from roamcheck.nodes.values.sets import CHOICE_SETS, SetView
+from roamcheck.nodes.snapshot import PropertyCall, Snapshot, node_class
+from roamcheck.nodes.values.set_order import decisive_result, property_view
 from roamcheck.nodes.violation import Violation
 
 from .bounds import OUTSIDE_CONSTRAINT
-from .channels import payload
-from .layout import has_tag
 from .network_compiler import NetworkCompiler
 from .network_layout import Pairing, is_history
 from .projections import PropertyReads
@@ -392,6 +388,8 @@ def make_predicate(
     slots = {name: compiler.slot[node] for name, node in bindings.items() if name != "net"}
 
     takes_net = "net" in bindings
+    if takes_net:
+        from .lazy_net import LazyNet
 
     def bind(values: tuple[Any, ...]) -> dict[str, Any]:
         if not takes_net:
@@ -446,11 +444,6 @@ def call_in_any_order(
     return decisive_result(partial(call, views), seeks_true) if has_sets else call(views)
 
 
-def with_views(name: str, node: Any) -> Any:
-    """Return a node whose set orders can be chosen. The copy of a class node is one already."""
-    return node if isinstance(node, Node) else property_view(name, node)
-
-
 def call_on_copies(
     call: PropertyCall, identity: NodeIdentity, bindings: dict[str, str], arguments: dict[str, Any]
 ) -> bool | str:
@@ -459,7 +452,7 @@ def call_on_copies(
     def call_showing(show: Show) -> bool | str:
         return call(
             {
-                name: LazyNet.from_state(value.compiler, value.values, show)
+                name: value.from_state(value.compiler, value.values, show)
                 if name == "net"
                 else show(bindings[name], value)
                 for name, value in arguments.items()
@@ -485,6 +478,8 @@ def call_property(
         if net is not None and net.interruption is not None:
             raise net.interruption
     if not isinstance(result, RESULT_TYPES):
+        from roamcheck.nodes.analysis.none_results import none_is_success, uses_assert
+
         # A property passes by returning None if its assertions have the last word.
         function = getattr(func, "func", func)
         may_pass = result is None and property_kind is not None
@@ -534,89 +529,3 @@ def description(func: Any) -> str:
     function = getattr(func, "func", func)
     text = function.__doc__ or function.__name__.replace("_", " ")
     return str(text).strip().splitlines()[0]
-
-
-class LazyNet(Net):
-    """A `Net` that computes each attribute on first use, so that unused slots are not read.
-
-    Computing one may raise, for example RebuildModel, inside the property's own `try`.
-    `interruption` keeps that exception, so that the caller can raise it again.
-    """
-
-    __slots__ = ("compiler", "interruption", "show", "values")
-    interruption: Exception | None
-    compiler: NetworkCompiler
-    values: Sequence[Any]
-    show: Show | None  # replaces frozen nodes by copies
-
-    @classmethod
-    def from_state(
-        cls, compiler: NetworkCompiler, values: Sequence[Any], show: Show | None = None
-    ) -> LazyNet:
-        net = object.__new__(cls)
-        object.__setattr__(net, "compiler", compiler)
-        object.__setattr__(net, "values", values)
-        object.__setattr__(net, "show", show)
-        object.__setattr__(net, "interruption", None)
-        return net
-
-    def __getattr__(self, name: str) -> Any:
-        if name not in NET_ATTRIBUTES:
-            raise AttributeError(f"net has no attribute {name!r}, only {', '.join(NET_ATTRIBUTES)}")
-        try:
-            value: Any = NET_ATTRIBUTES[name](self.compiler, self.values)
-        except Exception as error:
-            object.__setattr__(self, "interruption", error)
-            raise
-        if name == "nodes" and self.show is not None:
-            value = {key: self.show(key, node) for key, node in value.items()}
-        object.__setattr__(self, name, value)
-        return value
-
-
-def nodes(compiler: NetworkCompiler, values: Sequence[Any]) -> dict[str, Any]:
-    return {
-        name: with_views(name, compiler.objects.view(values[slot].node))
-        for slot, name in enumerate(compiler.nodes)
-    }
-
-
-def links(compiler: NetworkCompiler, values: Sequence[Any]) -> frozenset[tuple[str, str]]:
-    """Return the pairs (a, b) in which a believes that its link to b is up."""
-    states = [(name, values[slot]) for slot, name in enumerate(compiler.nodes)]
-    pairs = ((name, other) for name, state in states for other in state.links if name != other)
-    return SetView(pairs)  # type: ignore[no-any-return]
-
-
-def down(compiler: NetworkCompiler, values: Sequence[Any]) -> frozenset[str]:
-    """Return the crashed nodes."""
-    names = (name for slot, name in enumerate(compiler.nodes) if not values[slot].up)
-    return SetView(names)  # type: ignore[no-any-return]
-
-
-def in_flight(compiler: NetworkCompiler, values: Sequence[Any]) -> tuple[tuple[str, str, Any], ...]:
-    """Return the messages in flight, as (sender, receiver, message)."""
-    # Forces a rebuild if delivered messages stay on channels, where they would seem in flight.
-    compiler.observe_channels()
-    compiler.has_shown_in_flight = True
-    slot = compiler.slot
-    # The slot ("ended", u, v) lists TCP connections that have ended with messages still to read.
-    queues = [
-        (name[1:], ended.messages)
-        for name in compiler.fault_slots
-        if has_tag(name, "ended")
-        for ended in values[slot[name]]
-    ]
-    queues += [(channel, values[slot[channel]]) for channel in compiler.channels]
-    queues += [(channel, values[slot[name]]) for name, channel in compiler.further_lanes.items()]
-    # Strip each item's deadlines, and restore the message as it was sent.
-    return tuple(
-        [
-            (u, v, convert_sets(unpack(payload(item)), CHOICE_SETS))
-            for (u, v), items in queues
-            for item in items
-        ]
-    )
-
-
-NET_ATTRIBUTES = {getter.__name__: getter for getter in (nodes, links, down, in_flight)}

@@ -29,13 +29,13 @@ from roamcheck.model.network import (
     PermanentReason,
 )
 from roamcheck.nodes.learned import NOTHING_LEARNED, Learned, grown
-from roamcheck.nodes.recording import DUPLICATED, LINK_DOWN, LOST, RECEIVER_DOWN
-from roamcheck.nodes.values.identity import ExactTuple, distinct, is_same, memoize
+from roamcheck.nodes.recording import DUPLICATED, LINK_DOWN, RECEIVER_DOWN
+from roamcheck.nodes.values.identity import ExactTuple, distinct, memoize
 
 from .branching import NO_DEFERRAL, EffectCache, NodeAction, Outcomes
 from .branching import Act as Act
 from .branching import SlotValues as SlotValues
-from .channels import Arrival, Removal, is_ready, payload
+from .channels import Arrival, Removal
 from .execution import Outcome, StepExecution
 from .layout import (
     BUDGET,
@@ -296,92 +296,6 @@ class StepFactory:
             branches = execution.call_branching(v, "receive", u, message, connection=connection)
         outcomes = [after.outcome(fairness_key, is_urgent) for after in branches]
         return outcomes or (self.deferral(v, "receive"),)
-
-    def lose(self, channel: Channel, cost: Cost | None) -> Iterator[Step]:
-        """Yield the steps that lose a message; with `return_lost`, its sender gets it back.
-
-        `cost` charges the loss budget, and is None if that is unlimited. Nothing is lost while the
-        link is down unnoticed (HALF_OPEN). In `report_loss`, `rest` holds a FIFO channel's new
-        value and `removals` the `Removal` to append to an unordered one.
-        """
-        u, v = channel
-        is_reported = self.policy.reports_losses
-        link_is_down = Disabled(f"the link between {u} and {v} is up")
-        is_empty = Disabled(nonempty_guard(channel))
-
-        def report_loss(
-            slots: SlotValues, item: Any, rest: SlotValues, removals: SlotValues
-        ) -> list[Outcome]:
-            if not is_ready(item):  # in timed mode, its minimum latency has not passed
-                return []
-            self.layout.on_disturbed(LOST, u, v)
-            message = payload(item)
-            if not is_reported and not self.layout.faults:  # nothing reacts to the loss
-                # The message is the fairness key, and no handler is called.
-                return [Outcome({**slots, **rest}, removals, message, [])]
-            execution = self.layout.begin_step(slots)
-            execution.values |= rest
-            execution.appended |= removals
-            if is_reported:
-                execution.call(u, "returned", v, message)
-            return [after.outcome(message) for after in execution.deliver_synchronous()]
-
-        def lose_from_fifo(slots: SlotValues, _: Any) -> Iterator[Outcome | Disabled]:
-            messages = slots[channel]
-            if not messages or slots.get((HALF_OPEN, u, v)):
-                yield link_is_down if messages else is_empty
-                return
-            for k, message in enumerate(messages):
-                # Losing either of two equal neighbours gives the same state.
-                if k == 0 or not is_same(message, messages[k - 1]):
-                    rest = messages[:k] + messages[k + 1 :]
-                    yield from report_loss(slots, message, {channel: rest}, {})
-
-        def lose_head(slots: SlotValues, head: Any) -> Sequence[Outcome | Disabled]:
-            if slots.get((HALF_OPEN, u, v)):
-                return [link_is_down]
-            return report_loss(slots, head, {}, {})
-
-        def lose_from_unordered(slots: SlotValues, message: Any) -> Iterator[Outcome | Disabled]:
-            if slots.get((HALF_OPEN, u, v)):
-                yield link_is_down
-            else:
-                yield from report_loss(slots, message, {}, {channel: [Removal(message)]})
-
-        reads, appends = self.layout.handler_accesses(u) if is_reported else ([], [])
-        accesses = ([(HALF_OPEN, u, v), *reads], appends)
-        ends = (("from", u), ("to", v))
-        if self.policy.is_fifo and self.policy.has_random_losses:
-            yield from self.make_steps(
-                "lose", ends, StepKind.LOSS, lose_head, accesses, takes=channel
-            )
-        elif self.policy.is_fifo:
-            accesses = [channel, *accesses[0]], appends
-            yield from self.make_steps(
-                "lose", ends, StepKind.LOSS, lose_from_fifo, accesses, cost=cost
-            )
-        else:
-            yield from self.steps_per_message(
-                channel,
-                "lose",
-                StepKind.LOSS,
-                lose_from_unordered,
-                accesses=accesses,
-                serves=None,
-                cost=cost,
-            )
-
-    def lose_duplicate(self, channel: Channel, cost: Cost | None) -> Iterator[Step]:
-        """Yield the steps in which a duplicate is made and lost, which only spends the budget."""
-        return self.steps_per_message(
-            channel,
-            "lose duplicate",
-            StepKind.LOSS,
-            lambda slots, _: [Outcome(slots, {})],
-            accesses=([], []),
-            serves=None,
-            cost=cost,
-        )
 
     def steps_per_message(
         self,

@@ -14,7 +14,6 @@ import linecache
 import logging
 from collections.abc import Iterator, Sequence
 from dis import get_instructions, opmap
-from enum import Enum, auto
 from functools import lru_cache
 from itertools import islice, pairwise
 from types import CodeType, FrameType
@@ -23,6 +22,7 @@ from typing import Any, NamedTuple
 from .origins import Origin, origin_of
 from .plain_values import SCALARS, Evaluator, plain, shallow
 from .syntax_trees import Def, parse
+from .usage import Usage
 
 GET_ITER = opmap["GET_ITER"]
 OPERATIONS = (opmap["BINARY_OP"], opmap["COMPARE_OP"])
@@ -37,14 +37,6 @@ MUTATORS = (
     | {"send", "broadcast", "note", "open", "close", "set_timer", "cancel_timer"}
 )
 Comprehension = ast.GeneratorExp | ast.ListComp | ast.SetComp
-
-
-class Usage(Enum):
-    FREE = auto()  # such as sorted(members): the order cannot matter
-    FOLD = auto()  # an aggregate whose values are unknown, or a loop that searches or counts
-    BROADCAST = auto()  # builds one (member, message) pair per member
-    SENDING = auto()  # any other loop that only sends to its member, or only yields
-    UNKNOWN = auto()
 
 
 class Aggregate(NamedTuple):

@@ -22,7 +22,6 @@ from typing import Any, TypeAlias
 from roamcheck.nodes.analysis.origins import Origin, module_origin, origin_of
 from roamcheck.nodes.analysis.set_usage import (
     SET_OPERATORS,
-    Usage,
     called_name,
     classify_loop,
     has_effects,
@@ -31,6 +30,7 @@ from roamcheck.nodes.analysis.set_usage import (
     stored_names,
 )
 from roamcheck.nodes.analysis.syntax_trees import Def, Function, callable_name
+from roamcheck.nodes.analysis.usage import Usage
 from roamcheck.nodes.values.sets import PLAIN_SETS
 
 from .reachability import Scan, defaults

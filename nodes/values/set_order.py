@@ -13,7 +13,7 @@ from functools import partial
 from typing import Any, Generic, NamedTuple, TypeVar
 
 from roamcheck.nodes.analysis.origins import format_places
-from roamcheck.nodes.analysis.set_usage import Usage
+from roamcheck.nodes.analysis.usage import Usage
 from roamcheck.nodes.class_caches import on_forget
 from roamcheck.nodes.errors import ModelError
 

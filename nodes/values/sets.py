@@ -20,7 +20,7 @@ from types import FrameType
 from typing import Any, TypeVar
 
 from roamcheck.nodes.analysis.origins import location, origin_of
-from roamcheck.nodes.analysis.set_usage import Usage, is_only_displayed, usage_in
+from roamcheck.nodes.analysis.usage import Usage
 from roamcheck.nodes.per_thread import PerThread
 
 from .identity import encoders, identity
@@ -88,7 +88,7 @@ class SetOrders(ABC):
         members.sort(key=None if kinds in ({int}, {str}) else self.sort_key)
         usage = Usage.UNKNOWN
         if is_loop:
-            usage = self.unguarded(usage_in, caller, members, self.is_property)
+            usage = self.unguarded(loop_usage, caller, members, self.is_property)
         if usage is Usage.FREE:
             return iter(members)
         self.loops.add((self.unguarded(place_of, caller), usage, len(members)))
@@ -150,6 +150,18 @@ class ScriptedOrders(SetOrders):
         return {(place, usage) for place, usage, size in self.loops if size > MAX_PERMUTED}
 
 
+def loop_usage(frame: FrameType, members: list[Any], is_property: bool) -> Usage:
+    from roamcheck.nodes.analysis.set_usage import usage_in  # many models iterate over no set
+
+    return usage_in(frame, members, is_property)
+
+
+def is_text_unused(frame: FrameType) -> bool:
+    from roamcheck.nodes.analysis.set_usage import is_only_displayed
+
+    return is_only_displayed(frame)
+
+
 def place_of(frame: FrameType) -> str:
     """Return "file:line" of the innermost code under test, which may have called `frame`."""
     while frame.f_back and not (
@@ -192,7 +204,7 @@ def view_class(base: Any) -> Any:
     def text(self: Any) -> str:
         """Show the members in the chosen order if the caller may keep the text; else sorted."""
         orders = ORDERS.get()
-        if orders is None or orders.unguarded(is_only_displayed, sys._getframe(1)):
+        if orders is None or orders.unguarded(is_text_unused, sys._getframe(1)):
             parts = sorted(map(repr, base.__iter__(self)))
         else:
             parts = [*map(repr, members_of(self, is_loop=False))]

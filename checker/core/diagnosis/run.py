@@ -9,27 +9,19 @@ from math import inf
 from time import monotonic, process_time
 from typing import TYPE_CHECKING
 
-from roamcheck.checker.core.networks.buildable import BuildableNetwork
 from roamcheck.checker.core.networks.system import NetworkSystem
-from roamcheck.checker.core.results.replay import build_trace
 from roamcheck.checker.core.results.result import Result
 from roamcheck.checker.core.support.options import EngineOptions
 from roamcheck.checker.core.support.system_memory import OUT_OF_MEMORY
 from roamcheck.checker.core.support.text import escape_controls, wrap_words
 from roamcheck.checker.core.system.system import ModelBuilder
-from roamcheck.checker.core.traces.widened import ImpossibleTiming
-from roamcheck.checker.core.verdicts.conflict import Conflict
-from roamcheck.checker.core.verdicts.diagnosis import Diagnosis, limit_text
 from roamcheck.checker.core.verdicts.exit_code import ExitCode
 from roamcheck.checker.core.verdicts.verdict import Progress
-from roamcheck.model.interface import Model
-from roamcheck.model.network import network_runtime
-from roamcheck.nodes.errors import RoamcheckError
 
-from .deadline import Deadline, OutOfTime
+from .deadline import OutOfTime
 
 if TYPE_CHECKING:
-    from roamcheck.checker.core.verdicts.conflict import Conflict
+    pass
 
 LOG = logging.getLogger("roamcheck")
 SECONDS_BEFORE_NOTE = 10
@@ -38,73 +30,7 @@ NOTE_SHARE = 0.08
 RETRY_GROWTH = 3  # if that is too short, it is repeated once the CPU time has grown by this factor
 NOTE_WIDTH = 80
 UNFINISHED = "the search did not finish"
-# The effort is the number of states in one count; sample runs get half as many steps. It follows
-# the size of the search, so that a small limit still gives a quick result.
-EFFORT_PER_STATE = 5
-MIN_EFFORT = 2_000
-MAX_EFFORT = 20_000
-NOTE_EFFORT = 4_000  # less, because the search may yet finish
-OPAQUE_EFFORT = 4_000  # at most, since each step of an opaque node costs milliseconds
-MIN_SAMPLE_STEPS = 4_000
-
-
-def diagnose(
-    system: NetworkSystem, searched: int, max_effort: int = MAX_EFFORT, seconds: float = inf
-) -> Diagnosis:
-    """Return why the search of `system` goes on after `searched` states.
-
-    Raises OutOfTime after `seconds` of CPU time.
-    """
-    # Most checks finish without a diagnosis.
-    from .cycles import Budget, CycleSearch
-    from .sizes import CountingBuilder, count_states, factors
-
-    if network_runtime(system.network).is_opaque:
-        max_effort = min(max_effort, OPAQUE_EFFORT)
-    effort = min(max(EFFORT_PER_STATE * searched, MIN_EFFORT), max_effort)
-    deadline = Deadline(seconds)
-    budget = Budget(max(effort // 2, MIN_SAMPLE_STEPS), deadline)
-    # Merging dict orders is sound only once it is verified, so the sample runs do without.
-    exact = replace(system, merges_dicts=False)
-    try:
-        cycle, runs = exact.with_model(
-            lambda model: CycleSearch(model, system.network, budget).run()
-        )
-        if cycle is not None:
-            return Diagnosis(cycle)
-        builder = CountingBuilder(system)
-        whole = count_states(builder, effort, deadline)
-        return Diagnosis(
-            states=whole.states if whole.is_complete else None,
-            runs=runs,
-            factors=tuple(factors(builder, whole, searched, effort, deadline)),
-            overlapping=whole.overlapping,
-        )
-    except OutOfTime:
-        raise
-    except (RoamcheckError, MemoryError):  # in states that the search may never have reached
-        return Diagnosis()
-
-
-def impossible_growth(system: BuildableNetwork) -> Conflict | None:
-    """Look for a growing cycle in a widened model. If real time rules it out, return why."""
-    from .cycles import Budget, CycleSearch
-
-    budget = Budget(MIN_SAMPLE_STEPS, Deadline(inf))
-
-    def execute_growth(model: Model) -> None:
-        search = CycleSearch(model, system.network, budget)
-        search.run()
-        if search.growth is not None:
-            build_trace(system, model, search.growth, engine="")
-
-    try:
-        replace(system, merges_dicts=False).with_model(execute_growth)
-    except ImpossibleTiming as impossible:
-        return impossible.conflict
-    except (RoamcheckError, MemoryError):  # as in `diagnose`
-        pass
-    return None
+NOTE_EFFORT = 4_000  # states in one count; few, because the search may yet finish
 
 
 @dataclass
@@ -127,6 +53,8 @@ class Diagnostician:
         return "no limit on states is set" if limit is None else f"it will stop at {limit}"
 
     def note(self, progress: Progress, seconds: float) -> str:
+        from .explain import diagnose
+
         assert isinstance(self.builder.system, NetworkSystem)
         diagnosis = diagnose(self.builder.system, progress.states, NOTE_EFFORT, seconds)
         total = diagnosis.states
@@ -156,6 +84,8 @@ class Diagnostician:
             stats = replace(stats, stopped=f"{UNFINISHED}: {why}" if why else UNFINISHED)
         try:
             if why is not None:
+                from .explain import diagnose
+
                 diagnosis = diagnose(system, stats.states)
                 stats = replace(stats, diagnosis=replace(diagnosis, limit=self.limit_of(result)))
         except KeyboardInterrupt:
@@ -228,3 +158,8 @@ def with_note(
             observe(progress)
 
     return callback
+
+
+def limit_text(max_states: int, is_default: bool) -> str:
+    unit = "state" if max_states == 1 else "states"
+    return f"the {'default ' * is_default}limit of {max_states:,} {unit}"

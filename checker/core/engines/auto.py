@@ -21,17 +21,12 @@ from roamcheck.nodes.errors import RebuildModel
 
 from .handover import hand_over_by, hand_over_if_wide
 from .memoized.engine import MemoizedSearch
-from .memoized.partial_order.attempt import (
-    ReductionAttempt,
-    finish_reduced,
-    is_decided,
-    is_reducible,
-    is_too_large,
-)
+from .memoized.partial_order import is_reducible
 from .memoized.resumption import resume_or_start, suspend, task
 
 if TYPE_CHECKING:
     from .compiled.checkpoint import Checkpoint
+    from .memoized.partial_order.attempt import ReductionAttempt
 
 COMPILE_THRESHOLD = 10_000  # a smaller model is neither reduced nor handed over
 MAX_ATTEMPT_MEMORY = 0.25  # of `max_memory`; the states of a reduced search cannot spill to disk
@@ -150,20 +145,29 @@ class PythonPhase:
             return None
         search = self.search = resume_or_start(self.model, *self.limits, self.context)
         self.context.for_audit.put(search)
-        attempt = ReductionAttempt(hand_over_if_wide, observe)
-        self.schedule(search, attempt)
+        attempt: ReductionAttempt | None = None  # most searches end before they would begin it
+
+        def begin_attempt(full: MemoizedSearch) -> int | None:
+            from .memoized.partial_order.attempt import ReductionAttempt
+
+            nonlocal attempt
+            attempt = ReductionAttempt(hand_over_if_wide, observe)
+            return attempt(full)
+
+        self.schedule(search, begin_attempt)
         result = search.explore(observe)
-        if attempt.is_postponed:
+        if attempt is not None and attempt.is_postponed:
             decisions.has_postponed_reduction = True
         # The attempt at partial-order reduction has taken over from the plain search.
-        if attempt.reduced is not None:
+        is_reduced = attempt is not None and attempt.reduced is not None
+        if attempt is not None and is_reduced:
             result = attempt.result(search, result)
             search.failed_state = None  # only a search that starts afresh repeats the attempt
         if result.failed is not None:
             # A step raised. If that leads to a rebuilt model, its search may resume this one.
             suspend(search, result.failed)
             return result
-        if result.interrupted or attempt.reduced is not None or not search.hands_over:
+        if result.interrupted or is_reduced or not search.hands_over:
             return result
         self.partial = result
         self.leave(search)
@@ -182,6 +186,8 @@ class PythonPhase:
         That search can neither spill nor be saved. So it counts only if it fits in `max_memory`,
         and leaves nothing for a resumed search to do.
         """
+        from .memoized.partial_order.attempt import ReductionAttempt, is_decided
+
         if self.decisions.has_tried_reduction or (
             checkpoint is not None and checkpoint.is_stored()
         ):
@@ -216,7 +222,9 @@ class PythonPhase:
         search.ids.clear()
         search.states.clear()
 
-    def schedule(self, search: MemoizedSearch, attempt: ReductionAttempt) -> None:
+    def schedule(
+        self, search: MemoizedSearch, attempt: Callable[[MemoizedSearch], int | None]
+    ) -> None:
         """Choose what happens at `COMPILE_THRESHOLD` states. Only the kernels reduce scenarios.
 
         A reducible scenario (it declares its independent steps) goes to the compiled engine. A
@@ -236,8 +244,12 @@ class PythonPhase:
         self, result: Exploration, observe: Callable[[Progress], None] | None
     ) -> Exploration:
         """Return the final result. A network that was too large gets its postponed reduction."""
+        if not self.decisions.has_postponed_reduction:
+            return result
+        from .memoized.partial_order.attempt import finish_reduced, is_too_large
+
         max_states, _, _ = self.limits
-        if self.decisions.has_postponed_reduction and is_too_large(result, max_states):
+        if is_too_large(result, max_states):
             self.search = None  # free its states
             tables = MemoizedSearch(self.model, *self.limits, self.context)
             result = finish_reduced(tables, result, observe)

@@ -8,11 +8,11 @@ from itertools import product
 from operator import itemgetter
 from typing import Any, NamedTuple
 
+from roamcheck.model.compiler.lazy_net import LazyNet
 from roamcheck.model.compiler.network_compiler import NetworkCompiler
 from roamcheck.model.compiler.node_copies import NodeIdentity
 from roamcheck.model.compiler.projections import PropertyReads
 from roamcheck.model.compiler.properties import (
-    LazyNet,
     PropertyFunction,
     call_on_copies,
     call_property,

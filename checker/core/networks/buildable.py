@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING
 
 from roamcheck.checker.core.system.system import (
     ONLY_CHECK,
@@ -15,9 +14,6 @@ from roamcheck.model.network import Network
 from roamcheck.nodes.errors import (
     UsageError,
 )
-
-if TYPE_CHECKING:
-    pass
 
 
 @dataclass(frozen=True, repr=False)

@@ -1,8 +1,7 @@
-"""The wording in traces of dials, partitions, tcp connections and time."""
+"""The wording in traces of partitions, tcp connections and time."""
 
 from __future__ import annotations
 
-from collections import Counter
 from collections.abc import Callable, Iterator
 from typing import Any
 
@@ -11,7 +10,6 @@ from roamcheck.checker.core.traces.connection_names import (
     End,
     connection_calls,
     learned_end,
-    opened_connections,
     served_request,
 )
 from roamcheck.checker.core.traces.elapsed import Microseconds, format_seconds, tick_seconds
@@ -20,26 +18,18 @@ from roamcheck.checker.core.traces.fates import (
     FATE_TEXTS,
     HELD,
     discarded_sends,
-    multiset_difference,
     queue_changes,
 )
 from roamcheck.checker.core.traces.links import ConnectionEnd, LinkSlots
 from roamcheck.checker.core.traces.trace import TraceStep
-from roamcheck.checker.core.wording.changes import SlotChange, display_value, slot_runtime
+from roamcheck.checker.core.wording.changes import SlotChange, slot_runtime
 from roamcheck.model.compiler import channels
 from roamcheck.model.compiler.channels import Ended, Opening, Timed
-from roamcheck.model.compiler.dialling import DIALLED, Dial, Request, sends_of
 from roamcheck.model.compiler.durations import format_microseconds
 from roamcheck.model.compiler.faults.ticks import model_tick
 from roamcheck.model.interface import Model, State
 from roamcheck.nodes.interface import Close, NodeState
-from roamcheck.nodes.segments import Post, Segment
-
-DIAL_VERBS = {
-    "link_down": "closes its link to",
-    "opened": "connects to",
-    "open_failed": "fails to connect to",
-}
+from roamcheck.nodes.segments import Segment
 
 
 def fault_headline(step: TraceStep) -> str | None:
@@ -91,6 +81,8 @@ def fault_headline(step: TraceStep) -> str | None:
         case (("deliver" | "deliver ended"), _):
             return handshake_headline(step)
         case "relink", {"node": node}:
+            from .dial_text import dial_phrases
+
             dials = " and ".join(dial_phrases(step, node))
             return f"{node} {dials or 'finds its links already as requested'}"
     return None
@@ -107,46 +99,6 @@ def ended_text(step: TraceStep, a: str, b: str) -> str:
     before = live_names(step.names_before, step, step.before, a, b)
     ended = before - live_names(step.names_after, step, step.after, a, b)
     return f"connection {min(ended)}" if ended else "a connection"
-
-
-def dial_phrases(step: TraceStep, node: str) -> Iterator[str]:
-    """Yield what a node's requests to open or close links bring about in a step."""
-    slots = LinkSlots.of(step.model)
-    held = [end.peer for end in slots.connections(step.before) if end.node == node]
-    # Only the node that closes gets `link_down` in this step.
-    closed = (end for event, end in connection_calls(step.events) if event == "link_down")
-    unaware = {end[:2] for ends in opened_connections(step) for end in ends if end[2] < 0}
-    # Each handler call is (node, handler, arguments), and its first argument is the peer.
-    for name, event, arguments in step.events:
-        if event == "served":
-            yield served_phrase(step, node, *arguments)
-        if event == "link_up" and (node, name) in unaware:
-            yield f"dials {name}, which accepts before {node} has the answer"
-        if name != node or event not in DIAL_VERBS:
-            continue
-        peer = arguments[0]
-        end = next(closed, None) if event == "link_down" else None
-        if end is not None and held.count(peer) > 1:
-            yield f"closes connection {step.names_before.name(*end)} to {peer}"
-        elif event == "opened" and (peer, node) in unaware:
-            yield f"connects to {peer}, which has yet to accept"
-        else:
-            yield f"{DIAL_VERBS[event]} {peer}"
-
-
-def served_phrase(step: TraceStep, node: str, request: Post | Close) -> str:
-    """Describe how a program's request is served."""
-    peer = request.other
-    if isinstance(request, Close):
-        assert request.connection is not None
-        name = step.names_before.name(node, peer, request.connection)
-        return f"closes connection {name} to {peer}"
-    receivers = [name for name, event, _ in step.events if event == "receive"]
-    address = f"{peer}:{request.segment.target}"
-    if request.segment.kind == "connect":
-        return f"dials {address}{'' if peer in receivers else ', which is unreachable'}"
-    datagram = step.presenter.format_message(request.segment)
-    return f"{'delivers' if receivers else 'fails to deliver'} its {datagram} to {peer}"
 
 
 def handshake_headline(step: TraceStep) -> str | None:
@@ -235,38 +187,6 @@ def message_changes(step: TraceStep) -> Iterator[SlotChange]:
     cause = "cut off: the connection has ended" if slots.live else "dropped: the link is down"
     for u, v, message in discarded_sends(slots, step):
         yield SlotChange(f"{u}→{v}", f"{show(message)} is sent but {cause}")
-
-
-def request_changes(step: TraceStep, slot: str, old: Any, new: Any) -> Iterator[SlotChange]:
-    """Yield the changes of a queue of link requests, shown as `Close` and `Open`.
-
-    Each change has the raw text for JSON and this wording for display.
-    """
-    node = slot.removeprefix("links of ")
-
-    def show(names: ConnectionNames, request: Request) -> str:
-        return ", ".join(dial_text(names, node, dial) for dial in sends_of(request))
-
-    removed, added = [*multiset_difference(old, new)], [*multiset_difference(new, old)]
-    gone = [show(step.names_before, request) for request in removed]
-    come = [show(step.names_after, request) for request in added]
-    # The model rewrites a pending request so that it keeps its meaning, which is no change.
-    unchanged = Counter(gone) & Counter(come)
-    for sign, requests, texts in (("−", removed, gone), ("+", added, come)):
-        skipped = unchanged.copy()
-        for request, text in zip(requests, texts, strict=True):
-            if skipped[text]:
-                skipped[text] -= 1
-            else:
-                yield SlotChange(slot, f"{sign} {display_value(request)}", f"{sign} {text}")
-
-
-def dial_text(names: ConnectionNames, node: str, dial: Dial) -> str:
-    if not isinstance(dial, Close):
-        return f"Open({dial.other})"
-    if dial.connection in (None, DIALLED):
-        return f"Close({dial.other})"
-    return f"Close({dial.other}, connection {names.name(node, dial.other, dial.connection)})"
 
 
 def timer_deadlines(model: Model, node: NodeState) -> dict[str, str]:

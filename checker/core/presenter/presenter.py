@@ -38,7 +38,6 @@ from roamcheck.nodes.snapshot import Snapshot, unpack
 from roamcheck.nodes.values.identity import index_of, is_same
 
 from . import fault_text
-from .replies import stray_reply_notes
 
 # Bookkeeping that the headlines or `fault_text` already cover.
 HIDDEN_SLOTS = (
@@ -264,7 +263,9 @@ class NodePresenter(Presenter):
     def request_changes(
         self, step: TraceStep, slot: str, old: Any, new: Any
     ) -> Iterator[SlotChange]:
-        return fault_text.request_changes(step, slot, old, new)
+        from .dial_text import request_changes
+
+        return request_changes(step, slot, old, new)
 
     def describes_messages(self, state: State) -> bool:
         """Return whether `description` may have a text for the messages of this state."""
@@ -319,7 +320,11 @@ class NodePresenter(Presenter):
         return self.slot_lines(value) if text is None else [text]
 
     def notes(self, trace: Trace) -> list[str]:
-        return stray_reply_notes(trace) if LinkSlots.of(trace.model).live else []
+        if not LinkSlots.of(trace.model).live:
+            return []
+        from .replies import stray_reply_notes
+
+        return stray_reply_notes(trace)
 
     def messages(self, trace: Trace) -> list[fates.TrackedMessage]:
         from roamcheck.checker.core.traces.tracking import sender_handles_returns, track_messages

@@ -8,9 +8,9 @@ from dataclasses import replace
 from functools import partial
 
 from roamcheck.checker.core.system.system import System
+from roamcheck.checker.core.traces.lassos import is_recurrent
 from roamcheck.checker.core.traces.recording import RecordedStep, Recording
 from roamcheck.checker.core.traces.trace import Presenter, Trace, TraceStep, with_times
-from roamcheck.checker.core.traces.violations import is_recurrent
 from roamcheck.checker.core.traces.widened import in_real_time
 from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION, summarize
 from roamcheck.checker.core.wording.display import display_violation

@@ -24,14 +24,11 @@ from typing import Any
 from roamcheck.checker.core.liveness.graph import cyclic_sccs
 from roamcheck.checker.core.system.system import System
 from roamcheck.checker.core.traces.elapsed import is_tick, tick_seconds
+from roamcheck.checker.core.traces.lassos import is_recurrent, why_unfair
 from roamcheck.checker.core.traces.recording import RecordedStep, Recording
+from roamcheck.checker.core.traces.spaces import ReferenceSpace
 from roamcheck.checker.core.traces.trace import Trace
-from roamcheck.checker.core.traces.violations import (
-    ReferenceSpace,
-    find_violations,
-    is_recurrent,
-    why_unfair,
-)
+from roamcheck.checker.core.traces.violations import find_violations
 from roamcheck.checker.core.traces.widened import ImpossibleTiming
 from roamcheck.checker.core.verdicts.exit_code import ExitCode
 from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION, summarize

@@ -44,7 +44,6 @@ from .elapsed import format_seconds, is_tick, tick_seconds
 from .fates import TrackedMessage
 from .histories import history_slots, without_histories
 from .links import LinkSlots
-from .violations import culprits
 
 # Why a lasso violates these kinds of property. The stored violation says only that it is infinite.
 CYCLE_FAILURES = {
@@ -412,6 +411,8 @@ class Trace:
                 and prop.kind in CYCLE_FAILURES
                 and (is_lasso or prop.kind is PropertyKind.LEADS_TO)
             ):
+                from .lassos import culprits
+
                 start = self.length if self.loop_start is None else self.loop_start
                 names = [n for n in culprits(self.model, prop, self.vectors, start) if n in nodes]
                 failure = CYCLE_FAILURES[prop.kind] + for_nodes(names)

@@ -8,11 +8,6 @@ from typing import Any
 MAX_STEPS_SHOWN = 10
 
 
-def limit_text(max_states: int, is_default: bool) -> str:
-    unit = "state" if max_states == 1 else "states"
-    return f"the {'default ' * is_default}limit of {max_states:,} {unit}"
-
-
 @dataclass(frozen=True, slots=True)
 class GrowingCycle:
     """A sequence of steps that was repeated, and a part of the state that grew as it was."""

@@ -4,14 +4,16 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from roamcheck.checker.core.support.options import SamplingOptions
 from roamcheck.checker.core.support.text import plural
 
-from .diagnosis import Diagnosis
 from .failures import NO_EXCEPTION
 from .verdict import SYMMETRY, Exploration, Growth
+
+if TYPE_CHECKING:
+    from .diagnosis import Diagnosis
 
 
 @dataclass(frozen=True, slots=True)

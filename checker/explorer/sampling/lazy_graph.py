@@ -15,7 +15,7 @@ from roamcheck.checker.core.engines.memoized.memo_tables import (
     Row,
     memoize,
 )
-from roamcheck.checker.core.traces.violations import ReferenceSpace, StateSpace
+from roamcheck.checker.core.traces.spaces import ReferenceSpace, StateSpace
 from roamcheck.model.interface import Measure, Model, Predicate, Property, PropertyKind, Slot, State
 from roamcheck.nodes.violation import Violation
 

@@ -10,7 +10,8 @@ from dataclasses import replace
 from typing import NamedTuple
 
 from roamcheck.checker.core.liveness.properties import LIVENESS
-from roamcheck.checker.core.traces.violations import find_violations, has_unmet_premise
+from roamcheck.checker.core.traces.lassos import has_unmet_premise
+from roamcheck.checker.core.traces.violations import find_violations
 from roamcheck.checker.core.verdicts.verdict import RECURRENCE_KINDS, Counterexample
 from roamcheck.model.interface import Property, PropertyKind
 from roamcheck.nodes.violation import Violation

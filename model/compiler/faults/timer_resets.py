@@ -9,7 +9,6 @@ from __future__ import annotations
 from collections.abc import Collection, Sequence
 from typing import Any
 
-from roamcheck.model.compiler.dialling import enqueue
 from roamcheck.model.compiler.execution import Event, StepExecution
 from roamcheck.model.compiler.layout import SlotName
 from roamcheck.nodes.errors import HandlerError
@@ -93,6 +92,8 @@ def adds_nothing(execution: StepExecution, name: SlotName, items: Sequence[Any])
     """
     node, event, _ = execution.events[0]
     if event == "open_failed" and name == ("wish", node, ""):  # that step reads the queue
+        from roamcheck.model.compiler.dialling import enqueue
+
         queue = execution.source[name]
         return is_same(enqueue(queue, items, execution.layout.connections), queue)
     return not items

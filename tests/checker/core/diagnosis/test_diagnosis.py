@@ -9,7 +9,7 @@ import pytest
 
 from roamcheck import ALL, Inject, Network, Node, check, load
 from roamcheck.checker.core.check import check_system
-from roamcheck.checker.core.diagnosis import cycles, deadline, run
+from roamcheck.checker.core.diagnosis import cycles, deadline, explain, run
 from roamcheck.checker.core.support.options import EngineOptions
 
 
@@ -267,7 +267,7 @@ def is_silent(net):
 
 
 def test_searches_that_need_no_explanation_get_none(monkeypatch):
-    monkeypatch.delattr(run, "diagnose")
+    monkeypatch.delattr(explain, "diagnose")
     assert check(beacon(2)).to_json()["diagnosis"] is None
     assert check(beacon(always=[is_silent]), first=True).stats.diagnosis is None
     limited = check_system(load(beacon()), options=EngineOptions(20), diagnoses=False)
@@ -363,8 +363,8 @@ def test_a_note_that_runs_out_of_time_is_repeated_with_more(monkeypatch, caplog)
 
 def test_the_search_for_a_cycle_gives_up_when_its_time_is_spent(monkeypatch):
     system = load(Network({"a": Counter()}))
-    assert run.diagnose(system, searched=10).cycle is not None
+    assert explain.diagnose(system, searched=10).cycle is not None
     monkeypatch.setattr(cycles, "MAX_CPU_SECONDS", 0)
-    diagnosis = run.diagnose(system, searched=10)
+    diagnosis = explain.diagnose(system, searched=10)
     assert diagnosis.cycle is None
     assert not diagnosis.runs  # it must not claim that the model looks finite

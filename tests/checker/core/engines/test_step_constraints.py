@@ -10,7 +10,8 @@ from roamcheck.checker.core.engines import auto
 from roamcheck.checker.core.engines.compiled import engine as compiled
 from roamcheck.checker.core.engines.compiled import memory, workers
 from roamcheck.checker.core.search import reference
-from roamcheck.checker.core.traces.violations import ReferenceSpace, why_unfair
+from roamcheck.checker.core.traces.lassos import why_unfair
+from roamcheck.checker.core.traces.spaces import ReferenceSpace
 from roamcheck.checker.core.verdicts.verdict import Holds, path_of
 from roamcheck.checker.explorer.sampling.lazy_graph import LazyGraph
 from roamcheck.checker.explorer.sampling.monitor import final_cycle

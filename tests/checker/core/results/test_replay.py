@@ -19,7 +19,7 @@ from roamcheck.checker.core.results.replay import (
     enabled_steps,
     why_disabled,
 )
-from roamcheck.checker.core.traces.violations import ReferenceSpace
+from roamcheck.checker.core.traces.spaces import ReferenceSpace
 from roamcheck.checker.loader import scenario_system
 from roamcheck.checker.pubsub.presenter.trace import executed_lines
 from roamcheck.checker.pubsub.scenario_files import bundled_scenarios, load_scenario

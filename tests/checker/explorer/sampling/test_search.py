@@ -20,7 +20,7 @@ from roamcheck.app.commands.search import progress_text
 from roamcheck.app.testing.deprecated_models import system_of
 from roamcheck.checker.core.results.replay import build_trace
 from roamcheck.checker.core.search import reference
-from roamcheck.checker.core.traces.violations import ReferenceSpace
+from roamcheck.checker.core.traces.spaces import ReferenceSpace
 from roamcheck.checker.core.verdicts.verdict import (
     Counterexample,
     ExitCode,

@@ -14,24 +14,20 @@ from __future__ import annotations
 import sys
 from collections.abc import Callable
 from dataclasses import replace
-from typing import TYPE_CHECKING
 
 from roamcheck.checker.core.engines.memoized.engine import MemoizedSearch
 from roamcheck.checker.core.search.reference import PER_STATE_KINDS
 from roamcheck.checker.core.support.collector import gc_disabled
 from roamcheck.checker.core.support.system_memory import OUT_OF_MEMORY
 from roamcheck.checker.core.verdicts.verdict import (
-    LIVENESS_KINDS,
     Exploration,
     Progress,
     is_outcome_decided,
     path_of,
 )
-from roamcheck.model.interface import Model
 
-if TYPE_CHECKING:
-    from .stubborn import StubbornSets
-
+from .reduced_search import enabled_steps, search_to_fixed_point
+from .stubborn import StubbornSets
 
 SAMPLE_STATES = 48
 MAX_EXPLORED_RATIO = 0.7  # of the sample's transitions
@@ -41,18 +37,6 @@ STATES_PER_GAIN = 2_500
 MAX_REDUCED_STATES = 200_000
 MAX_SHORTENING_STATES = 100_000  # of the unreduced search, while it looks for shorter traces
 SHORTENING_INTERVAL = 1_000  # states between its milestones
-
-
-def is_reducible(model: Model) -> bool:
-    """Return whether partial-order reduction preserves the model's verdicts.
-
-    Under a state constraint, a skipped order could be the only one that stays inside it. Guards
-    read slots outside the footprints, from which independence is derived.
-    """
-    if model.constraints or any(step.constraints for step in model.steps):
-        return False
-    has_liveness = any(p.kind in LIVENESS_KINDS for p in model.properties)
-    return model.semantics.declares_independence or not has_liveness
 
 
 class ReductionAttempt:
@@ -77,8 +61,6 @@ class ReductionAttempt:
 
     def __call__(self, full: MemoizedSearch) -> int | None:
         """Return the next milestone, or None to stop the unreduced search."""
-        from .reduced_search import search_to_fixed_point
-
         full.on_milestone = self.fallback
         sets = stubborn_sets(full)
         if (gain := estimate_gain(full, sets)) < MIN_GAIN:
@@ -157,8 +139,6 @@ def finish_reduced(
 
     `tables` is a search that has not started. It supplies the memo tables and the user's limits.
     """
-    from .reduced_search import search_to_fixed_point
-
     tables.counterexamples.update(unreduced.paths)  # a decided property no longer hinders it
     limit = tables.max_states or sys.maxsize
     with gc_disabled():
@@ -170,8 +150,6 @@ def finish_reduced(
 
 def stubborn_sets(full: MemoizedSearch) -> StubbornSets:
     """Return an empty record of dependencies, for the properties that are still undecided."""
-    from .stubborn import StubbornSets
-
     undecided = [prop for prop in full.model.properties if prop.name not in full.counterexamples]
     predicates = [p for prop in undecided if prop.kind in PER_STATE_KINDS for p in prop.predicates]
     return StubbornSets(full.model, full.values, predicates)
@@ -179,8 +157,6 @@ def stubborn_sets(full: MemoizedSearch) -> StubbornSets:
 
 def estimate_gain(full: MemoizedSearch, sets: StubbornSets) -> float:
     """Return the factor by which the reduction shrinks the levels that `full` has completed."""
-    from .reduced_search import search_to_fixed_point
-
     # Skip the reduced search if a cheap sample shows little reduction. A factor of 1 is no gain.
     if not prunes_sample(full, sets):
         return 1
@@ -197,8 +173,6 @@ def estimate_gain(full: MemoizedSearch, sets: StubbornSets) -> float:
 
 def prunes_sample(full: MemoizedSearch, sets: StubbornSets) -> bool:
     """Return whether stubborn sets postpone enough steps in evenly spaced, expanded states."""
-    from .reduced_search import enabled_steps
-
     # All states before the level that is being expanded.
     expanded = full.levels[-2]
     rows = full.states[: expanded : expanded // SAMPLE_STATES + 1]

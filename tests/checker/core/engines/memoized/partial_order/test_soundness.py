@@ -6,7 +6,7 @@ import pytest
 
 from roamcheck import ALL, LATER, Crash, Network, Node, Tell
 from roamcheck.checker.core.engines.memoized.engine import MemoizedSearch
-from roamcheck.checker.core.engines.memoized.partial_order import attempt
+from roamcheck.checker.core.engines.memoized.partial_order import attempt, is_reducible
 from roamcheck.checker.core.engines.memoized.partial_order import reduced_search as search
 from roamcheck.checker.core.networks.system import NetworkSystem
 from roamcheck.checker.core.verdicts.verdict import path_of
@@ -32,7 +32,7 @@ def compare(network, max_states=2_000):
     """Return the reduced and the unreduced result, which must agree; None for a large network."""
 
     def explore(model):
-        assert attempt.is_reducible(model)
+        assert is_reducible(model)
         unreduced = MemoizedSearch(model, max_states, None, False).explore(None)
         if unreduced.failed and isinstance(unreduced.failed.cause, RebuildModel):
             raise unreduced.failed.cause

@@ -1,0 +1,85 @@
+"""Find why a search does not end: a cycle that grows, or the factors of its size."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from math import inf
+from typing import TYPE_CHECKING
+
+from roamcheck.checker.core.networks.buildable import BuildableNetwork
+from roamcheck.checker.core.networks.system import NetworkSystem
+from roamcheck.checker.core.results.replay import build_trace
+from roamcheck.checker.core.traces.widened import ImpossibleTiming
+from roamcheck.checker.core.verdicts.conflict import Conflict
+from roamcheck.checker.core.verdicts.diagnosis import Diagnosis
+from roamcheck.model.interface import Model
+from roamcheck.model.network import network_runtime
+from roamcheck.nodes.errors import RoamcheckError
+
+from .cycles import Budget, CycleSearch
+from .deadline import Deadline, OutOfTime
+from .sizes import CountingBuilder, count_states, factors
+
+if TYPE_CHECKING:
+    from roamcheck.checker.core.verdicts.conflict import Conflict
+
+# The effort is the number of states in one count; sample runs get half as many steps. It follows
+# the size of the search, so that a small limit still gives a quick result.
+EFFORT_PER_STATE = 5
+MIN_EFFORT = 2_000
+MAX_EFFORT = 20_000
+OPAQUE_EFFORT = 4_000  # at most, since each step of an opaque node costs milliseconds
+MIN_SAMPLE_STEPS = 4_000
+
+
+def diagnose(
+    system: NetworkSystem, searched: int, max_effort: int = MAX_EFFORT, seconds: float = inf
+) -> Diagnosis:
+    """Return why the search of `system` goes on after `searched` states.
+
+    Raises OutOfTime after `seconds` of CPU time.
+    """
+    if network_runtime(system.network).is_opaque:
+        max_effort = min(max_effort, OPAQUE_EFFORT)
+    effort = min(max(EFFORT_PER_STATE * searched, MIN_EFFORT), max_effort)
+    deadline = Deadline(seconds)
+    budget = Budget(max(effort // 2, MIN_SAMPLE_STEPS), deadline)
+    # Merging dict orders is sound only once it is verified, so the sample runs do without.
+    exact = replace(system, merges_dicts=False)
+    try:
+        cycle, runs = exact.with_model(
+            lambda model: CycleSearch(model, system.network, budget).run()
+        )
+        if cycle is not None:
+            return Diagnosis(cycle)
+        builder = CountingBuilder(system)
+        whole = count_states(builder, effort, deadline)
+        return Diagnosis(
+            states=whole.states if whole.is_complete else None,
+            runs=runs,
+            factors=tuple(factors(builder, whole, searched, effort, deadline)),
+            overlapping=whole.overlapping,
+        )
+    except OutOfTime:
+        raise
+    except (RoamcheckError, MemoryError):  # in states that the search may never have reached
+        return Diagnosis()
+
+
+def impossible_growth(system: BuildableNetwork) -> Conflict | None:
+    """Look for a growing cycle in a widened model. If real time rules it out, return why."""
+    budget = Budget(MIN_SAMPLE_STEPS, Deadline(inf))
+
+    def execute_growth(model: Model) -> None:
+        search = CycleSearch(model, system.network, budget)
+        search.run()
+        if search.growth is not None:
+            build_trace(system, model, search.growth, engine="")
+
+    try:
+        replace(system, merges_dicts=False).with_model(execute_growth)
+    except ImpossibleTiming as impossible:
+        return impossible.conflict
+    except (RoamcheckError, MemoryError):  # as in `diagnose`
+        pass
+    return None

@@ -1,0 +1,133 @@
+"""Load a Python network as a trace has recorded it."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import replace
+from functools import partial
+from typing import Any
+
+from roamcheck.checker.core.loading.factories import as_params
+from roamcheck.checker.core.loading.projects import FILE_TARGET
+from roamcheck.checker.core.results.recorded import replay_recording, starts_in
+from roamcheck.checker.core.system.system import System
+from roamcheck.checker.core.traces import network_reader
+from roamcheck.checker.core.traces.recording import Recording
+from roamcheck.model.compiler.faults.ticks import Scale
+from roamcheck.model.compiler.network_layout import Pairing
+from roamcheck.model.network import ALL, Network, network_runtime
+from roamcheck.model.worlds import WORLDS
+from roamcheck.nodes.errors import ReplayMismatch, UsageError
+from roamcheck.nodes.learned import NOTHING_LEARNED, Learned
+
+from . import system as networks
+from .loading import load_network, without_unset
+from .system import UNNAMED, NetworkSystem
+
+
+def load_network_recording(
+    path: str, recording: network_reader.NetworkRecording, target: Any, any_name: bool
+) -> tuple[NetworkSystem, network_reader.NetworkRecording]:
+    """Return the first of several variants of `target` that has the trace's initial state."""
+    system = system_for_network_trace(path, recording.inputs, target, any_name)
+    # The state layout depends on two things that a file may not state: whether nodes turned out
+    # to open links, and, in release 0.1, the world.
+    variants = [system]
+    if "world" not in recording.inputs and not isinstance(target, System):
+        variants += [system.assuming(world=world) for world in WORLDS if world != system.world]
+    variants += [variant.with_learned(Learned(has_dialling=True)) for variant in variants]
+    variants = [as_recorded(variant, recording.inputs) for variant in variants]
+    # Programs hold objects from their libraries' caches, such as a parsed URL. Those fill in lazy
+    # attributes during a search, so exact digests depend on what the process has run before.
+    if network_runtime(system.network).runs_libraries and not is_edited(variants[0], recording):
+        recording = replace(recording, accepts_portable=True)
+    matching = (v for v in variants if v.with_model(partial(starts_in, recording)))
+    system = next(matching, variants[0])
+    if places := recording.inputs.get("excluded_failures"):
+        system = with_needed_exclusions(system, tuple(places), recording)
+    return system, recording
+
+
+def as_recorded(system: NetworkSystem, inputs: Mapping[str, Any]) -> NetworkSystem:
+    """Return the system with what the search that wrote a trace had learned about it.
+
+    `inputs` comes from the trace's header. Step indices and states depend on these facts.
+    """
+    from roamcheck.checker.core.storage.branch_limits import read_clocks
+
+    is_explicit = bool(inputs.get("explicit_duplicates"))
+    ordered_classes = inputs.get("keeps_dict_order")  # None: no dict order was merged
+    learned = Learned(
+        explicit_duplicates=is_explicit,
+        persistent_messages=not is_explicit,
+        ordered_classes=frozenset(ordered_classes or ()),
+        parallel_connections=inputs.get("lanes") or 1,
+        clocks=read_clocks(inputs.get("clocks") or {}),
+    )
+    tick = inputs.get("tick_microseconds")
+    if tick and (horizon := inputs.get("horizon_ticks")):
+        learned |= Scale(tick, horizon).as_learned()
+    elif tick:
+        learned |= Learned(durations=frozenset({tick}))
+    if system.network.blueprints():
+        system = replace(system, merges_dicts=ordered_classes is not None, excluded_failures=())
+    if inputs.get("version") == "0.3.0":  # which checked `leads_to` in both ways
+        system = replace(system, pairing=Pairing.DISTINCT | Pairing.SAME)
+    return system.with_learned(learned)
+
+
+def with_needed_exclusions(
+    system: NetworkSystem, places: tuple[str, ...], recording: Recording
+) -> NetworkSystem:
+    """Exclude the exceptions at `places`, as the recording search did, if the trace needs that.
+
+    An exception in `start` or behind a synchronous link hides the other branches of its step.
+
+    `places` are the source locations of the exceptions whose steps that search pruned. The
+    exclusion is kept only if the trace replays with it, and gives a different result than without
+    it.
+    """
+
+    def replayed_text(variant: NetworkSystem) -> str | None:
+        """Return the trace as replayed in `variant`, or None if it does not replay there."""
+        try:
+            return str(replay_recording(variant, recording))
+        except ReplayMismatch:
+            return None
+
+    excluding = replace(system, excluded_failures=places)
+    return system if replayed_text(excluding) in (None, replayed_text(system)) else excluding
+
+
+def system_for_network_trace(
+    path: str, inputs: Mapping[str, Any], target: Any, any_name: bool
+) -> NetworkSystem:
+    """Load `target` with the parameters, world and loss budget of the trace at `path`.
+
+    `inputs` comes from the trace's header; its "set" holds the parameters as text. A system that is
+    already loaded keeps its own settings. Raises UsageError if the trace is of another network,
+    unless `any_name` is set.
+    """
+    if isinstance(target, NetworkSystem):
+        return replace(target, selected=(), learned=NOTHING_LEARNED)
+    name = inputs["network"]
+    if match := FILE_TARGET.fullmatch(name):  # release 0.1 stored the file with --checkpoint
+        name = match[2] or UNNAMED
+    params = {} if isinstance(target, Network) else as_params(inputs["set"])
+    system = load_network(target, params, name)
+    if not any_name and name != system.name and UNNAMED not in (name, system.name):
+        raise UsageError(f"{path} is a trace of the network {name}, not of {system.name}")
+    losses = ALL if inputs.get("losses") == "ALL" else inputs.get("losses")
+    if (keyed := networks.read_keyed_losses(path, inputs)) is not None:
+        losses = keyed or 0
+    return system.assuming(**without_unset({"world": inputs.get("world"), "losses": losses}))
+
+
+def is_edited(system: System, recording: network_reader.NetworkRecording) -> bool:
+    """Return whether the model is known to have changed since the trace was recorded."""
+    recorded = recording.inputs.get("model_digest")
+    current = system.digest()
+    if not recorded or not current:
+        return False
+    # Commands that follow single executions record their traces with unbounded queues.
+    return recorded not in (current, system.without_capacity().digest())

@@ -1,0 +1,145 @@
+"""Confirm the violations that need an infinite execution: a fair cycle, or a goal never reached."""
+
+from __future__ import annotations
+
+from collections.abc import Hashable, Iterator, Sequence
+
+from roamcheck.checker.core.verdicts.verdict import RECURRENCE_KINDS, nontermination
+from roamcheck.model.interface import (
+    Disabled,
+    Model,
+    Predicate,
+    Property,
+    PropertyKind,
+    State,
+    StepKind,
+    fire,
+)
+from roamcheck.nodes.violation import Violation
+
+from .spaces import ReferenceSpace, S, StateSpace
+
+
+def lasso_violations(
+    space: StateSpace[S], prop: Property, steps: Sequence[int], states: Sequence[S], loop: int
+) -> list[Violation] | str:
+    """Return the violations if `steps[loop:]` repeat forever, or why that lasso is invalid."""
+    # The search that found the cycle may not have checked the step properties.
+    if space.plain_state(states[loop]) != space.plain_state(states[-1]):
+        return f"the cycle from step {loop + 1} on does not lead back to where it began"
+    cycle = [space.model.steps[step] for step in steps[loop:]]
+    match prop.kind:
+        case PropertyKind.EVENTUALLY_ALWAYS:
+            is_violated = any(space.failing(prop, state) for state in states[loop:])
+        case PropertyKind.LEADS_TO:
+            is_violated = has_unmet_premise(space, prop, states, loop)
+        # The cycle counts only if it needs no help from the environment, and is more than idling in
+        # states where the execution may end.
+        case PropertyKind.TERMINATION | PropertyKind.RUN:
+            if not all(space.fairness.is_internal[step] for step in steps[loop:]):
+                return (
+                    "the cycle has an optional move or fault, which a fair execution need not take"
+                )
+            if not space.is_budget_spent(states[-1]):
+                return "the environment's budget is not spent in the cycle"
+            is_violated = any(step.kind.is_fair for step in cycle) or not all(
+                map(space.is_terminal, states[loop:])
+            )
+        case _:
+            return f"{prop.name} is not a liveness property, so a cycle cannot violate it"
+    if not is_violated:
+        return []
+    return why_unfair(space, steps[loop:], states[loop:-1]) or [nontermination(cycle)]
+
+
+def has_unmet_premise(space: StateSpace[S], prop: Property, states: Sequence[S], loop: int) -> bool:
+    """Return whether a `leads_to` premise holds somewhere, and its goal nowhere from there on.
+
+    The execution stays in `states[loop:]` forever.
+    """
+    return next(unmet_premises(space, prop, states, loop), None) is not None
+
+
+def unmet_premises(
+    space: StateSpace[S], prop: Property, states: Sequence[S], loop: int
+) -> Iterator[tuple[Predicate, Predicate]]:
+    """Yield each (premise, goal) of a `leads_to` property that the execution violates."""
+    # The predicates alternate: premise, goal. `evaluate` returns None if one is true.
+    for premise, goal in zip(prop.predicates[::2], prop.predicates[1::2], strict=True):
+        start = len(states)  # of the longest suffix in which the goal never holds
+        while start and space.evaluate(goal, states[start - 1]) is not None:
+            start -= 1
+        if start <= loop and any(space.evaluate(premise, s) is None for s in states[start:]):
+            yield premise, goal
+
+
+def culprits(model: Model, prop: Property, states: Sequence[State], loop: int) -> list[str]:
+    """Return the nodes for which a liveness property fails, which its stored violation omits."""
+    space = ReferenceSpace(model)
+    failing: Sequence[Predicate] = ()
+    if prop.kind is PropertyKind.LEADS_TO:
+        failing = next(unmet_premises(space, prop, states, loop), ())
+    elif prop.kind is PropertyKind.EVENTUALLY_ALWAYS:
+        failing = [p for p in prop.predicates if any(space.evaluate(p, s) for s in states[loop:])][
+            :1
+        ]
+    # A predicate that takes `net` reads every slot, but its violation lists its other arguments.
+    names = [
+        model.layout.slots[slot].name for p in failing if not p.reads_lazily for slot in p.reads
+    ]
+    violations = (space.evaluate(p, s) for p in failing if p.reads_lazily for s in states[loop:])
+    names += [name for violation in violations if violation for name, _ in violation.values]
+    return [*dict.fromkeys(names)]
+
+
+def why_unfair(space: StateSpace[S], steps: Sequence[int], states: Sequence[S]) -> str | None:
+    """Return how a cycle breaks weak fairness or fair loss, or None if it is fair.
+
+    `steps[i]` is taken in `states[i]`. A fairness class is a group of steps that share one
+    obligation. Weak fairness requires taking each class that is enabled in every state. Fair loss
+    requires delivering each message that the cycle loses.
+    """
+    fairness = space.fairness
+    all_steps = space.model.steps
+    edges = [*zip(steps, map(space.fairness_class, states, steps), strict=True)]
+    taken = {number for step, number in edges if fairness.is_fair[step]}
+    for step, number in edges:
+        if fairness.is_loss[step] and number not in taken:
+            return f"the cycle is not fair: {all_steps[step]} loses every copy of a message"
+    # The fairness classes that are never taken, yet enabled in every state so far; a step of each.
+    starved: dict[Hashable, int] | None = None
+    for state in states:
+        fair = [
+            (space.fairness_class(state, s), s) for s in space.pending(state) if fairness.is_fair[s]
+        ]
+        taken |= {number for number, s in fair if space.may_omit(state, s)}
+        enabled = dict(fair)
+        starved = {n: s for n, s in enabled.items() if n not in taken and n in (starved or enabled)}
+        if not starved:
+            return None
+    assert starved
+    first = all_steps[min(starved.values())]
+    return f"the cycle is not fair: {first} stays enabled and is never taken"
+
+
+def is_recurrent(model: Model, prop: Property, states: Sequence[State]) -> bool:
+    """Return whether the violating end of an execution can recur, where `prop` requires that.
+
+    The search follows protocol steps and repeatable moves from the last state. It must return to
+    that state or, for STABILIZATION, to the one before, so that the last step repeats.
+    """
+    if prop.kind not in RECURRENCE_KINDS:
+        return True
+    goal = states[-2 if prop.kind is PropertyKind.STABILIZATION else -1]
+    steps = [step for step in model.steps if step.kind in (StepKind.PROTOCOL, StepKind.MAY)]
+    visited = {states[-1]}
+    queue = [states[-1]]
+    for state in queue:  # breadth first; the queue grows during the loop
+        for step in steps:
+            after = fire(model, step, state)
+            if after == goal:
+                return True
+            if not isinstance(after, Disabled) and after not in visited:
+                visited.add(after)
+                queue.append(after)
+    return False

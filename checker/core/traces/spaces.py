@@ -1,0 +1,170 @@
+"""What confirming a violation needs to know of a state space, whoever stores its states."""
+
+from __future__ import annotations
+
+from abc import ABC, abstractmethod
+from collections.abc import Hashable, Iterable, Iterator, Sequence
+from typing import Generic, TypeVar
+
+from roamcheck.checker.core.liveness.fairness import Fairness
+from roamcheck.model.interface import (
+    Disabled,
+    Model,
+    Predicate,
+    Property,
+    Pruned,
+    State,
+    fire,
+    step_input,
+)
+from roamcheck.nodes.errors import HandlerError
+from roamcheck.nodes.interface import unmarked
+from roamcheck.nodes.values.identity import ExactTuple
+from roamcheck.nodes.violation import Violation
+
+S = TypeVar("S", bound=Hashable)
+
+
+class StateSpace(ABC, Generic[S]):
+    """A model's states in some representation `S`, with quiescence and fairness defined on it."""
+
+    def __init__(self, model: Model) -> None:
+        self.model = model
+        self.fairness = Fairness(model)
+        self.has_move_budget = model.semantics.has_move_budget
+        # Caches `fairness_class`: (state, step index) → the obligation that the step discharges.
+        self.fairness_classes: dict[tuple[S, int], Hashable] = {}
+        # The indices of the steps that have constraints; only those can be pruned.
+        self.constrained = [index for index, step in enumerate(model.steps) if step.constraints]
+
+    @abstractmethod
+    def state(self, node: S) -> State:
+        """Return the state vector."""
+
+    def plain_state(self, node: S) -> State:
+        """Return the state vector without the marks of step properties, which affect no step."""
+        return ExactTuple(map(unmarked, self.state(node)))
+
+    @abstractmethod
+    def enabled(self, node: S) -> Iterable[int]:
+        """Return the steps that can be taken, including those whose handler raises."""
+
+    def pruned(self, node: S) -> Sequence[int]:
+        """Return the steps that a constraint prunes. They cannot be taken, but count as enabled."""
+        steps = []
+        for index in self.constrained:
+            try:
+                if isinstance(fire(self.model, self.model.steps[index], self.state(node)), Pruned):
+                    steps.append(index)
+            except Exception as error:
+                # A step whose handler raises is already in `enabled`.
+                if not self.model.semantics.is_failure(error):
+                    raise
+        return steps
+
+    def pending(self, node: S) -> Iterator[int]:
+        """Yield the steps that count as enabled for quiescence and fairness."""
+        yield from self.enabled(node)
+        if self.constrained:
+            yield from self.pruned(node)
+
+    @abstractmethod
+    def evaluate(self, predicate: Predicate, node: S) -> Violation | None:
+        """Return the predicate's violation, or None if it is true."""
+
+    def failing(self, prop: Property, node: S) -> list[Violation]:
+        """Return the violation of each of the property's predicates that is false."""
+        results = (self.evaluate(predicate, node) for predicate in prop.predicates)
+        return [violation for violation in results if violation is not None]
+
+    def is_idle(self, node: S) -> bool:
+        """Return whether all slots are idle, in a model that has `idle`."""
+        return self.model.quiescent(self.state(node))
+
+    def is_budget_spent(self, node: S) -> bool:
+        """Return whether the environment has used up its budget of moves."""
+        state = self.state(node)
+        return self.model.spent(tuple(state[slot] for slot in self.model.budget))
+
+    def is_quiescent(self, node: S) -> bool:
+        """Return whether the protocol has nothing to do here; the environment still may."""
+        if self.model.declares_quiescence:
+            return self.is_idle(node)
+        # Without the model's own definition: no step of a node may change the state.
+        node_steps = (s for s in self.pending(node) if self.model.steps[s].kind.is_node_step)
+        return all(self.is_self_loop(node, step) for step in node_steps)
+
+    def is_self_loop(self, node: S, step: int) -> bool:
+        """Return whether an enabled step leads back to the same state."""
+        state = self.state(node)
+        try:
+            return fire(self.model, self.model.steps[step], state) == state
+        except HandlerError:
+            return False
+
+    def may_omit(self, node: S, step: int) -> bool:
+        """Return whether a trace may leave out an enabled step and still count as fair."""
+        return False
+
+    def is_terminal(self, node: S) -> bool:
+        """Return whether no fair step is enabled, so that an execution may end here."""
+        if self.has_move_budget:
+            return self.is_quiescent(node) and self.is_budget_spent(node)
+        return not any(self.model.steps[step].kind.is_fair for step in self.pending(node))
+
+    def may_stay(self, node: S) -> bool:
+        """Return whether a finite trace may end here."""
+        if self.has_move_budget:
+            return self.is_terminal(node)
+        fair_steps = (s for s in self.pending(node) if self.model.steps[s].kind.is_fair)
+        return all(self.may_omit(node, step) for step in fair_steps)
+
+    def fairness_class(self, node: S, index: int) -> Hashable:
+        """Return the fairness obligation that an enabled step discharges.
+
+        `node` is the state and `index` the step. Steps that share an obligation get the same
+        number. If a handler raises while it is computed, the step is its own class.
+        """
+        # Only a `dynamic` step's class depends on the state, such as on the message it delivers.
+        if index not in self.fairness.dynamic:
+            return self.fairness.static[index]
+        if (node, index) not in self.fairness_classes:
+            try:
+                number = self.fairness.dynamic_class(
+                    index, step_input(self.model.steps[index], self.state(node))
+                )
+            except HandlerError:
+                number = index
+            self.fairness_classes[node, index] = number
+        return self.fairness_classes[node, index]
+
+
+class ReferenceSpace(StateSpace[State]):
+    """States as vectors, evaluated with the reference semantics (`fire`)."""
+
+    def state(self, node: State) -> State:
+        return node
+
+    def enabled(self, node: State) -> Iterable[int]:
+        """Yield the indices of the steps that can be taken in the state `node`.
+
+        A step whose handler raises counts, because taking it exposes the error. A step with
+        `needs_effect` counts only if it changes the state.
+        """
+        for index, step in enumerate(self.model.steps):
+            try:
+                after = fire(self.model, step, node)
+            except Exception as error:
+                if not self.model.semantics.is_failure(error):
+                    raise
+                yield index
+            else:
+                if not isinstance(after, Disabled) and (after != node or not step.needs_effect):
+                    yield index
+
+    def may_omit(self, node: State, step: int) -> bool:
+        """Accept traces of release 0.1, which lack self-loops. Inserting those changes no state."""
+        return not self.has_move_budget and self.is_self_loop(node, step)
+
+    def evaluate(self, predicate: Predicate, node: State) -> Violation | None:
+        return predicate.check(tuple(node[slot] for slot in predicate.reads))

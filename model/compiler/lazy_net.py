@@ -1,0 +1,110 @@
+"""The argument `net` of a property, which reads a part of the state only when it is asked for."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import TYPE_CHECKING, Any
+
+from roamcheck.model.network import Net
+from roamcheck.nodes.class_node import Node
+from roamcheck.nodes.snapshot import unpack
+from roamcheck.nodes.values.set_order import convert_sets, property_view
+from roamcheck.nodes.values.sets import CHOICE_SETS, SetView
+
+from .channels import payload
+from .layout import has_tag
+from .network_compiler import NetworkCompiler
+
+if TYPE_CHECKING:
+    from .node_copies import Show
+
+
+def with_views(name: str, node: Any) -> Any:
+    """Return a node whose set orders can be chosen. The copy of a class node is one already."""
+    return node if isinstance(node, Node) else property_view(name, node)
+
+
+class LazyNet(Net):
+    """A `Net` that computes each attribute on first use, so that unused slots are not read.
+
+    Computing one may raise, for example RebuildModel, inside the property's own `try`.
+    `interruption` keeps that exception, so that the caller can raise it again.
+    """
+
+    __slots__ = ("compiler", "interruption", "show", "values")
+    interruption: Exception | None
+    compiler: NetworkCompiler
+    values: Sequence[Any]
+    show: Show | None  # replaces frozen nodes by copies
+
+    @classmethod
+    def from_state(
+        cls, compiler: NetworkCompiler, values: Sequence[Any], show: Show | None = None
+    ) -> LazyNet:
+        net = object.__new__(cls)
+        object.__setattr__(net, "compiler", compiler)
+        object.__setattr__(net, "values", values)
+        object.__setattr__(net, "show", show)
+        object.__setattr__(net, "interruption", None)
+        return net
+
+    def __getattr__(self, name: str) -> Any:
+        if name not in NET_ATTRIBUTES:
+            raise AttributeError(f"net has no attribute {name!r}, only {', '.join(NET_ATTRIBUTES)}")
+        try:
+            value: Any = NET_ATTRIBUTES[name](self.compiler, self.values)
+        except Exception as error:
+            object.__setattr__(self, "interruption", error)
+            raise
+        if name == "nodes" and self.show is not None:
+            value = {key: self.show(key, node) for key, node in value.items()}
+        object.__setattr__(self, name, value)
+        return value
+
+
+def nodes(compiler: NetworkCompiler, values: Sequence[Any]) -> dict[str, Any]:
+    return {
+        name: with_views(name, compiler.objects.view(values[slot].node))
+        for slot, name in enumerate(compiler.nodes)
+    }
+
+
+def links(compiler: NetworkCompiler, values: Sequence[Any]) -> frozenset[tuple[str, str]]:
+    """Return the pairs (a, b) in which a believes that its link to b is up."""
+    states = [(name, values[slot]) for slot, name in enumerate(compiler.nodes)]
+    pairs = ((name, other) for name, state in states for other in state.links if name != other)
+    return SetView(pairs)  # type: ignore[no-any-return]
+
+
+def down(compiler: NetworkCompiler, values: Sequence[Any]) -> frozenset[str]:
+    """Return the crashed nodes."""
+    names = (name for slot, name in enumerate(compiler.nodes) if not values[slot].up)
+    return SetView(names)  # type: ignore[no-any-return]
+
+
+def in_flight(compiler: NetworkCompiler, values: Sequence[Any]) -> tuple[tuple[str, str, Any], ...]:
+    """Return the messages in flight, as (sender, receiver, message)."""
+    # Forces a rebuild if delivered messages stay on channels, where they would seem in flight.
+    compiler.observe_channels()
+    compiler.has_shown_in_flight = True
+    slot = compiler.slot
+    # The slot ("ended", u, v) lists TCP connections that have ended with messages still to read.
+    queues = [
+        (name[1:], ended.messages)
+        for name in compiler.fault_slots
+        if has_tag(name, "ended")
+        for ended in values[slot[name]]
+    ]
+    queues += [(channel, values[slot[channel]]) for channel in compiler.channels]
+    queues += [(channel, values[slot[name]]) for name, channel in compiler.further_lanes.items()]
+    # Strip each item's deadlines, and restore the message as it was sent.
+    return tuple(
+        [
+            (u, v, convert_sets(unpack(payload(item)), CHOICE_SETS))
+            for (u, v), items in queues
+            for item in items
+        ]
+    )
+
+
+NET_ATTRIBUTES = {getter.__name__: getter for getter in (nodes, links, down, in_flight)}

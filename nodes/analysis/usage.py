@@ -1,0 +1,13 @@
+"""How code uses a set that it iterates over. `set_usage.py` finds that out."""
+
+from __future__ import annotations
+
+from enum import Enum, auto
+
+
+class Usage(Enum):
+    FREE = auto()  # such as sorted(members): the order cannot matter
+    FOLD = auto()  # an aggregate whose values are unknown, or a loop that searches or counts
+    BROADCAST = auto()  # builds one (member, message) pair per member
+    SENDING = auto()  # any other loop that only sends to its member, or only yields
+    UNKNOWN = auto()

@@ -182,7 +182,7 @@ def print_recording(
     successfully. `form` is the value of `--to`, and `lines` receives each step as JSON.
     """
     header = recording.header
-    from roamcheck.spec.messages import describe  # only a scenario's trace gets here
+    from roamcheck.spec.messages import describe  # slow to import
 
     text = [f"{system.name}: {header.length} recorded steps"]
     for step in recording.steps:

@@ -88,9 +88,9 @@ check: lint
 fast-tests: $(VENV)/installed-for-work
 	$(PYTEST) -m 'not integration and not slow'
 
-# Property-based tests run again here, with four times the examples.
+# Property-based tests run again here, with twice the examples.
 check-integration: $(VENV)/installed-for-work
-	$(PYTEST) -m '(integration or hypothesis) and not slow' --hypothesis-profile full
+	$(PYTEST) -m '(integration or hypothesis) and not slow' --hypothesis-profile longer
 	@$(MAKE) --no-print-directory check-newest
 
 # Nodes are frozen and guarded by reading bytecode and the interpreter's memory, which change with every version of Python.

@@ -37,6 +37,7 @@ def fails(scenario, readings):
     ("n", "subscribers", "free", "bounce", "scenarios", "printed", "amended"), FAMILIES
 )
 @pytest.mark.integration
+@pytest.mark.sample(1)
 def test_counts_of_failing_scenarios_match_the_independent_implementation(
     n, subscribers, free, bounce, scenarios, printed, amended
 ):

@@ -13,6 +13,8 @@ from roamcheck.checker.core.engines.memoized.partial_order import attempt
 from support.commands import roamcheck
 from support.random_networks import PLAIN, Style, random_network
 
+pytestmark = pytest.mark.sample(6)
+
 SEEDS = 30
 SMALL = (8, 4)
 STYLES = {

@@ -42,6 +42,7 @@ def test_stored_results_cover_every_scenario_with_a_roaming_subscriber() -> None
 
 @pytest.mark.parametrize("key", cases())
 @pytest.mark.integration
+@pytest.mark.sample(20)
 def test_roaming_state_counts_and_trace_lengths_match_stored_results(key: str) -> None:
     assert row_of(key) == ROWS[key]
 
@@ -65,6 +66,7 @@ def quiescent_deliveries(key: str) -> set[Any]:
 
 @pytest.mark.parametrize("key", cases("wanted first-broker"))
 @pytest.mark.integration
+@pytest.mark.sample(15)
 def test_final_deliveries_do_not_depend_on_which_brokers_match_events_to_filters(key: str) -> None:
     assert quiescent_deliveries(key) == quiescent_deliveries(
         key.replace("first-broker", "every-broker")

@@ -22,7 +22,7 @@ from roamcheck.nodes.snapshot import is_snapshot
 from support import random_networks, sparse_networks, symmetric_networks
 from support.local_cluster import PicklingCluster
 
-pytestmark = pytest.mark.integration
+pytestmark = [pytest.mark.integration, pytest.mark.sample(1)]
 
 MAX_STATES = 400
 TOO_LARGE = "too large"

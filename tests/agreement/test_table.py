@@ -159,6 +159,7 @@ def test_example_network_gives_the_stored_state_counts_and_verdicts(example, eng
 @pytest.mark.parametrize(
     ("keys", "engine"), list(cases("plain", "compiled", "reference")), indirect=["engine"]
 )
+@pytest.mark.sample(24)
 def test_every_engine_gives_the_stored_state_counts_and_verdicts(keys, engine):
     assert_agreement(keys, engine=engine, reduce=False)
 
@@ -172,6 +173,7 @@ PARALLEL_CASES = [
 
 
 @pytest.mark.parametrize(("keys", "engine"), PARALLEL_CASES, indirect=["engine"])
+@pytest.mark.sample(3)
 def test_parallel_search_in_small_batches_gives_the_stored_state_counts(monkeypatch, keys, engine):
     monkeypatch.setattr(memory, "BATCH_ROWS", MULTI_BATCH_STATES // 8)
     monkeypatch.setattr(workers, "MIN_PARALLEL_ROWS", MULTI_BATCH_STATES // 32)  # split every batch
@@ -179,6 +181,7 @@ def test_parallel_search_in_small_batches_gives_the_stored_state_counts(monkeypa
 
 
 @pytest.mark.parametrize(("keys", "engine"), list(cases("compiled")), indirect=["engine"])
+@pytest.mark.sample(10)
 def test_reductions_keep_the_quiescent_states_and_every_verdict(monkeypatch, keys, engine):
     monkeypatch.setattr(reduced_search, "MAX_FULLY_EXPANDED_RATIO", 2)  # always reduce
     for key in keys:
@@ -199,6 +202,7 @@ def test_reductions_keep_the_quiescent_states_and_every_verdict(monkeypatch, key
 
 @pytest.mark.integration
 @pytest.mark.parametrize("key", sorted(EXPECTED))
+@pytest.mark.sample(30)
 def test_independent_implementation_has_the_same_verdicts_and_no_shorter_trace(key):
     result = check(load_row(f"ideal {key}"))
     for prop, shortest in EXPECTED[key]["violated"].items():

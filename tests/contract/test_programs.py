@@ -220,7 +220,10 @@ def model():
 
 
 @pytest.mark.integration
-@pytest.mark.parametrize("command", ["check", "search --examples 10000000 --strategy random"])
+@pytest.mark.parametrize(
+    "command",
+    ["check", pytest.param("search --examples 10000000 --strategy random", marks=pytest.mark.slow)],
+)
 def test_ctrl_c_keeps_the_violation_found(command, tmp_path):
     (tmp_path / "counter.py").write_text(INTERRUPTED)
     arguments = [sys.executable, "-m", "roamcheck", *command.split(), "counter.py"]

@@ -102,6 +102,7 @@ LARGE_BOUNDS = [
 
 
 @pytest.mark.parametrize("bounds", BOUNDS, ids=str)
+@pytest.mark.sample(4)
 def test_isomorphic_scenarios_are_enumerated_once(bounds: EnumerationBounds) -> None:
     """No two scenarios are isomorphic, and their number matches two independent counts."""
     buckets: dict[int, list[nx.DiGraph]] = {}

@@ -93,6 +93,7 @@ class HypothesisOracle(Oracle):
 @pytest.mark.parametrize("protocol", ["mft-pubsub", "modular", "phoenix-2016"])
 @given(data=st.data())
 @examples(60, suppress_health_check=list(HealthCheck))
+@pytest.mark.sample(2)
 def test_symbolic_step_with_pinned_variables_matches_concrete_step(protocol, readings, data):
     u = universe(protocol, readings)
     local = data.draw(st.sampled_from(u.local_steps))
@@ -269,6 +270,7 @@ def test_client_messages_preserve_well_formed_and_timestamp_invariants(bounded):
         ("tr19-5-l6-no-stamp", ("migrate",), TIMESTAMP_BOUND, False),
     ],
 )
+@pytest.mark.sample(2)
 def test_a_mutant_that_breaks_a_local_property_has_a_counterexample(
     mutant, steps, name, violates_property
 ):
@@ -290,6 +292,7 @@ def test_a_mutant_that_breaks_a_local_property_has_a_counterexample(
         (WELL_FORMED, "tr19-4-l3-always"),
     ],
 )
+@pytest.mark.sample(1)
 def test_prover_finds_a_reachable_violation_in_a_mutant(name, mutant):
     result = find_witness(name, "mft-pubsub", PRINTED, mutant, None, lambda text: None)
     assert isinstance(result, Witness)

@@ -219,6 +219,7 @@ def graphs():
 
 
 @pytest.mark.parametrize(("name", "key"), list(graphs()))
+@pytest.mark.sample(40)
 def test_equivalent_mutant_preserves_state_counts(name: str, key: str) -> None:
     row = TABLE[key]
     explore = reference.explore if row["states"] <= QUICK else compiled.explore

@@ -198,6 +198,7 @@ def test_distributed_bfs_matches_reference_engine_on_random_graphs(model: Model)
         ("figure-1b", "modular"),
     ],
 )
+@pytest.mark.sample(3)
 def test_distributed_bfs_matches_compiled_engine_on_scenarios(
     name: str, protocol: str, tmp_path: Path
 ) -> None:

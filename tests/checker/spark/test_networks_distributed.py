@@ -107,6 +107,7 @@ def seeds(quick, total):
 
 
 @seeds(8, 30)
+@pytest.mark.sample(2)
 def test_random_network_matches_reference_engine(seed, monkeypatch):
     if seed % 3 == 0:
         monkeypatch.setattr(frontier, "LABEL_LIMIT", 1)  # rank the labels at each level
@@ -114,16 +115,19 @@ def test_random_network_matches_reference_engine(seed, monkeypatch):
 
 
 @seeds(6, 15)
+@pytest.mark.sample(2)
 def test_state_constraint_matches_reference_engine(seed):
     assert_agrees(random_network(seed, within=lambda a: a.phase != seed % 3))
 
 
 @seeds(3, 10)
+@pytest.mark.sample(1)
 def test_depth_limit_matches_reference_engine(seed):
     assert_agrees(random_network(seed), max_depth=seed % 5 + 1)
 
 
 @seeds(5, 15)
+@pytest.mark.sample(2)
 def test_first_violation_matches_reference_engine(seed):
     network = random_network(seed, sometimes=(), **({"always": ()} if seed % 2 else {}))
     result = on_spark(network, first=True)

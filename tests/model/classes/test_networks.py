@@ -94,6 +94,7 @@ def summary(result):
     ],
     ids=str,
 )
+@pytest.mark.sample(6)
 def test_mixed_networks_match_the_frozen_one(faults, engine):
     def in_order(b):
         return [*b.seen] == sorted(set(b.seen))

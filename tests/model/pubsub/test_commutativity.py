@@ -115,6 +115,7 @@ def states_of(case: str) -> list[State]:
 
 @pytest.mark.parametrize("case", CASES)
 @pytest.mark.integration
+@pytest.mark.sample(6)
 def test_independent_steps_commute(
     case: str,
 ) -> None:

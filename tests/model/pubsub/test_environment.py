@@ -347,6 +347,7 @@ def states_and_violations(scenario: str, links: str, readings: str) -> tuple[int
 @pytest.mark.integration
 @pytest.mark.parametrize("readings", ["printed", "amended"])
 @pytest.mark.parametrize("scenario", AGREE)
+@pytest.mark.sample(8)
 def test_synchronous_client_links_keep_the_verdicts_and_add_no_states(scenario, readings):
     queued, instant = (
         states_and_violations(scenario, "queued", readings),

@@ -181,6 +181,7 @@ def model_of(case: str) -> Model:
 
 @pytest.mark.parametrize("case", CASES)
 @pytest.mark.integration
+@pytest.mark.sample(6)
 def test_steps_are_pure_and_respect_their_declared_read_and_write_sets(case: str) -> None:
     model = model_of(case)
     states = list(dict.fromkeys((*walk(model, seed=1, states=30), *walk(model, seed=3, states=30))))

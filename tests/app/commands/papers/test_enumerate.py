@@ -200,6 +200,7 @@ MUTANT_CASES = {
 
 @pytest.mark.parametrize("mutant", MUTANT_CASES)
 @pytest.mark.integration
+@pytest.mark.sample(5)
 def test_enumeration_kills_a_mutant_of_each_algorithm(mutant: str) -> None:
     """Some enumerated scenario passes with the published algorithm and fails with the mutant."""
     protocol, readings, bounds = MUTANT_CASES[mutant]

@@ -39,6 +39,7 @@ def holds(net):
 
 
 @pytest.mark.parametrize("file", MODELS)
+@pytest.mark.sample(6)
 def test_the_audit_agrees_on_a_bundled_model(file):
     audit = roamcheck.check(ROOT / file, max_states=3_000, audit=300).audit
     assert audit.disagreement is None, "\n".join(audit.lines())
@@ -47,6 +48,7 @@ def test_the_audit_agrees_on_a_bundled_model(file):
 
 @pytest.mark.parametrize("kind", GENERATORS)
 @pytest.mark.parametrize("seed", range(20))
+@pytest.mark.sample(10)
 def test_the_audit_agrees_on_a_random_network(kind, seed):
     network = GENERATORS[kind](seed)
     network = replace(network, always=[*network.always, holds])

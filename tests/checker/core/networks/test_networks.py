@@ -62,6 +62,7 @@ NETWORKS = {
 @pytest.mark.integration
 @pytest.mark.parametrize("strategy", ["hypothesis", "random", "swarm"])
 @pytest.mark.parametrize("name", NETWORKS)
+@pytest.mark.sample(4)
 def test_random_search_finds_the_same_violations_as_exhaustive_check(name, strategy, tmp_path):
     network = NETWORKS[name]
     exhaustive, sampled = check(network), search(network, strategy=strategy, examples=60, steps=50)

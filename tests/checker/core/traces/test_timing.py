@@ -92,6 +92,7 @@ def can_be_played(network, system, model, steps, timing, loop_start):
 
 @pytest.mark.integration
 @pytest.mark.parametrize("seed", range(12))
+@pytest.mark.sample(4)
 def test_execution_on_exact_ticks_has_times_that_can_be_played(seed):
     network = timed_network(seed)
     system, model, steps, loop_start = random_walk(load(network), seed)
@@ -110,6 +111,7 @@ def widened(network, seed, monkeypatch):
 
 @pytest.mark.integration
 @pytest.mark.parametrize("seed", range(18))
+@pytest.mark.sample(5)
 def test_widened_execution_with_times_can_be_played_replayed_and_shown(seed, monkeypatch, tmp_path):
     network = timed_network(seed)
     system, model, steps, loop_start = random_walk(widened(network, seed, monkeypatch), seed)

@@ -491,6 +491,7 @@ def test_search_with_z3_guide_reaches_condition(tmp_path: Path) -> None:
 
 @pytest.mark.parametrize("strategy", ["hypothesis", "swarm"])
 @pytest.mark.integration
+@pytest.mark.sample(1)
 def test_search_json_is_deterministic_except_for_seconds(strategy: str, tmp_path: Path) -> None:
     args = (
         "search",

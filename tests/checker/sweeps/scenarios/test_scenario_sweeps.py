@@ -325,6 +325,7 @@ def test_folder_of_a_different_sweep_is_rejected(folder: LocalStore) -> None:
     "error", [KeyboardInterrupt(), OSError(errno.ENOSPC, "No space left on device")]
 )
 @pytest.mark.integration
+@pytest.mark.sample(1)
 def test_resumed_sweep_skips_finished_jobs(error, folder, tmp_path) -> None:
     plan = small_plan()
     log = tmp_path / "executed"  # jobs run in another process

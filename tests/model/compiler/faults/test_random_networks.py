@@ -48,6 +48,7 @@ def test_small_networks_agree_with_the_oracle():
         for first in range(0, 1_000, BATCH)
     ],
 )
+@pytest.mark.sample(1)
 def test_networks_agree_with_the_oracle(first):
     assert count_agreeing(range(first, first + BATCH), max_states=300) >= 3
 
@@ -56,6 +57,7 @@ def test_networks_agree_with_the_oracle(first):
 @pytest.mark.parametrize(
     "options", [{"engine": "reference"}, {"max_memory": 1 << 40}], ids=["reference", "compiled"]
 )
+@pytest.mark.sample(1)
 def test_other_engines_agree_with_the_oracle(options):
     assert count_agreeing(range(1_000, 1_030), max_states=150, **options) >= 5
 
@@ -66,6 +68,7 @@ def test_other_engines_agree_with_the_oracle(options):
     [(0, {}), (80, {"engine": "reference"}), (120, {"max_memory": 1 << 40})],
     ids=["memoized", "reference", "compiled"],
 )
+@pytest.mark.sample(1)
 def test_keyed_budgets_agree_with_the_oracle(first, options):
     assert count_agreeing(range(first, first + 40), 200, keyed_network, **options) >= 5
 

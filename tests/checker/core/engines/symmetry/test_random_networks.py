@@ -27,6 +27,7 @@ def counts(result):
 
 
 @pytest.mark.parametrize("seed", SEEDS)
+@pytest.mark.sample(5)
 def test_both_engines_keep_verdicts_and_trace_lengths(seed):
     network = random_network(seed)
     full, reduced = check(network, reduce=False), check(network)
@@ -65,6 +66,7 @@ def test_built_in_steps_commute_with_every_generator(seed):
         pytest.param(range(8, 30), marks=pytest.mark.slow),
     ],
 )
+@pytest.mark.sample(2)
 def test_planted_asymmetry_is_refused_or_harmless(plant, seeds):
     refusals = []
     for seed in seeds:

@@ -218,6 +218,7 @@ def test_faults_commute_only_if_they_share_no_key(budget, shared):
         for first in range(0, 200, 25)
     ],
 )
+@pytest.mark.sample(2)
 def test_random_networks_keep_their_verdicts(family, first):
     results = [compare(FAMILIES[family](seed), 800) for seed in range(first, first + 25)]
     states = [[result.counts.states for result in pair] for pair in results if pair]

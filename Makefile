@@ -99,7 +99,7 @@ NEWEST := $(abspath $(VENV))/python$(NEWEST_PYTHON)
 NEWEST_TESTS := tests/native tests/nodes tests/programs tests/model/classes tests/model/compiler/test_property_functions.py tests/compat/test_other_pythons.py
 NEWEST_TOOLS := import re, tomllib; tools = tomllib.load(open("pyproject.toml", "rb"))["project"]["optional-dependencies"]["dev"]; \
 	print(*filter(re.compile("pytest|hypothesis|h2").match, tools))
-NEWEST_MARKS := not slow
+NEWEST_SELECTION := --rows=3
 comma := ,
 
 # A failed compilation does not fail the installation: tests/native reports it. Optimizing would take longer than it saves.
@@ -113,12 +113,12 @@ else
 		setuptools Cython $$('$(NEWEST)/bin/python' -c '$(NEWEST_TOOLS)'); } > '$(NEWEST).log' 2>&1 || \
 	{ echo "Cannot test on Python $(NEWEST_PYTHON): $$(tail -n 1 '$(NEWEST).log')"; \
 		echo 'See $(VENV)/python$(NEWEST_PYTHON).log. To go without these tests, set ROAMCHECK_SKIP=newest-python.'; exit 1; } >&2
-	'$(NEWEST)/bin/python' -m pytest -n auto --maxprocesses 8 --dist loadgroup -m '$(NEWEST_MARKS)' $(NEWEST_TESTS)
+	'$(NEWEST)/bin/python' -m pytest -n auto --maxprocesses 8 --dist loadgroup $(NEWEST_SELECTION) $(NEWEST_TESTS)
 endif
 
 check-all: lint types
 	$(PYTEST) -m '' --hypothesis-profile random
-	@$(MAKE) --no-print-directory check-newest NEWEST_MARKS=
+	@$(MAKE) --no-print-directory check-newest NEWEST_SELECTION="-m ''"
 
 lint: $(VENV)/installed-for-work
 	$(BIN)/ruff check

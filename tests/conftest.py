@@ -89,5 +89,9 @@ def pytest_collection():
 
 
 @pytest.hookimpl(tryfirst=True)  # before -m and -k select
-def pytest_collection_modifyitems(items):
-    assign_tiers(items)
+def pytest_collection_modifyitems(config, items):
+    assign_tiers(items, config.getoption("rows"))
+
+
+def pytest_addoption(parser):
+    parser.addoption("--rows", type=int, help="mark all but so many rows of each table as slow")

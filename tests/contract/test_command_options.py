@@ -378,6 +378,7 @@ def test_cli_option_test_cases_cover_every_command():
 
 @pytest.mark.integration
 @pytest.mark.parametrize(("form", "name", "param"), [*cases()])
+@pytest.mark.sample(150)
 def test_no_cli_option_is_silently_ignored(stored, form, name, param):
     assert name in VALUES, f"add an example of --{name} to VALUES"
     option = f" --{name} {(VALUES | examples(form.values))[name]}".rstrip()

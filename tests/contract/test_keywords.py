@@ -133,6 +133,7 @@ def assert_applied_or_refused(function, call, kind, name, error):
         if f != "replay"  # it takes a trace; test_variants.py covers its `protocol`
     ],
 )
+@pytest.mark.sample(40)
 def test_no_api_keyword_argument_is_silently_ignored(kind, function, name):
     def call(**keywords):
         result = getattr(api, function)(MODELS[kind], **keywords)

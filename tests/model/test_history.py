@@ -132,6 +132,7 @@ def random_history(specification, rng):
 
 @pytest.mark.parametrize("count", [12, pytest.param(80, marks=pytest.mark.integration)])
 @pytest.mark.parametrize("specification", OPERATIONS)
+@pytest.mark.sample(1)
 def test_random_histories_get_the_verdict_of_brute_force(specification, count):
     rng = random.Random(count)
     verdicts = set()

@@ -232,6 +232,7 @@ def test_stored_set_is_explored_in_every_order(kind, body, check):
 
 
 @pytest.mark.parametrize(("kind", "body"), cases(WARNED))
+@pytest.mark.sample(80)
 def test_order_that_is_not_explored_is_located(kind, body, check):
     result, file = check(model(kind, body))
     assert f"{file}:{len(function(body).splitlines())}" in " ".join(result.warnings)
@@ -248,6 +249,7 @@ def test_set_with_too_many_orders_is_located(kind, check):
 @pytest.mark.integration
 @every_kind
 @pytest.mark.parametrize("members", ["xy", "uvwxyz"])
+@pytest.mark.sample(4)
 def test_use_that_is_free_of_order_gets_no_warning(kind, members, check):
     result, _ = check(model(kind, INNOCENT, members))
     assert (result.ok, [*result.warnings]) == (True, [])

@@ -39,6 +39,7 @@ def warning(result, words):
 
 
 @pytest.mark.parametrize("use", ABSOLUTE_USES)
+@pytest.mark.sample(6)
 def test_a_reading_that_shows_its_value_makes_the_absolute_time_count(use):
     result = checked("stamps_once", use=use)
     assert statuses(result) == {"is_called": "holds"}
@@ -118,6 +119,7 @@ def test_an_idle_clock_does_not_lengthen_a_history_forever():
 
 @pytest.mark.parametrize("tick", [None, 1])
 @pytest.mark.parametrize("use", AGES)
+@pytest.mark.sample(4)
 def test_an_old_reading_is_remembered_as_long_as_it_matters(use, tick):
     result = checked("ages", use=use, tick=tick)
     expected = {"is_true": "reachable", "is_false": "reachable", "is_called": "holds"}

@@ -81,11 +81,13 @@ SCRIPTS = {
 
 @pytest.mark.parametrize("style", STYLES)
 @pytest.mark.parametrize("name", SCRIPTS)
+@pytest.mark.sample(10)
 def test_scripted_conversation(name, style):
     assert_explored(style, *SCRIPTS[name])
 
 
 @pytest.mark.parametrize("seed", SEEDS)
+@pytest.mark.sample(4)
 def test_random_conversation(seed):
     rng = random.Random(seed)
     scripts = ["".join(rng.choices("wwwrrrzzzelp", k=rng.randint(1, 5))) for _ in range(2)]

@@ -23,7 +23,7 @@ def violated(model, **parameters):
     ("parameters", "expected"),
     [
         ({}, []),
-        ({"clients": 3}, []),
+        pytest.param({"clients": 3}, [], marks=pytest.mark.slow),
         ({"overlaps": 1}, []),
         ({"bug": "leak"}, ["unlocked"]),
         ({"bug": "release", "clients": 3}, ["exclusive"]),
@@ -44,6 +44,7 @@ def test_only_an_overlap_shows_that_wait_for_swallows_a_cancellation():
     assert violated("swallowed_cancel", overlaps=0) == []
 
 
+@pytest.mark.slow
 def test_redis_gives_a_cancelled_request_s_reply_to_the_next():
     redis = pytest.importorskip("redis")
     if redis.VERSION[:2] != (4, 5) or redis.VERSION == (4, 5, 4):

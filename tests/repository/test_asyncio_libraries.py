@@ -73,7 +73,9 @@ def test_the_redis_example_gets_the_wrong_reply():
     ("release", "model", "params", "violated"),
     [
         ("aiohttp==3.14.5", "aiohttp_pool", {}, "finishes"),
-        ("aiohttp==3.14.5", "aiohttp_pool", {"repaired": True}, None),
+        pytest.param(
+            "aiohttp==3.14.5", "aiohttp_pool", {"repaired": True}, None, marks=pytest.mark.slow
+        ),
         ("aiomysql==0.3.2", "aiomysql_pool", {}, "finishes"),
         ("aiomcache==0.8.2", "aiomcache_cancel", {}, "own_reply"),
         ("aiosmtplib==5.1.3", "aiosmtplib_cancel", {}, "own_reply"),

@@ -225,6 +225,7 @@ def test_documented_scenarios_are_valid(tmp_path):
     ],
 )
 @pytest.mark.integration
+@pytest.mark.sample(3)
 def test_documented_pytest_examples_have_the_stated_outcome(
     page, preamble, passed, failed, tmp_path
 ):

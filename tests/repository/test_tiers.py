@@ -27,7 +27,7 @@ import pytest
 @pytest.mark.parametrize("seed", range(10))
 def test_unmarked(seed): ...
 
-@pytest.mark.sample(3, fast=1)
+@pytest.mark.sample(3, fast=2)
 @pytest.mark.parametrize("engine", "abc")
 @pytest.mark.parametrize("seed", [*range(10), pytest.param(10, marks=pytest.mark.slow)])
 def test_sampled(seed, engine): ...
@@ -52,7 +52,7 @@ def selected(folder, marks):
 def test_each_tier_runs_its_share_of_a_table(tmp_path):
     tiers = ("not integration and not slow", "not slow", "")
     sizes = [[*map(len, selected(tmp_path / "tests", marks))] for marks in tiers]
-    assert sizes == [[2, 1], [10, 3], [10, 33]]
+    assert sizes == [[1, 2], [10, 3], [10, 33]]
 
 
 def test_sample_varies_every_parameter_and_survives_a_move(tmp_path):

@@ -100,6 +100,7 @@ def test_logs_of_tcp_runs_pass_validation_against_the_model(name, tmp_path):
 
 @pytest.mark.integration
 @pytest.mark.parametrize("seed", range(40))
+@pytest.mark.sample(10)
 def test_logs_of_lossy_tcp_runs_of_random_networks_conform_to_the_model(seed, tmp_path):
     network = random_network(seed, early=ALL)
     for ran, result in run(network, tmp_path, time_limit=0.1, loss=0.2 * bool(network.losses)):

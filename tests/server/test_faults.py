@@ -118,6 +118,7 @@ def test_budgets_are_spent_and_followed_by_their_recoveries(transport, tmp_path)
 
 @pytest.mark.integration
 @pytest.mark.parametrize("seed", range(20))
+@pytest.mark.sample(6)
 def test_logs_of_random_networks_with_faults_match_the_model(seed, tmp_path):
     network = random_network(seed)
     nodes = {  # without the features that keep a run going

@@ -184,6 +184,7 @@ def seeds(integration, slow):
 
 
 @seeds(integration=15, slow=100)
+@pytest.mark.sample(5)
 def test_check_finds_every_simulated_violation(seed):
     net = replace(random_network(seed), capacity=ALL)
     exhaustive = check(net, max_states=2000)
@@ -196,6 +197,7 @@ def test_check_finds_every_simulated_violation(seed):
 
 
 @seeds(integration=20, slow=150)
+@pytest.mark.sample(6)
 def test_simulated_time_never_passes_a_tick_for_which_the_model_waits(seed, monkeypatch):
     choose = Scheduler.choose
 

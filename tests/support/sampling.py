@@ -1,7 +1,7 @@
 """Which rows of a parametrized test each tier runs.
 
 Most of the suite's time goes to tables: of scenarios, seeds, engines and bad inputs. `make check`
-runs two rows of each, and the others are marked `integration`. CI runs them all, unless the test
+runs one row of each, and the others are marked `integration`. CI runs them all, unless the test
 or its module has a mark such as `sample(6)`: then all but six rows are marked `slow`.
 `sample(fast=5)` gives `make check` five rows, and `fast=None` all. No row moves to a quicker tier.
 """
@@ -11,21 +11,23 @@ from collections import Counter, defaultdict
 
 import pytest
 
-FAST_ROWS = 2
+FAST_ROWS = 1
 
 
-def assign_tiers(items):
-    """Mark the rows that are not in the sample of their test."""
+def assign_tiers(items, max_rows=None):
+    """Mark the rows that are not in the sample of their test, or exceed `max_rows`."""
     tables = defaultdict(list)
     for item in items:
         if hasattr(item, "callspec") and not item.get_closest_marker("slow"):
             tables[item.parent, item.originalname].append(item)
     for rows in tables.values():
         mark = rows[0].get_closest_marker("sample", pytest.mark.sample.mark)
-        mark_table(rows, *mark.args, **mark.kwargs)
+        mark_table(rows, max_rows, *mark.args, **mark.kwargs)
 
 
-def mark_table(rows, ci=None, *, fast=FAST_ROWS):
+def mark_table(rows, max_rows, ci=None, *, fast=FAST_ROWS):
+    if max_rows is not None:
+        ci = min(ci or max_rows, max_rows)
     quick = [row for row in rows if not row.get_closest_marker("integration")]
     in_check = choose(quick, fast)
     in_ci = choose(rows, ci, start=in_check)

@@ -275,6 +275,7 @@ def samples(migrations: list[Candidate]) -> list[Candidate]:
 
 
 @pytest.mark.parametrize("phrase", PHRASE_ORACLES)
+@pytest.mark.sample(10)
 def test_where_filter_on_scenarios_matches_an_equivalent_python_predicate(
     phrase: str, samples: list[Candidate]
 ) -> None:

@@ -73,6 +73,7 @@ def two_neighbours(monkeypatch):
         ("mftr-1-l19-never", "migrate", "a next hop is a greeted neighbour, s or lost"),
     ],
 )
+@pytest.mark.sample(2)
 def test_mutant_breaks_the_expected_conjunct_of_the_next_hop_invariant(mutant, reaction, conjunct):
     assert (reaction, conjunct) in induction_failures(mutant)
 

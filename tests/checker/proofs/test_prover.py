@@ -287,12 +287,11 @@ def test_a_mutant_that_breaks_a_local_property_has_a_counterexample(
 @pytest.mark.parametrize(
     ("name", "mutant"),
     [
-        (MONOTONE, "tr19-4-l1-always"),
+        pytest.param(MONOTONE, "tr19-4-l1-always", marks=pytest.mark.slow),
         (TIMESTAMP_BOUND, "tr19-4-l2-stamp-ahead"),
         (WELL_FORMED, "tr19-4-l3-always"),
     ],
 )
-@pytest.mark.sample(1)
 def test_prover_finds_a_reachable_violation_in_a_mutant(name, mutant):
     result = find_witness(name, "mft-pubsub", PRINTED, mutant, None, lambda text: None)
     assert isinstance(result, Witness)

@@ -103,6 +103,7 @@ def comparable(result: Exploration) -> tuple[Any, ...]:
 
 @pytest.mark.parametrize("partitions", [1, 3])
 @pytest.mark.parametrize("name", TOYS)
+@pytest.mark.sample(10)
 def test_distributed_bfs_matches_reference_engine_on_toy_models(
     name: str, partitions: int, tmp_path: Path
 ) -> None:

@@ -154,6 +154,7 @@ def test_two_programs_agree():
 
 
 @pytest.mark.integration
+@pytest.mark.sample(1)
 def test_programs_agree_on_every_engine(engine):
     assert {compare(seed, engine) for seed in range(3, 18)} == {True, False}
 

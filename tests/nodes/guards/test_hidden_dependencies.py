@@ -229,6 +229,7 @@ DECLARED = [
 
 
 @pytest.mark.parametrize(("kind", "module", "body", "path"), cases(SHARED + MANAGED, KINDS))
+@pytest.mark.sample(90)
 def test_change_to_shared_state_is_reported(run, kind, module, body, path):
     gets_trial = (module, body, path) in MANAGED and (kind != "class" or "cache" in module)
     if kind in STEPS and not gets_trial:
@@ -302,6 +303,7 @@ def test_dependency_that_cannot_be_watched_gets_a_warning(run, kind, module, bod
 @pytest.mark.filterwarnings("ignore:old")
 @pytest.mark.integration
 @pytest.mark.parametrize(("kind", "module", "body"), cases(ORDINARY, KINDS))
+@pytest.mark.sample(60)
 def test_ordinary_code_is_accepted_silently(run, kind, module, body):
     result = run(kind, module, body)
     assert result.ok, result

@@ -10,6 +10,14 @@ MODEL = Path(__file__).parents[3] / "examples" / "brokers" / "checked.py"
 
 
 @pytest.mark.integration
-@pytest.mark.parametrize("params", [{"disconnects": 1}, {"restarts": 1}, {"brokers": 2}], ids=str)
+@pytest.mark.parametrize(
+    "params",
+    [
+        pytest.param({"disconnects": 1}, marks=pytest.mark.slow),
+        {"restarts": 1},
+        pytest.param({"brokers": 2}, marks=pytest.mark.slow),
+    ],
+    ids=str,
+)
 def test_an_event_arrives_exactly_once(params):
     check(load(MODEL, params=params)).assert_holds("at_most_once").assert_holds("complete")

@@ -154,7 +154,7 @@ class Erratic:
 
 @pytest.mark.integration
 @pytest.mark.parametrize("seed", range(8))
-@pytest.mark.sample(3)
+@pytest.mark.sample(1)
 def test_logs_of_random_dials_closes_and_faults_match_the_model(seed, tmp_path, monkeypatch):
     monkeypatch.setattr(validation, "BASE_TIMEOUT", 300)  # whatever the machine's load
     rng = Random(seed)

@@ -33,8 +33,7 @@ EXECUTOR_PROPERTIES = {
 SMALL_EXECUTORS = tuple(
     part for key, value in EXECUTOR_PROPERTIES.items() for part in ("--conf", f"{key}={value}")
 )
-# One process runs all tests of Spark, so that only one driver starts and warms up.
-CLUSTER_MARKS = [pytest.mark.integration, pytest.mark.xdist_group("spark")]
+CLUSTER_MARKS = [pytest.mark.integration, pytest.mark.xdist_group("spark-cluster")]
 
 
 @dataclass(frozen=True)

@@ -1,6 +1,6 @@
 # The common cases of freezing and thawing: scalars, the built-in containers and plain objects.
 #
-# Each class here is combined with its Python counterpart in `nodes/values/` by inheritance. It
+# Each class here is combined with its Python counterpart in `nodes/objects/` by inheritance. It
 # holds the same attributes, replaces the main loop, and calls the Python methods for every other
 # object. So one traversal may alternate between the two, and all errors come from the Python code.
 # `nodes/values/forms.py` describes forms, and the Python methods give the reasons for each rule.

@@ -1,4 +1,4 @@
-# Select a stubborn set of a row's enabled steps; see `compiled/reduction/stubborn.py`.
+# Select a stubborn set of a row's enabled steps; see `compiled/tables/stubborn.py`.
 
 
 @cython.final

@@ -196,8 +196,6 @@ class StepExecution:
 
     def request_links(self, node: str, dials: Sequence[Open | Close]) -> None:
         """Queue the `Open` and `Close` requests of one handler call, if there are any."""
-        from .dialling import make_requests
-
         if not dials:
             return
         for dial in dials:
@@ -208,6 +206,8 @@ class StepExecution:
             raise ModelError(f"{node} sends {Close(node)}: a node cannot close its link to itself")
         if not self.layout.policy.has_dialling:
             raise RebuildWith(Learned(has_dialling=True))  # which adds the request queues
+        from .dialling import make_requests
+
         # The "wish" slot is the node's queue of link requests.
         self.append(("wish", node, ""), *make_requests(dials, self.layout.connections))
 

@@ -56,7 +56,7 @@ def test_ring_election_needs_one_execution_and_no_kernels(invariant):
 
 
 def test_paxos_is_rejected_without_a_reduced_search(monkeypatch):
-    monkeypatch.setattr(search, "search_to_fixed_point", None)
+    monkeypatch.delattr(attempt, "search_to_fixed_point")
     stats = check(ROOT / "examples/paxos.py").stats
     assert (stats.states, stats.reductions) == (16_668, ())
 

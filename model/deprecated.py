@@ -6,15 +6,16 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Hashable
-from dataclasses import dataclass
 from functools import wraps
 from operator import attrgetter
 from typing import Any, TypeVar
 
+from roamcheck.nodes.records import record
+
 Class = TypeVar("Class", bound=type)
 
 
-@dataclass(frozen=True, slots=True)
+@record(frozen=True, slots=True)
 class Effect:
     """A step's result: new values for the slots that it reads, and messages to append."""
 
@@ -22,7 +23,7 @@ class Effect:
     appended: tuple[tuple[int, tuple[Hashable, ...]], ...] = ()
 
 
-@dataclass(frozen=True, slots=True)
+@record(frozen=True, slots=True)
 class SelectedFootprint:
     """The footprint of a step that was declared with `selector` and `select`."""
 

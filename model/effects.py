@@ -8,12 +8,12 @@ from __future__ import annotations
 
 from abc import ABC, abstractmethod
 from collections.abc import Hashable, Sequence
-from dataclasses import dataclass
 from itertools import pairwise
 from operator import attrgetter
 from typing import NamedTuple
 
 from roamcheck.nodes.learned import Learned, RebuildWith, grown
+from roamcheck.nodes.records import record
 
 from .interface import (
     Disabled,
@@ -73,7 +73,7 @@ class BranchingAction(ABC):
         """
 
 
-@dataclass(frozen=True, slots=True)
+@record(frozen=True, slots=True)
 class Branch:
     """The `Step.act` of one outcome of an action."""
 

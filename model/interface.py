@@ -17,6 +17,7 @@ from typing import TYPE_CHECKING, Any
 from warnings import warn
 
 from roamcheck.nodes.errors import HandlerError, ModelError, RoamcheckError
+from roamcheck.nodes.records import record
 from roamcheck.nodes.values.identity import ExactTuple
 from roamcheck.nodes.violation import Violation
 
@@ -74,7 +75,7 @@ def extend(value: Value, messages: tuple[SlotItem, ...]) -> Value:
     return (*value, *messages)
 
 
-@dataclass(frozen=True, slots=True)
+@record(frozen=True, slots=True)
 class SlotSpec:
     """A state variable: its name, and the function that appends messages to its value."""
 
@@ -85,7 +86,7 @@ class SlotSpec:
     nonempty_guard: str = ""  # the unmet condition of a step that finds nothing to dequeue here
 
 
-@dataclass(frozen=True, slots=True)
+@record(frozen=True, slots=True)
 class Layout:
     """The fixed, ordered list of slots of a model."""
 
@@ -99,7 +100,7 @@ class Layout:
         raise KeyError(name)
 
 
-@dataclass(frozen=True, slots=True)
+@record(frozen=True, slots=True)
 class Footprint:
     """The slots that a step may access.
 
@@ -159,7 +160,7 @@ class Pruned(Disabled):
     __slots__ = ()
 
 
-@dataclass(frozen=True, slots=True)
+@record(frozen=True, slots=True)
 class StepConstraint:
     """A condition on a step's source state, checked only if `applies` to the value of `slot`.
 
@@ -174,7 +175,7 @@ class StepConstraint:
 @deprecated.former_keywords(
     "within", "guard", "narrows", react="act", fixed="footprint", created="cost"
 )
-@dataclass(frozen=True, slots=True)
+@record(frozen=True, slots=True)
 class Step:
     """A guarded action of the model.
 
@@ -207,7 +208,7 @@ class Step:
 
 
 @deprecated.former_keywords(wordwise="per_message", blind="ignores_appends")
-@dataclass(frozen=True, slots=True)
+@record(frozen=True, slots=True)
 class Predicate:
     """A state predicate: `check` takes the values of `reads` and returns a Violation or None."""
 
@@ -240,7 +241,7 @@ class Predicate:
 
 
 @deprecated.former_keywords("mendable", scope="kind", decisive="required")
-@dataclass(frozen=True, slots=True)
+@record(frozen=True, slots=True)
 class Property:
     """A temporal property: state predicates, and a `kind` that says where they must hold.
 
@@ -274,7 +275,7 @@ class Property:
     leaves_marks: bool = False
 
 
-@dataclass(frozen=True, slots=True)
+@record(frozen=True, slots=True)
 class Measure:
     """A heuristic score that a guided search maximizes. It never affects a verdict."""
 
@@ -288,7 +289,7 @@ def never_commute(slot: Slot, first: Step, second: Step) -> bool:
     return False
 
 
-@dataclass(frozen=True, slots=True)
+@record(frozen=True, slots=True)
 class ReductionHints:
     """State-dependent footprints and commutativity of a model's steps.
 
@@ -387,7 +388,7 @@ def undeclared_idle(slot: Slot, value: Value) -> bool:
 
 
 @deprecated.former_keywords("unordered", "symmetries", "cut_offs")
-@dataclass(frozen=True, slots=True)
+@record(frozen=True, slots=True)
 class Model:
     """A finite transition system with properties.
 

@@ -13,7 +13,6 @@ import linecache
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
-from dataclasses import dataclass
 from functools import cached_property, partial, partialmethod, singledispatchmethod
 from inspect import getattr_static, unwrap
 from itertools import groupby, islice
@@ -26,6 +25,7 @@ from .analysis.origins import Origin, module_origin, origin_of
 from .analysis.syntax_trees import Def, parse_functions
 from .class_node import Blueprint, Node
 from .handlers import ACTION_PARAMETERS, HANDLERS
+from .records import record
 from .runtime import runtime_of
 from .values.identity import attributes
 
@@ -45,7 +45,7 @@ WRAPPERS: dict[type, tuple[str, ...]] = {
 SCOPES = (ast.FunctionDef, ast.AsyncFunctionDef, ast.ClassDef)
 
 
-@dataclass(frozen=True, eq=False)
+@record(frozen=True, eq=False)
 class HandlerFunction:
     """A function that a handler can call. `tree` is None if its source is not available."""
 

@@ -7,15 +7,16 @@ the simplest case. A step that finds otherwise raises `RebuildWith`, and the sea
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import dataclass, field
+from dataclasses import field
 from typing import Any, Literal
 
 from .errors import RebuildModel
+from .records import record
 
 ClockSetting = Literal["level", "memory", "reach"]  # see `programs/runtime/clock.py`
 
 
-@dataclass(frozen=True, kw_only=True)
+@record(frozen=True, kw_only=True)
 class Learned:
     """The facts that a model is built from, beside its network. Its steps and slots depend on them.
 

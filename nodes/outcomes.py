@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator
-from dataclasses import dataclass, fields, is_dataclass
+from dataclasses import fields, is_dataclass
 from functools import partial
 from inspect import signature
 from itertools import islice
@@ -13,6 +13,7 @@ from typing import Any, Final, TypeAlias
 from .class_caches import class_cache
 from .errors import ModelError
 from .recording import traced
+from .records import record
 from .sends import Close, Note, Open, Raised, ResetTimer, Send, as_pair, connection_error
 from .values.identity import identity
 from .values.set_order import order_error
@@ -37,7 +38,7 @@ class Later:
 LATER: Any = Later()
 
 
-@dataclass(slots=True)
+@record(slots=True)
 class HandlerCall:
     """Names a call in messages. The text is built only when it is needed.
 

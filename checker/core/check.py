@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from contextlib import AbstractContextManager, nullcontext, suppress
-from dataclasses import dataclass, field, replace
+from dataclasses import field, replace
 from functools import partial
 from time import monotonic
 from typing import NoReturn
@@ -11,6 +11,7 @@ from typing import NoReturn
 from roamcheck.model.compiler.faults.ticks import Scale
 from roamcheck.model.interface import Model
 from roamcheck.nodes.errors import RebuildModel, RoamcheckError
+from roamcheck.nodes.records import record
 
 from . import dispatch
 from .diagnosis.run import Diagnostician, with_note
@@ -131,7 +132,7 @@ def compared(
     return replace(result, warnings=(*result.warnings, warning))
 
 
-@dataclass
+@record()
 class Check:
     """One exhaustive check. The builder calls `attempt` again after each restart of the search."""
 

@@ -10,7 +10,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
-from dataclasses import dataclass, field, replace
+from dataclasses import field, replace
 from math import gcd
 from typing import TYPE_CHECKING, NoReturn
 
@@ -21,6 +21,7 @@ from roamcheck.model.compiler.faults.ticks import (
 from roamcheck.model.interface import Model, Predicate, Property, PropertyKind
 from roamcheck.nodes.errors import RebuildModel, ReplayMismatch, RoamcheckError
 from roamcheck.nodes.learned import RebuildWith
+from roamcheck.nodes.records import record
 from roamcheck.nodes.violation import Violation
 
 from .engines import auto
@@ -48,7 +49,7 @@ AFFORDABLE_TICKS = 10_000  # in one duration; up to here, exact ticks may succee
 RESTS = Property("rests", PropertyKind.QUIESCENT, (Predicate((), lambda _: Violation("at rest")),))
 
 
-@dataclass
+@record()
 class Refinement:
     """The scales of one command's searches. It does nothing unless a model is widened."""
 
@@ -194,7 +195,7 @@ class Refinement:
         return None if conflict is None else self.without(conflict)
 
 
-@dataclass
+@record()
 class WideningWatch:
     """Tells as early as it can that a long search of a widened model needs a finer scale."""
 

@@ -14,6 +14,7 @@ from typing import Any
 
 from roamcheck.model.interface import Disabled
 from roamcheck.model.network import ALL, Network, RandomLosses
+from roamcheck.nodes.records import record
 from roamcheck.nodes.values.identity import serialized_as
 
 KEYED_BUDGETS = ("losses", "duplicates", "disconnects", "crashes")
@@ -144,7 +145,7 @@ class NetworkBudget:
     early: float = 0
 
 
-@dataclass(frozen=True, slots=True)
+@record(frozen=True, slots=True)
 class BudgetCost:
     """The cost of a step: a move by index, or one unit of a budget by name.
 

@@ -18,6 +18,7 @@ from roamcheck.nodes.errors import ModelError
 from roamcheck.nodes.interface import NodeState, unmarked
 from roamcheck.nodes.learned import NOTHING_LEARNED
 from roamcheck.nodes.recording import Recorder
+from roamcheck.nodes.records import record
 from roamcheck.nodes.sends import ResetTimer
 from roamcheck.nodes.snapshot import NO_OBJECTS
 from roamcheck.nodes.values.identity import serialized_as
@@ -50,7 +51,7 @@ def without_origin(state: tuple[Value, ...]) -> tuple[Value, ...]:
     return state[:-1] if state and isinstance(state[-1], RestartOrigin) else state
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@record(frozen=True, slots=True, kw_only=True)
 class LinkPolicy:
     """How links treat messages."""
 

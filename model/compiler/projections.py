@@ -8,13 +8,14 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Hashable
 from copy import copy
-from dataclasses import dataclass, field
+from dataclasses import field
 from typing import TYPE_CHECKING, Any
 
 from roamcheck.model.interface import Projection, Slot
 from roamcheck.nodes.analysis.field_reads import NodeReads, field_getter, fields_behind, node_reads
 from roamcheck.nodes.class_node import is_record
 from roamcheck.nodes.interface import NodeState
+from roamcheck.nodes.records import record
 from roamcheck.nodes.snapshot import ObjectLayer, is_snapshot, node_class
 from roamcheck.nodes.values.identity import encode_tuple, identity
 
@@ -25,7 +26,7 @@ if TYPE_CHECKING:
     from .node_copies import NodeIdentity
 
 
-@dataclass(frozen=True)
+@record(frozen=True)
 class NodeProjection:
     """Maps a node's slot value to a key. Equal projections give equal keys."""
 

@@ -6,12 +6,13 @@ None stands for any value that contains no tracked node.
 from __future__ import annotations
 
 from collections.abc import Iterable
-from dataclasses import dataclass
 from enum import Enum, auto
 from functools import reduce
 from itertools import combinations, pairwise, permutations, product
 from types import CodeType
 from typing import Any, TypeAlias
+
+from roamcheck.nodes.records import record
 
 
 class Escapes(Exception):
@@ -33,28 +34,28 @@ class Marker(Enum):
     SLICE = auto()
 
 
-@dataclass(frozen=True)
+@record(frozen=True)
 class Items:
     """A built-in sequence, view or iterator whose items have one shape."""
 
     item: Shape
 
 
-@dataclass(frozen=True)
+@record(frozen=True)
 class Parts:
     """A tuple of known length."""
 
     parts: tuple[Shape, ...]
 
 
-@dataclass(frozen=True)
+@record(frozen=True)
 class Method:
     """A bound method of `net.nodes`."""
 
     name: str
 
 
-@dataclass(frozen=True)
+@record(frozen=True)
 class Nested:
     """A comprehension or function that the current code defines."""
 
@@ -65,7 +66,7 @@ class Nested:
         return self.code.co_varnames[:1] == (".0",)  # the compiler's name for its iterator
 
 
-@dataclass(frozen=True, eq=False)
+@record(frozen=True, eq=False)
 class Known:
     """The value of a constant, a global or a captured variable."""
 

@@ -7,10 +7,11 @@ import linecache
 import sys
 import warnings
 from collections.abc import Iterable, Sequence
-from dataclasses import dataclass
 from functools import lru_cache
 from types import CodeType
 from typing import Any, TypeAlias
+
+from roamcheck.nodes.records import record
 
 from .bytecode import imports
 from .origins import top_level
@@ -21,7 +22,7 @@ Compiled: TypeAlias = tuple[CodeType, dict[str, Any]]  # a function's code and g
 COMPREHENSIONS = {"<listcomp>", "<setcomp>", "<dictcomp>", "<genexpr>"}
 
 
-@dataclass(frozen=True, eq=False)
+@record(frozen=True, eq=False)
 class Function:
     """A compiled function, with its globals and its syntax tree."""
 

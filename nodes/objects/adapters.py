@@ -22,7 +22,6 @@ from array import array
 from collections import OrderedDict, defaultdict, deque
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import AbstractContextManager, nullcontext
-from dataclasses import dataclass
 from functools import partial
 from itertools import chain
 from operator import attrgetter
@@ -30,6 +29,7 @@ from struct import Struct, calcsize
 from types import FrameType
 from typing import Any
 
+from roamcheck.nodes.records import record
 from roamcheck.nodes.values.adapters import read_only_array
 
 from .forms import MAPPING, NATIVE, OBJECT, OPAQUE, SEQUENCE, SET, UnsupportedState
@@ -87,7 +87,7 @@ ITERATOR_ARGUMENTS: dict[type, Callable[[Any], tuple[object, ...]]] = {
 }
 
 
-@dataclass(frozen=True, slots=True)
+@record(frozen=True, slots=True)
 class Adapter:
     """How to read the content of a type, and how to put it back.
 

@@ -5,7 +5,6 @@ from __future__ import annotations
 import builtins
 import types
 from collections.abc import Mapping
-from dataclasses import dataclass
 from enum import Enum
 from functools import _lru_cache_wrapper
 from logging import Logger
@@ -14,6 +13,7 @@ from typing import Any, NewType, TypeVar
 
 from roamcheck.nodes.class_caches import class_cache
 from roamcheck.nodes.class_node import Blueprint, Node
+from roamcheck.nodes.records import record
 from roamcheck.nodes.runtime import Reader
 from roamcheck.nodes.values.identity import ExactTuple, is_standard
 from roamcheck.nodes.values.sets import PLAIN_SETS
@@ -40,7 +40,7 @@ HEAP_TYPE = 1 << 9  # CPython's Py_TPFLAGS_HEAPTYPE
 POINTER = calcsize("P")
 
 
-@dataclass(frozen=True, slots=True)
+@record(frozen=True, slots=True)
 class ClassLayout:
     """Where the instances of the class `kind` keep their state, and how they are frozen."""
 

@@ -13,12 +13,13 @@ from __future__ import annotations
 
 from collections import Counter, deque
 from collections.abc import Collection, Iterable
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from functools import lru_cache
 from types import FunctionType
 from typing import Any
 
 from roamcheck import native
+from roamcheck.nodes.records import record
 
 from .adapters import FRAMES, frame_variables
 from .class_layout import ClassLayout
@@ -51,7 +52,7 @@ MAX_KEY_NESTING = 2  # a sort key has only the size of the sets of objects below
 CACHED_HASH = "_attrs_cached_hash"  # depends on the hash seed; attrs recomputes it if it is None
 
 
-@dataclass(slots=True)
+@record(slots=True)
 class FreezeOptions:
     """What a traversal sorts, omits and copies. `freeze` describes the first three."""
 

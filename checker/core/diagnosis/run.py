@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import logging
 from collections.abc import Callable
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from math import inf
 from time import monotonic, process_time
 from typing import TYPE_CHECKING
@@ -17,6 +17,7 @@ from roamcheck.checker.core.support.text import escape_controls, wrap_words
 from roamcheck.checker.core.system.system import ModelBuilder
 from roamcheck.checker.core.verdicts.exit_code import ExitCode
 from roamcheck.checker.core.verdicts.verdict import Progress
+from roamcheck.nodes.records import record
 
 from .deadline import OutOfTime
 
@@ -33,7 +34,7 @@ UNFINISHED = "the search did not finish"
 NOTE_EFFORT = 4_000  # states in one count; few, because the search may yet finish
 
 
-@dataclass
+@record()
 class Diagnostician:
     """Diagnoses the searches of one check. Only a network can be infinite, so only it is."""
 

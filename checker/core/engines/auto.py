@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import sys
 from collections.abc import Callable
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from functools import cached_property
 from time import monotonic
 from typing import TYPE_CHECKING, Any
@@ -18,6 +18,7 @@ from roamcheck.checker.core.support.options import UNREDUCED, EngineOptions
 from roamcheck.checker.core.verdicts.verdict import RECURRENCE_KINDS, Exploration, Progress
 from roamcheck.model.interface import Model
 from roamcheck.nodes.errors import RebuildModel
+from roamcheck.nodes.records import record
 
 from .handover import hand_over_by, hand_over_if_wide
 from .memoized.engine import MemoizedSearch
@@ -113,7 +114,7 @@ class DecisionsByTask(dict[tuple[object, ...], Decisions]):
     """A class of its own, since that is the key in a `Cache`."""
 
 
-@dataclass
+@record()
 class PythonPhase:
     """The memoized search, and what it passes on to the compiled engine."""
 

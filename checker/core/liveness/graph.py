@@ -10,12 +10,13 @@ from __future__ import annotations
 from array import array
 from collections import defaultdict
 from collections.abc import Callable, Collection, Hashable, Iterable, Iterator, Sequence
-from dataclasses import dataclass, field
+from dataclasses import field
 from functools import cache
 from operator import itemgetter
 from typing import Any, Protocol, TypeAlias
 
 from roamcheck.model.interface import Model, Predicate, State, step_input
+from roamcheck.nodes.records import record
 from roamcheck.nodes.values.identity import ExactTuple
 from roamcheck.nodes.violation import Violation
 
@@ -29,7 +30,7 @@ PRUNED = (
 )  # the target of a step that leaves the state constraint, or that a step constraint prunes
 
 
-@dataclass(slots=True)
+@record(slots=True)
 class Adjacency:
     """Edges in compressed sparse rows: those of state i are out[i] up to out[i + 1]."""
 

@@ -12,7 +12,7 @@ from __future__ import annotations
 from abc import ABC, abstractmethod
 from bisect import bisect_left
 from collections.abc import Callable, Iterable, Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import field, replace
 from functools import cache, partial
 from math import inf
 from typing import Any, TypeAlias
@@ -20,6 +20,7 @@ from typing import Any, TypeAlias
 from roamcheck.checker.core.verdicts.findings import Findings
 from roamcheck.checker.core.verdicts.verdict import Counterexample, nontermination
 from roamcheck.model.interface import Model, Predicate, Property, PropertyKind, state_after
+from roamcheck.nodes.records import record
 from roamcheck.nodes.violation import Violation
 
 from .fairness import Fairness
@@ -81,7 +82,7 @@ class ExploredGraph(ABC):
         """
 
 
-@dataclass(slots=True)
+@record(slots=True)
 class LivenessResult:
     """What the liveness checks of one graph have found, by the name of the property."""
 

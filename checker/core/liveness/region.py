@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from typing import Any, NamedTuple
+
+from roamcheck.nodes.records import record
 
 VISIT = -2  # a pseudo class, pending until the cycle visits a wanted state
 
@@ -41,7 +43,7 @@ class Goal(NamedTuple):
         return is_taken or not self.pending <= region.pending(edge.target)
 
 
-@dataclass(frozen=True, slots=True)
+@record(frozen=True, slots=True)
 class FairRegion:
     """Fair SCCs. Each has a fair cycle through all of its states and edges."""
 

@@ -17,13 +17,13 @@ import threading
 import time
 from collections.abc import Iterable, Iterator
 from contextlib import contextmanager, suppress
-from dataclasses import dataclass
 from traceback import walk_stack
 from types import FrameType
 
 from roamcheck.nodes.errors import Interruption, ModelError, UsageError
 from roamcheck.nodes.guards.barrier import MODEL_PACKAGES, contained
 from roamcheck.nodes.progress import PROGRESS
+from roamcheck.nodes.records import record
 
 LOG = logging.getLogger("roamcheck")
 TIMEOUT_VARIABLE = "ROAMCHECK_HANDLER_TIMEOUT"
@@ -48,7 +48,7 @@ class CallTimeout(Interruption):
         return self.message
 
 
-@dataclass(eq=False)
+@record(eq=False)
 class WatchedBlock:
     """One active `timed_calls` block.
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from roamcheck.checker.core.system.system import (
@@ -21,6 +21,7 @@ from roamcheck.model.compiler.properties import (
 from roamcheck.model.interface import Model
 from roamcheck.nodes.handler_code import HandlerFunction
 from roamcheck.nodes.recording import Recorder
+from roamcheck.nodes.records import record
 from roamcheck.nodes.values.set_order import SkippedOrders
 
 from .buildable import BuildableNetwork
@@ -31,7 +32,7 @@ if TYPE_CHECKING:
     from roamcheck.model.classes.lowering import Lowering
 
 
-@dataclass(frozen=True)
+@record(frozen=True)
 class NetworkReview(Review):
     """The fields are those of the `NetworkBuilder`."""
 

@@ -30,6 +30,7 @@ from roamcheck.model.interface import Model, PropertyKind
 from roamcheck.model.network import ALL, AT_RANDOM, TERMINATES, Network, network_runtime
 from roamcheck.nodes.errors import HandlerError, ModelError, UsageError
 from roamcheck.nodes.learned import NOTHING_LEARNED, Learned
+from roamcheck.nodes.records import record
 from roamcheck.nodes.snapshot import Snapshot
 
 from .assumptions import RuntimeFacts, assumed
@@ -270,7 +271,7 @@ def encode_trace(system: NetworkSystem, trace: Trace) -> str:
     return network_format.dumps(trace, inputs)
 
 
-@dataclass(frozen=True)
+@record(frozen=True)
 class NetworkDeployment(Deployment):
     """What the commands that run a Python network on sockets need to know about it."""
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import AbstractContextManager, contextmanager, nullcontext, redirect_stdout
-from dataclasses import dataclass, field, replace
+from dataclasses import field, replace
 from io import StringIO
 from typing import Any
 
@@ -34,6 +34,7 @@ from roamcheck.model.network import Network
 from roamcheck.nodes.errors import HandlerError
 from roamcheck.nodes.interface import NodeState
 from roamcheck.nodes.outcomes import HandlerCall
+from roamcheck.nodes.records import record
 from roamcheck.nodes.snapshot import Snapshot, unpack
 from roamcheck.nodes.values.identity import index_of, is_same
 
@@ -82,7 +83,7 @@ def node_lines(node: Any) -> list[str]:
     return [readable(node)]
 
 
-@dataclass(frozen=True)
+@record(frozen=True)
 class NodePresenter(Presenter):
     describe: Callable[[Any], object] | None = None  # the user's text for a message
     imports: Callable[[], AbstractContextManager[object]] = nullcontext  # to call user code in

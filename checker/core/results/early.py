@@ -7,7 +7,6 @@ the user's code, and a replay. Both run between the steps of the search, and cha
 from __future__ import annotations
 
 from collections.abc import Callable
-from dataclasses import dataclass
 from time import monotonic, process_time
 from typing import TypeAlias
 
@@ -17,6 +16,7 @@ from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
 from roamcheck.checker.core.verdicts.findings import Finding, Findings
 from roamcheck.model.interface import Model
 from roamcheck.nodes.errors import ReplayMismatch
+from roamcheck.nodes.records import record
 
 from .replay import build_trace
 
@@ -26,7 +26,7 @@ QUIET_CPU_SECONDS = 0.25
 QUIET_SECONDS = 2.0
 
 
-@dataclass(frozen=True, slots=True)
+@record(frozen=True, slots=True)
 class EarlyViolation:
     """A replayed counterexample of a required property. The result may have a shorter one."""
 

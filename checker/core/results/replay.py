@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from contextlib import suppress
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from functools import partial
 
 from roamcheck.checker.core.traces.elapsed import is_tick
@@ -15,10 +15,11 @@ from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION, summarize
 from roamcheck.checker.core.verdicts.verdict import Counterexample
 from roamcheck.model.interface import Disabled, Model, State, Step, fire
 from roamcheck.nodes.errors import ReplayMismatch
+from roamcheck.nodes.records import record
 from roamcheck.nodes.violation import Violation
 
 
-@dataclass(frozen=True, slots=True)
+@record(frozen=True, slots=True)
 class Execution:
     """A path through a model, as indices into its steps and initial states."""
 

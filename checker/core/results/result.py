@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from collections import Counter
 from collections.abc import Callable, Iterator, Mapping
-from dataclasses import asdict, dataclass, field, replace
+from dataclasses import asdict, field, replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Self, TypeAlias
 
@@ -36,6 +36,7 @@ from roamcheck.checker.core.verdicts.verdict import (
 from roamcheck.model.compiler.properties import function_label
 from roamcheck.model.interface import Model
 from roamcheck.nodes.errors import UsageError
+from roamcheck.nodes.records import record
 
 if TYPE_CHECKING:
     from roamcheck.checker.core.verdicts.audit_report import Audit
@@ -89,7 +90,7 @@ def display_status(status: str) -> str:
     return DISPLAYED.get(status, status)
 
 
-@dataclass(frozen=True, slots=True)
+@record(frozen=True, slots=True)
 class Discovery:
     """How a sampling search found a trace."""
 
@@ -98,7 +99,7 @@ class Discovery:
     shortest: int | None = None  # the minimum length, if a breadth-first search established it
 
 
-@dataclass(frozen=True, repr=False)
+@record(frozen=True)
 class PropertyResult:
     """The result for one property."""
 
@@ -241,7 +242,7 @@ class PropertyResult:
         return f"<{verdict}{length and f' in {length} steps'}{details and f': {details}'}>"
 
 
-@dataclass(frozen=True, slots=True)
+@record(frozen=True, slots=True)
 class StepFailure:
     """An exception in a handler, and the execution that leads to it."""
 
@@ -252,7 +253,7 @@ class StepFailure:
         return format_error(self.error)
 
 
-@dataclass(frozen=True, repr=False)
+@record(frozen=True)
 class Result:
     """What `check` or `search` found. `result[name]` is the result for one property."""
 

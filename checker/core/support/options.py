@@ -4,12 +4,13 @@ from __future__ import annotations
 
 import os
 from collections.abc import Collection, Iterable, Mapping
-from dataclasses import dataclass, field
+from dataclasses import field
 from pathlib import Path
 from typing import TypedDict
 
 from roamcheck import native
 from roamcheck.nodes.errors import UsageError
+from roamcheck.nodes.records import record
 
 ENGINES = ("tabled", "reference", "spark")
 STRATEGIES = ("hypothesis", "random", "swarm")
@@ -44,7 +45,7 @@ class EngineKeywords(TypedDict, total=False):
     audit: int | None
 
 
-@dataclass(frozen=True, slots=True)
+@record(frozen=True, slots=True)
 class EngineOptions:
     """The limits and resources of an exhaustive search."""
 
@@ -97,7 +98,7 @@ class EngineOptions:
 UNREDUCED = EngineOptions(reduce=False)  # as the reference explorer searches
 
 
-@dataclass(frozen=True, slots=True)
+@record(frozen=True, slots=True)
 class SamplingOptions:
     """How `search` chooses executions, and for how long."""
 

@@ -15,7 +15,7 @@ import os
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, nullcontext
-from dataclasses import dataclass, field, replace
+from dataclasses import field, replace
 from hashlib import sha256
 from typing import TYPE_CHECKING, Any, ClassVar, Self, TypeVar
 
@@ -27,6 +27,7 @@ from roamcheck.model.compiler.layout import NodeLayout
 from roamcheck.model.interface import Measure, Model
 from roamcheck.nodes.errors import RebuildModel
 from roamcheck.nodes.learned import Learned
+from roamcheck.nodes.records import record
 
 if TYPE_CHECKING:
     from roamcheck.model.runtime.log import NodeConfig
@@ -47,7 +48,7 @@ DESCRIPTION_KEYS = (
 )
 
 
-@dataclass(frozen=True, kw_only=True, repr=False)
+@record(frozen=True, kw_only=True)
 class System(ABC):
     """A network or scenario that is ready to be checked. Create one with `roamcheck.load`."""
 
@@ -194,7 +195,7 @@ class System(ABC):
     def deployment(self) -> Deployment: ...
 
 
-@dataclass(frozen=True)
+@record(frozen=True)
 class OtherMeaning:
     """A `system` in which the property `name` means what it would if `condition` were true."""
 
@@ -204,7 +205,7 @@ class OtherMeaning:
     advice: str
 
 
-@dataclass(frozen=True, kw_only=True)
+@record(frozen=True, kw_only=True)
 class Uses:
     """The reductions that a command's search can use, and the records that it wants."""
 

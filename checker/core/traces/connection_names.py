@@ -7,7 +7,7 @@ are reused. A trace instead counts its connections from 0, in the order in which
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import field, replace
 from typing import NamedTuple, Protocol
 
 from roamcheck.model.compiler.execution import Event
@@ -15,6 +15,7 @@ from roamcheck.model.interface import Model, State, Step
 from roamcheck.nodes.handler_code import handler_code
 from roamcheck.nodes.interface import NodeState
 from roamcheck.nodes.outcomes import CONNECTION_EVENTS
+from roamcheck.nodes.records import record
 from roamcheck.nodes.runtime import runtime_of
 from roamcheck.nodes.segments import Post
 from roamcheck.nodes.sends import Close
@@ -51,7 +52,7 @@ class Learned(NamedTuple):
     end: End
 
 
-@dataclass(frozen=True, slots=True)
+@record(frozen=True, slots=True)
 class ConnectionNames:
     """The names at one position of a trace. A number that is free keeps its last name."""
 

@@ -7,13 +7,13 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass
 from itertools import takewhile
 from typing import Any, Protocol
 
 from roamcheck.model.compiler.faults.ticks import model_tick
 from roamcheck.model.interface import State, Step
 from roamcheck.nodes.interface import NodeState
+from roamcheck.nodes.records import record
 from roamcheck.nodes.values.identity import identity, index_of, is_same
 
 from .connection_names import ConnectionNames, Transition, learned_end
@@ -41,7 +41,7 @@ FATE_TEXTS = {  # each completes "PUB e1 from b1 to b2 …"
 }
 
 
-@dataclass(slots=True)
+@record(slots=True)
 class TrackedMessage:
     """A sent message and its fate. Steps count from 1; step 0 is the initial state."""
 

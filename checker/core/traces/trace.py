@@ -11,7 +11,7 @@ import os
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager
-from dataclasses import dataclass, field, replace
+from dataclasses import field, replace
 from pathlib import Path
 from textwrap import wrap
 from typing import Any, Protocol
@@ -36,6 +36,7 @@ from roamcheck.model.network import TERMINATES
 from roamcheck.model.text import stable_str
 from roamcheck.nodes.errors import HandlerError
 from roamcheck.nodes.learned import Learned
+from roamcheck.nodes.records import record
 from roamcheck.nodes.snapshot import Snapshot, unpack
 from roamcheck.nodes.violation import Violation
 
@@ -83,7 +84,7 @@ def live_node(node: Any) -> Any:
     return node.restore() if isinstance(node, Snapshot) else node
 
 
-@dataclass(frozen=True, slots=True)
+@record(frozen=True, slots=True)
 class StateView:
     """A global state."""
 
@@ -91,7 +92,7 @@ class StateView:
     in_flight: tuple[tuple[str, str, Any], ...]  # sender, receiver, message
 
 
-@dataclass(frozen=True, repr=False)
+@record(frozen=True)
 class TraceStep:
     """One executed step. If it raised `error`, it is the last step and `after` equals `before`."""
 
@@ -186,7 +187,7 @@ def with_times(steps: Iterable[TraceStep], start: float = 0.0) -> Iterator[Trace
         yield replace(step, time=start) if model_tick(step.model) else step
 
 
-@dataclass(frozen=True, repr=False)
+@record(frozen=True)
 class Trace:
     """An execution. With a `loop_start`, `steps[loop_start:]` repeat forever (a lasso)."""
 
@@ -514,7 +515,7 @@ class Trace:
         return html_table(self.system.heading(), ("step", "action", "changes"), rows, footer)
 
 
-@dataclass(frozen=True, kw_only=True)
+@record(frozen=True, kw_only=True)
 class TraceFiles:
     """How a system's traces are named and written."""
 

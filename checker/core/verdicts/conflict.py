@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
 from typing import NamedTuple
 
 from roamcheck.model.compiler.durations import format_microseconds
+from roamcheck.nodes.records import record
 
 
 class Duration(NamedTuple):
@@ -19,7 +19,7 @@ class Duration(NamedTuple):
         return f"{self.name} ({format_microseconds(self.low, self.high)})"
 
 
-@dataclass(frozen=True)
+@record(frozen=True)
 class Conflict:
     """No real times fit the execution, because of these durations."""
 

@@ -15,9 +15,10 @@ steps, and the check then reports what is new; see `checker/core/results/early.p
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
-from dataclasses import dataclass, field, replace
+from dataclasses import field, replace
 
 from roamcheck.model.interface import Model, PropertyKind
+from roamcheck.nodes.records import record
 from roamcheck.nodes.violation import Violation
 
 from .failures import NO_EXCEPTION, summarize
@@ -26,7 +27,7 @@ from .verdict import LIVENESS_KINDS, Counterexample, Counts, StepFailed
 NO_COUNTS = Counts(states=0, transitions=0, depth=0, quiescent=0)
 
 
-@dataclass(frozen=True, slots=True)
+@record(frozen=True, slots=True)
 class Finding:
     """A path through `model` that violates the property `name`, or reaches that goal."""
 
@@ -57,7 +58,7 @@ class Finding:
         return replace(self, path=path, model=model, is_shortest=is_shortest)
 
 
-@dataclass
+@record()
 class Findings:
     """What the searches of a check have recorded."""
 

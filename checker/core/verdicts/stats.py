@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import dataclass, field
+from dataclasses import field
 from typing import TYPE_CHECKING, Any
 
 from roamcheck.checker.core.support.options import SamplingOptions
 from roamcheck.checker.core.support.text import plural
+from roamcheck.nodes.records import record
 
 from .failures import NO_EXCEPTION
 from .verdict import SYMMETRY, Exploration, Growth
@@ -16,7 +17,7 @@ if TYPE_CHECKING:
     from .diagnosis import Diagnosis
 
 
-@dataclass(frozen=True, slots=True)
+@record(frozen=True, slots=True)
 class Stats:
     """The counts and limits of a search."""
 

@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass
 from os.path import basename
 from typing import Literal
+
+from roamcheck.nodes.records import record
 
 MAX_SHOWN = 8  # JSON lists all
 
@@ -38,7 +39,7 @@ class DroppedDial(str):
     __slots__ = ()
 
 
-@dataclass(frozen=True, slots=True)
+@record(frozen=True, slots=True)
 class Unreached:
     """Lines that never ran, a handler that a bound always cut off, or a fault without effect."""
 

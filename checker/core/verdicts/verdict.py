@@ -11,6 +11,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 from roamcheck.model.interface import Model, Property, PropertyKind, Step
+from roamcheck.nodes.records import record
 from roamcheck.nodes.violation import Violation
 
 from .exit_code import ExitCode as ExitCode
@@ -19,7 +20,7 @@ if TYPE_CHECKING:
     from .conflict import Conflict
 
 
-@dataclass(frozen=True, slots=True)
+@record(frozen=True, slots=True)
 class Counterexample:
     """An execution that violates a property in its last state.
 
@@ -50,28 +51,28 @@ def nontermination(cycle: Iterable[Step]) -> Violation:
     )
 
 
-@dataclass(frozen=True, slots=True)
+@record(frozen=True, slots=True)
 class Holds:
     """The property holds in the whole state space. If it holds vacuously, `but` says why."""
 
     but: str | None = None
 
 
-@dataclass(frozen=True, slots=True)
+@record(frozen=True, slots=True)
 class HoldsWithin:
     """No violation exists in the part of the state space that `bound` describes."""
 
     bound: str
 
 
-@dataclass(frozen=True, slots=True)
+@record(frozen=True, slots=True)
 class Violated:
     """The property is violated; this is the shortest counterexample that the search found."""
 
     counterexample: Counterexample
 
 
-@dataclass(frozen=True, slots=True)
+@record(frozen=True, slots=True)
 class Unknown:
     """Neither proved nor refuted."""
 
@@ -86,21 +87,21 @@ class Mistimed(Unknown):
     length: int
 
 
-@dataclass(frozen=True, slots=True)
+@record(frozen=True, slots=True)
 class NotApplicable:
     """The property is not defined for this model."""
 
     why: str
 
 
-@dataclass(frozen=True, slots=True)
+@record(frozen=True, slots=True)
 class Reachable:
     """A `sometimes` goal is reachable; `run` is a path to it."""
 
     run: Counterexample
 
 
-@dataclass(frozen=True, slots=True)
+@record(frozen=True, slots=True)
 class Unreachable:
     """No reachable state satisfies a `sometimes` goal."""
 
@@ -124,7 +125,7 @@ def path_of(verdict: Verdict) -> Counterexample | None:
     return None
 
 
-@dataclass(frozen=True, slots=True)
+@record(frozen=True, slots=True)
 class Counts:
     """The size of the explored state graph.
 
@@ -225,7 +226,7 @@ def count_by_action(model: Model, fired: Iterable[int]) -> dict[str, int]:
     return totals
 
 
-@dataclass(frozen=True, slots=True)
+@record(frozen=True, slots=True)
 class Exploration:
     """The result of one exhaustive search, before its counterexamples are replayed."""
 
@@ -253,7 +254,7 @@ class Exploration:
         return {name: path for name, verdict in self.verdicts.items() if (path := path_of(verdict))}
 
 
-@dataclass(frozen=True, slots=True)
+@record(frozen=True, slots=True)
 class Growth:
     """Statistics that show which slots and steps make the state space large."""
 
@@ -263,7 +264,7 @@ class Growth:
     table_entries: int  # size of the memo table
 
 
-@dataclass(frozen=True, slots=True)
+@record(frozen=True, slots=True)
 class Progress:
     """A snapshot of a running search, as passed to the `progress` callback."""
 

@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
-from dataclasses import dataclass, fields, is_dataclass
+from dataclasses import fields, is_dataclass
 from typing import Any
 
 from roamcheck.model.compiler.budget import NetworkBudget
 from roamcheck.model.interface import State, Value
 from roamcheck.model.text import stable_repr, stable_str
 from roamcheck.nodes.interface import NodeState
+from roamcheck.nodes.records import record
 from roamcheck.nodes.runtime import PLAIN_RUNTIME, Runtime, shared_runtime
 from roamcheck.nodes.snapshot import Snapshot
 from roamcheck.nodes.values.identity import identity, index_of, is_same, node_identity
@@ -23,7 +24,7 @@ PAUSE = "pauses while its loop is still busy"  # said of a program
 OVERLAP = f"{PAUSE} (an overlap)"  # unlike the pause of a loop that never becomes idle
 
 
-@dataclass(frozen=True, slots=True)
+@record(frozen=True, slots=True)
 class SlotChange:
     """One difference between two states."""
 

@@ -17,13 +17,14 @@ it to the next build, to Spark executors and into checkpoints.
 from __future__ import annotations
 
 from collections.abc import Iterator
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from math import gcd
 
 from roamcheck.model.compiler.durations import MICROSECONDS, format_microseconds, parse_duration
 from roamcheck.model.interface import Model
 from roamcheck.model.network import Network
 from roamcheck.nodes.learned import Learned
+from roamcheck.nodes.records import record
 
 FEW_TICKS = 100  # in one duration; up to here, widening saves too little
 COARSE_TICKS = 10  # at least so many in the longest duration, when a coarse tick is first chosen
@@ -35,7 +36,7 @@ NO_DEADLINE = -1
 JUST_STARTED = -2
 
 
-@dataclass(frozen=True, slots=True)
+@record(frozen=True, slots=True)
 class Scale:
     """The unit in which a model counts time."""
 

@@ -17,7 +17,7 @@ step, so that steps fail in the same order as in the reference explorer.
 from __future__ import annotations
 
 from collections.abc import Callable, Hashable, Iterable, Iterator
-from dataclasses import dataclass, field
+from dataclasses import field
 from functools import cache, partial
 from itertools import chain, groupby
 from operator import attrgetter, getitem, itemgetter
@@ -35,6 +35,7 @@ from roamcheck.model.interface import (
     StepConstraint,
     Value,
 )
+from roamcheck.nodes.records import record
 from roamcheck.nodes.values.identity import ExactTuple, identity
 
 Row = tuple[Any, ...]  # the id of each slot's value
@@ -80,7 +81,7 @@ BY_CHANNEL: Reactions = {}  # it depends on a channel that is not the trigger
 NO_REACTION = Disabled("the action has this outcome")
 
 
-@dataclass(slots=True)
+@record(slots=True)
 class MemoizedAction:
     """An action: a group of steps, one per outcome, with caches for their conditions."""
 
@@ -109,7 +110,7 @@ Case = tuple[
 ]
 
 
-@dataclass(frozen=True, slots=True)
+@record(frozen=True, slots=True)
 class MemoizedFunction:
     """A function of some slots, with its cached results."""
 

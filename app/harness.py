@@ -14,13 +14,8 @@ from roamcheck.model.compiler.validation import validate_network
 from roamcheck.model.network import Network
 from roamcheck.nodes.class_node import Blueprint, has_handler
 from roamcheck.nodes.errors import HandlerError, UsageError
-from roamcheck.nodes.handlers import (
-    ACTION_PARAMETERS,
-    METHODS,
-    QUERIES,
-    REQUIRED_HANDLERS,
-    handler_outcomes,
-)
+from roamcheck.nodes.frozen_calls import handler_outcomes
+from roamcheck.nodes.handlers import ACTION_PARAMETERS, METHODS, QUERIES, REQUIRED_HANDLERS
 from roamcheck.nodes.interface import NodeState, call_actions, call_timers, method_of
 from roamcheck.nodes.outcomes import CONNECTION_EVENTS, LATER, HandlerCall
 from roamcheck.nodes.sends import Note, ResetTimer, Send

@@ -22,7 +22,6 @@ if TYPE_CHECKING:
     from roamcheck.checker.pubsub.config import ScenarioConfig
     from roamcheck.checker.pubsub.variants.variant import ProtocolChoice
     from roamcheck.model.scenario import Scenario
-    from roamcheck.simulator.timing import Span
 
 BOTH_WORLDS = "both"
 
@@ -87,52 +86,6 @@ class CheckOptions(ConfigOptions, EnumerationOptions):
     counts: bool
     cost: bool
     debug: bool
-
-
-class SweepOptions(EnumerationOptions):
-    """The options of `sweep`, which checks every combination of the repeatable ones."""
-
-    protocols: tuple[str, ...]
-    readings: tuple[str, ...]
-    reading: tuple[str, ...]
-    worlds: tuple[str, ...]
-    in_flight: tuple[str, ...]
-    bounce: tuple[str, ...]
-    client_links: tuple[str, ...]
-    radios: tuple[str, ...]
-    loss: tuple[str, ...]
-    properties: tuple[str, ...]
-    max_states: int
-    seeds: int
-    seed: int
-    strategy: str
-    examples: int
-    steps: int
-    master: str | None
-    conf: tuple[str, ...]
-    generate: int | None
-
-
-class SearchOptions(ConfigOptions):
-    """The options of `search`."""
-
-    strategy: str
-    guide: str | None
-    reach: str | None
-    no_targets: bool
-    examples: int
-    steps: int
-    seed: int
-    seconds: float | None
-    database: str | None
-    compare: int
-    mutant: str | None
-    generate: int | None
-    brokers: int
-    subscribers: int
-    budget: int
-    moves: range
-    kinds: str | None
 
 
 CONFIG_OPTIONS = (
@@ -283,30 +236,6 @@ class ByteSize(click.ParamType[int]):
         return int(float(match[1]) * 1024**exponent)
 
 
-class Seconds(click.ParamType["Span"]):
-    """A duration such as 20ms, or a range such as 5-50ms from which one is drawn."""
-
-    name = "span"
-
-    def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> Span:
-        """Return the (low, high) bounds in seconds. A single duration is both bounds."""
-        if isinstance(value, tuple):  # click may pass a value that is already converted
-            return value
-        match = re.fullmatch(r"(\d+(?:\.\d+)?)(?:-(\d+(?:\.\d+)?))?(ms|s)", value)
-        if match is None or float(match[2] or match[1]) < float(match[1]):
-            self.fail(
-                f"expected a duration such as 20ms, 5-50ms or 0.5-5s, got {value!r}", param, ctx
-            )
-        unit = 0.001 if match[3] == "ms" else 1.0
-        return float(match[1]) * unit, float(match[2] or match[1]) * unit
-
-
-def format_span(span: Span) -> str:
-    """Return a range of durations in command-line syntax, such as "5-50ms"."""
-    unit, factor = ("ms", 1000) if span[1] < 1 else ("s", 1)
-    return f"{span[0] * factor:g}-{span[1] * factor:g}{unit}"
-
-
 def set_option(command: Callable[..., Any]) -> Callable[..., Any]:
     """Add `--set`, which passes parameters to a Python model."""
     text = "Pass a parameter to the function that builds the network (repeatable)."
@@ -392,16 +321,6 @@ def parse_assignments(assignments: Sequence[str], option: str) -> dict[str, str]
             report.warn(f"warning: {option} {name} is given twice; the last value is used")
         values[name] = value
     return values
-
-
-SEED = click.option(
-    "--seed",
-    type=click.IntRange(0, 2**63 - 1),
-    default=0,
-    show_default=True,
-    metavar="N",
-    help="Random seed; the same seed gives the same result.",
-)
 
 
 def world_option(*extra_choices: str) -> Callable[..., Any]:

@@ -13,7 +13,7 @@ from roamcheck.model.scenario import ASSUMPTIONS, WORLDS
 from roamcheck.nodes.errors import EngineSetupError, UsageError
 from roamcheck.spec.readings import NAMED_SETS
 
-from .options import BOTH_WORLDS, parse_assignments, refuse, warn_unused
+from .options import BOTH_WORLDS, EnumerationOptions, parse_assignments, refuse, warn_unused
 
 ALL = "all"
 DEFAULT_SEEDS = 3
@@ -178,3 +178,27 @@ def spark_properties(master: str | None, conf: tuple[str, ...]) -> dict[str, str
     if master == NO_SPARK:
         warn_unused(["conf"], "with --master none")
     return parse_assignments(conf, "--conf")
+
+
+class SweepOptions(EnumerationOptions):
+    """The options of `sweep`, which checks every combination of the repeatable ones."""
+
+    protocols: tuple[str, ...]
+    readings: tuple[str, ...]
+    reading: tuple[str, ...]
+    worlds: tuple[str, ...]
+    in_flight: tuple[str, ...]
+    bounce: tuple[str, ...]
+    client_links: tuple[str, ...]
+    radios: tuple[str, ...]
+    loss: tuple[str, ...]
+    properties: tuple[str, ...]
+    max_states: int
+    seeds: int
+    seed: int
+    strategy: str
+    examples: int
+    steps: int
+    master: str | None
+    conf: tuple[str, ...]
+    generate: int | None

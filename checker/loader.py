@@ -343,4 +343,6 @@ def load_for_logs(folder: Path, target: Target | None = None, **options: Any) ->
     system = load(target, **options).on_sockets()
     if not isinstance(system, NetworkSystem):
         return system.deployment.allowing_losses(losses)
-    return networks.with_logged_losses(system, networks.read_keyed_losses(path, manifest) or losses)
+    from .core.networks.recordings import read_keyed_losses, with_logged_losses
+
+    return with_logged_losses(system, read_keyed_losses(path, manifest) or losses)

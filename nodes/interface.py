@@ -41,22 +41,16 @@ number by which `Send` and `Close` can name one TCP connection.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Iterable, Mapping
+from collections.abc import Callable, Collection, Iterable
 from dataclasses import dataclass, replace
 from typing import Any, ClassVar, TypeAlias, TypeVar
 
 from .class_node import has_handler
 from .errors import ModelError
 from .guards.lint import has_actions, is_callable_as, missing_returns, misspelled_handlers
-from .handlers import (
-    ACTION_PARAMETERS,
-    MAY_DEFER,
-    REQUIRED_HANDLERS,
-    handler_outcomes,
-    never_called,
-)
+from .handlers import ACTION_PARAMETERS, MAY_DEFER, REQUIRED_HANDLERS, never_called
 from .handlers import METHODS as METHODS
-from .mutation import MutationGuard, warn
+from .mutation import warn
 from .outcomes import LATER as LATER
 from .outcomes import (
     REQUESTS,
@@ -67,11 +61,10 @@ from .outcomes import (
     format_outcomes,
     parse_outcomes,
     require_hashable,
-    take_bounded,
     validate_sends,
 )
 from .outcomes import Later as Later
-from .recording import record_link_down, traced
+from .recording import record_link_down
 from .sends import FIFO, SendOrder, as_pair
 from .sends import Close as Close
 from .sends import Note as Note
@@ -80,15 +73,11 @@ from .sends import ResetTimer as ResetTimer
 from .sends import Send as Send
 from .snapshot import Digested, is_snapshot, node_class, unpack
 from .values.identity import (
-    SET,
-    canonical,
-    distinct,
     encoders,
     identity,
     node_identity,
     serialized_as,
 )
-from .values.set_order import call_order_free, node_view, single_result
 
 N = TypeVar("N")
 Sends: TypeAlias = Iterable[tuple[str, Any] | Send | Note | Open | Close | ResetTimer]
@@ -263,6 +252,8 @@ def node_outcomes(call: HandlerCall, node: Any, order: SendOrder) -> list[Outcom
     """Return the outcomes of a handler of either kind of node."""
     if is_snapshot(node):
         return node.outcomes(call)
+    from .frozen_calls import handler_outcomes
+
     if call.arguments and isinstance(call.arguments[-1], Digested):  # a class node's message
         call = replace(call, arguments=(*map(unpack, call.arguments),))
     return handler_outcomes(call, node, order)
@@ -282,40 +273,20 @@ encoders[MarkedState] = lambda state: (
 
 def call_timers(state: NodeState) -> Any:
     """Return the node's timers, in an order that is the same in every process."""
-    node = state.node
-    if is_snapshot(node):
-        return node.timers()
-    guard = MutationGuard(node, ())
-    has_sets = SET in guard.encoding
-    where = f"{type(node).__name__}.timers()"
-    # With sets, the result comes from a copy below; the original is called only for the guard.
-    timers = traced(node.timers) if guard.is_needed or not has_sets else None
-    guard.verify(where)
-    return traced(single_result, where, node_view(node).timers, timers_key) if has_sets else timers
+    if is_snapshot(state.node):
+        return state.node.timers()
+    from .frozen_calls import frozen_timers
 
-
-def timers_key(timers: Any) -> frozenset[str]:
-    """Return a key by which results of `timers()` are compared, whatever their order."""
-    return frozenset(map(identity, timers.items()) if isinstance(timers, Mapping) else ())
+    return frozen_timers(state.node)
 
 
 def call_actions(state: NodeState) -> tuple[Any, ...]:
     """Return the node's application actions, in an order that is the same in every process."""
     if is_snapshot(state.node):
         return state.node.actions()
-    where = f"{type(state.node).__name__}.actions()"
-    guard = MutationGuard(state.node, ())
+    from .frozen_calls import frozen_actions
 
-    def listed(node: Any) -> tuple[Any, ...]:
-        actions = node.actions()
-        if isinstance(actions, str) or not isinstance(actions, Iterable):
-            raise ModelError(f"{where} must return a list, got {actions!r}")
-        return distinct(sorted(take_bounded(actions, where, "actions"), key=canonical))
-
-    actions: tuple[Any, ...] = traced(call_order_free, where, listed, state.node, identity)
-    guard.verify(where)
-    require_hashable(actions, where)
-    return actions
+    return frozen_actions(state.node)
 
 
 def method_of(node: Any, name: str) -> Any:

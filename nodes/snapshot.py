@@ -72,6 +72,10 @@ class Snapshot(Digested, ABC):
         """As `paths`, without what traces do not show."""
         return self.paths()
 
+    def may_have_chosen(self) -> bool:
+        """Return false if no handler of any node has made a choice, which a trace would show."""
+        return True
+
     @abstractmethod
     def outcomes(self, call: HandlerCall) -> list[Outcome]:
         """Return a handler's outcomes as (snapshot, sends). Raises HandlerError, ModelError."""

@@ -5,7 +5,7 @@ from __future__ import annotations
 import sys
 from collections.abc import Sequence
 from functools import partial
-from typing import Any, Unpack
+from typing import Unpack
 
 import click
 
@@ -20,7 +20,6 @@ from roamcheck.app.options import (
     json_option,
     load_target,
     parse_assignments,
-    refuse,
     reject_options,
     set_option,
     spark_options,
@@ -32,11 +31,9 @@ from roamcheck.app.results import Reporter
 from roamcheck.checker import loader
 from roamcheck.checker.core.check import check_system
 from roamcheck.checker.core.results.result import Result
-from roamcheck.checker.core.storage.files import FileError
 from roamcheck.checker.core.support.options import ENGINES, EngineOptions
 from roamcheck.checker.core.verdicts.exit_code import worst
 from roamcheck.checker.core.verdicts.verdict import ExitCode
-from roamcheck.model.interface import StepKind
 from roamcheck.model.worlds import WORLDS
 from roamcheck.nodes.errors import UsageError
 
@@ -217,8 +214,12 @@ def check(
         targets, given, partial(check_target, reporter, options, engine_options)
     )
     if pages:
+        from .trace_pages import write_pages
+
         code = worst([code, write_pages(reporter)])
     if opens:
+        from .trace_pages import open_printed_trace
+
         open_printed_trace(reporter)
     sys.exit(code)
 
@@ -308,6 +309,8 @@ def check_target(
     `--set`.
     """
     cost_config = None
+    if options["counts"]:
+        from .counts import coverage, print_counts
     if options["cost"]:
         from .papers.costs import cost_record, countable_config, print_cost
 
@@ -381,53 +384,3 @@ def warn_if_stopped(target: str, result: Result, options: EngineOptions) -> None
         hint = "; --resume continues from the last level" if checkpoint_file(options) else ""
         detail = f": {why}" if why else ""
         report.warn(f"warning: {target}: the search ended early{detail}{hint}")
-
-
-def coverage(result: Result) -> dict[str, Any]:
-    """Return what `--counts` adds to the JSON: the guards and moves that were not exercised."""
-    steps = [result.model.steps[index] for index in result.stats.unfired] if result.model else []
-    # A move is a step of the environment. "way" marks a further branch of the same move.
-    moves = [
-        str(s) for s in steps if s.kind is StepKind.ENVIRONMENT and "way" not in dict(s.arguments)
-    ]
-    return {"guards": result.uncovered_guards, "moves_never_taken": moves}
-
-
-def print_counts(result: Result) -> None:
-    """Print what `--counts` adds: search statistics, and unexercised guards and moves."""
-    report.print_search_stats(result.stats)
-    unexercised = coverage(result)
-    for kind, guards in (unexercised["guards"] or {}).items():
-        # Turn a key of the JSON output into words.
-        label = kind.replace("_asked", " evaluated").replace("_", " ")
-        report.paragraphs([f"guards {label}: {'; '.join(guards) or 'none'}"])
-    report.paragraphs(
-        [f"moves never taken: {'; '.join(unexercised['moves_never_taken']) or 'none'}"]
-    )
-
-
-def write_pages(reporter: Reporter) -> ExitCode:
-    """Write the page of each saved trace. Return the exit code for a failure to do so, or 0."""
-    from roamcheck.app.pages.export import write_page
-
-    if reporter.folder is None:
-        warn_unused(["pages"], "while no traces are saved; add --traces DIR")
-    for _, path, trace in reporter.saved:
-        try:
-            with reporter.model_output():
-                page = write_page(trace, path)
-        except FileError as error:
-            return refuse(error)
-        report.warn(f"note: wrote {page}")
-    return ExitCode.HOLDS
-
-
-def open_printed_trace(reporter: Reporter) -> None:
-    """Open the most relevant saved trace, which the terminal also shows, in the browser."""
-    from .replay import open_page
-
-    if not reporter.saved:
-        report.warn("note: --open: there is no counterexample file to open")
-        return
-    _, path, trace = min(reporter.saved, key=lambda saved: saved.priority)
-    open_page(trace, path)

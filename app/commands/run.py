@@ -15,8 +15,6 @@ import click
 
 from roamcheck.app import api, report
 from roamcheck.app.options import (
-    SEED,
-    Seconds,
     common_options,
     load_target,
     parse_assignments,
@@ -24,6 +22,7 @@ from roamcheck.app.options import (
     reject_options,
     set_option,
 )
+from roamcheck.app.sampling_options import SEED, Seconds
 from roamcheck.checker import loader
 from roamcheck.checker.core.results.result import Result
 from roamcheck.checker.core.storage.filenames import log_file_name

@@ -12,8 +12,6 @@ import click
 
 from roamcheck.app import report
 from roamcheck.app.options import (
-    SEED,
-    SearchOptions,
     common_options,
     config_options,
     given_options,
@@ -25,6 +23,7 @@ from roamcheck.app.options import (
     world_option,
 )
 from roamcheck.app.results import Reporter
+from roamcheck.app.sampling_options import SEED, SearchOptions
 from roamcheck.checker import loader
 from roamcheck.checker.core.results.result import Result
 from roamcheck.checker.core.support.options import MAX_RUN_LENGTH, STRATEGIES, SamplingOptions

@@ -10,12 +10,9 @@ import click
 
 from roamcheck.app import report
 from roamcheck.app.options import (
-    SEED,
     ConfigOptions,
-    Seconds,
     common_options,
     config_options,
-    format_span,
     load_target,
     parse_assignments,
     refuse_target,
@@ -23,6 +20,7 @@ from roamcheck.app.options import (
     warn_unused,
     world_option,
 )
+from roamcheck.app.sampling_options import SEED, Seconds, format_span
 from roamcheck.app.simulation import COLUMNS, SimulationResult, simulate_system
 from roamcheck.checker.core.storage.files import require_writable_folder
 from roamcheck.checker.core.traces.folder import TraceFolder

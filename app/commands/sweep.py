@@ -14,7 +14,6 @@ from roamcheck.app import report
 from roamcheck.app.options import (
     BOTH_WORLDS,
     EnumerationOptions,
-    SweepOptions,
     add_options,
     common_options,
     parse_assignments,
@@ -29,6 +28,7 @@ from roamcheck.app.sweep_options import (
     LIMIT_OPTIONS,
     NO_SPARK,
     SPARK_OPTIONS,
+    SweepOptions,
     require_pyarrow,
 )
 from roamcheck.checker import loader

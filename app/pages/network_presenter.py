@@ -6,16 +6,11 @@ import os
 from dataclasses import replace
 from pathlib import Path
 
-from roamcheck.checker.core.presenter.fault_text import (
-    connection_changes,
-    is_one_way,
-    step_end,
-    timer_changes,
-    timer_deadlines,
-)
+from roamcheck.checker.core.presenter.fault_text import is_one_way, timer_changes, timer_deadlines
+from roamcheck.checker.core.presenter.tcp_text import connection_changes, step_end
 from roamcheck.checker.core.traces import fates
 from roamcheck.checker.core.traces.call_tables import note_changes
-from roamcheck.checker.core.traces.connection_names import (
+from roamcheck.checker.core.traces.connection_events import (
     connection_calls,
     dialled_ends,
     opened_connections,

@@ -6,7 +6,7 @@ from contextlib import AbstractContextManager, nullcontext, suppress
 from dataclasses import field, replace
 from functools import partial
 from time import monotonic
-from typing import NoReturn
+from typing import TYPE_CHECKING, NoReturn
 
 from roamcheck.model.compiler.faults.ticks import Scale
 from roamcheck.model.interface import Model
@@ -18,7 +18,7 @@ from .diagnosis.run import Diagnostician, with_note
 from .dispatch import TABLED, Engine, Observer
 from .engines.memoized.engine import MemoizedSearch
 from .engines.symmetry.applicability import option_obstacle
-from .refinement import Refinement, WideningWatch
+from .networks.buildable import BuildableNetwork
 from .results.assembly import (
     combine,
     failure_of,
@@ -44,6 +44,9 @@ from .verdicts.verdict import (
     Unknown,
     Violated,
 )
+
+if TYPE_CHECKING:
+    from .refinement import Refinement, WideningWatch
 
 MAX_STATES_TO_SHORTEN = 1_000_000
 PAST_FAILURE = f"{NO_EXCEPTION} is violated; Ctrl-C or --first reports it without searching further"
@@ -144,10 +147,18 @@ class Check:
     earlier: Result | None = None  # what the attempts that ended in an exception have found
     findings: Findings = field(default_factory=Findings)  # the paths of all searches
     announcer: Announcer | None = None  # None if nobody wants violations before the result
-    refinement: Refinement = field(init=False)
+    refinement: Refinement | None = None  # of the time scale, if the network is timed
 
     def __post_init__(self) -> None:
-        self.refinement = Refinement(self.builder)
+        system = self.builder.system
+        if isinstance(system, BuildableNetwork) and system.network.latency is not None:
+            from .refinement import Refinement
+
+            self.refinement = Refinement(self.builder)
+
+    def completed(self, result: Result) -> Result:
+        """Return the result with what searches on coarser time scales have decided."""
+        return result if self.refinement is None else self.refinement.completed(result)
 
     def run(self) -> Result:
         """Return the result. Whatever ends a later attempt, the traces found so far are kept."""
@@ -162,7 +173,7 @@ class Check:
         with lock, self.engine.running(self.builder, self.options):
             self.began = monotonic()
             try:
-                return self.refinement.completed(self.builder.with_model(attempt))
+                return self.completed(self.builder.with_model(attempt))
             except (KeyboardInterrupt, MemoryError, RoamcheckError) as cause:
                 if (result := self.result_so_far(cause)) is None:
                     raise
@@ -183,7 +194,7 @@ class Check:
 
     def confirm_findings(self) -> Result | None:
         """Return a result of the recorded paths alone; None if they cannot be confirmed."""
-        if not self.findings.found and not self.refinement.settled:
+        if not self.findings.found and not (self.refinement and self.refinement.settled):
             return None
         try:
             # The deferred guards come first, since `with_model` accepts the globals as they are.
@@ -192,7 +203,7 @@ class Check:
             result = self.builder.with_model(
                 lambda model: self.result_of(model, aborted_search(self.findings, model))
             )
-            return self.refinement.completed(result)
+            return self.completed(result)
         except (KeyboardInterrupt, MemoryError, RoamcheckError):
             return None
 
@@ -203,22 +214,24 @@ class Check:
         in `self.earlier` and raises ExcludeFailure. The builder then prunes the steps that raise
         there, and calls this method again.
         """
-        watch = (
-            None
-            if self.refinement.scale is None
-            else WideningWatch(self.refinement, model, self.progress)
-        )
+        refinement = self.refinement
+        watch = None
+        if refinement is not None and refinement.scale is not None:
+            from .refinement import WideningWatch
+
+            watch = WideningWatch(refinement, model, self.progress)
         is_awaited = self.announcer is not None or watch is not None
         self.findings.listener = partial(self.on_finding, watch, model) if is_awaited else None
         context = self.builder.context._replace(findings=self.findings, for_audit=Cache())
         progress = self.progress if watch is None else watch.observe
-        with self.refinement.retrying_exactly():
+        with nullcontext() if refinement is None else refinement.retrying_exactly():
             exploration = dispatch.explore(
                 self.builder, model, self.engine, self.options, progress, context
             )
             self.findings.record_failure(model, exploration.failed)
             latest = self.result_of(model, exploration)
-            latest = self.refinement.with_real_rest(latest, model, self.options.max_states)
+            if refinement is not None:
+                latest = refinement.with_real_rest(latest, model, self.options.max_states)
         result = latest if self.earlier is None else combine(self.earlier, latest)
         error = self.error_to_exclude(latest)
         if error is None:
@@ -234,7 +247,8 @@ class Check:
             is_final = result.stats.interrupted or result.exit_code is ExitCode.DISAGREES
             if (
                 not is_final
-                and (scale := self.refinement.scale_after(latest, self.options)) is not None
+                and refinement is not None
+                and (scale := refinement.scale_after(latest, self.options)) is not None
             ):
                 self.restart(scale, result)
             return result
@@ -262,6 +276,7 @@ class Check:
         if self.earlier is not None:
             kept = {name: prop for name, prop in result.properties.items() if not prop.failure}
             result = replace(result, properties=kept)
+        assert self.refinement is not None
         self.refinement.restart(scale, result)
 
     def error_to_exclude(self, result: Result) -> BaseException | None:

@@ -11,12 +11,16 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import field, replace
+from itertools import combinations, combinations_with_replacement, product
 from math import gcd
 from typing import TYPE_CHECKING, NoReturn
 
+from roamcheck.checker.core.verdicts.conflict import Duration
 from roamcheck.model.compiler.faults.ticks import (
+    FEW_TICKS,
     Scale,
     exact_scale,
+    round_ticks,
 )
 from roamcheck.model.interface import Model, Predicate, Property, PropertyKind
 from roamcheck.nodes.errors import RebuildModel, ReplayMismatch, RoamcheckError
@@ -38,12 +42,17 @@ from .verdicts.findings import Finding
 from .verdicts.verdict import Holds, Mistimed, Progress
 
 if TYPE_CHECKING:
-    from .verdicts.conflict import Conflict
+    from roamcheck.checker.core.verdicts.conflict import Duration
+
 
 # A widened search may be cut short for a finer scale once it has this many states. A smaller one
 # runs to its end, which decides the other properties.
 STATES_BEFORE_REFINING = 20_000
 VALUES_BEFORE_GROWTH_TEST = 10_000  # of slots
+HORIZON_FACTOR = 4
+MAX_HORIZON = 100_000  # ticks, each of which is a step of a trace
+# A tick that divides the durations is worth this many times more ticks: it leaves no slack.
+EXACTNESS_FACTOR = 4
 AFFORDABLE_TICKS = 10_000  # in one duration; up to here, exact ticks may succeed where others fail
 # Its counterexamples are the paths to quiescent states.
 RESTS = Property("rests", PropertyKind.QUIESCENT, (Predicate((), lambda _: Violation("at rest")),))
@@ -141,12 +150,6 @@ class Refinement:
 
     def without(self, conflict: Conflict) -> Scale | None:
         """Return the scale to try after a conflict; None if it would have too many ticks."""
-        from roamcheck.checker.core.traces.finer_scales import (
-            MAX_HORIZON,
-            common_divisor,
-            finer_scale,
-        )
-
         assert self.scale is not None
         finer = finer_scale(self.scale, conflict.durations)
         exact = Scale(gcd(self.exact().tick, common_divisor(conflict.durations)))
@@ -224,3 +227,53 @@ class WideningWatch:
             self.has_tested_growth = True
             scale = self.refinement.scale_without_growth()
         return scale
+
+
+def finer_scale(scale: Scale, durations: Sequence[Duration]) -> Scale | None:
+    """Return a scale that renders the durations better; None if `scale` renders them exactly."""
+    assert scale.horizon is not None
+    counted = [each for each in durations if scale.timer_ticks(each.low, each.high)[1] >= 0]
+    uncounted = [each for each in durations if each not in counted]
+    # If their minimums are counted, the rounding is a likelier cause than their missing deadlines.
+    if all(each.low // scale.tick <= scale.horizon for each in uncounted):
+        minimums = [each._replace(high=each.low) for each in uncounted]
+        if (finer := finer_tick(scale, [*counted, *minimums])) is not None or not uncounted:
+            return finer
+    if len(uncounted) == 1:
+        # It has to outlast something short, for which a few more ticks may do.
+        return replace(scale, horizon=HORIZON_FACTOR * scale.horizon)
+    # They race, so the shortest has to be counted in full.
+    shortest = min(scale.rounded(each.low, each.high)[1] for each in uncounted)
+    return replace(scale, horizon=max(2 * scale.horizon, shortest + FEW_TICKS))
+
+
+def finer_tick(scale: Scale, durations: Sequence[Duration]) -> Scale | None:
+    """Return a scale that counts the durations in shorter ticks; None if they are not rounded."""
+    assert scale.horizon is not None
+    divisor = common_divisor(durations)
+    if divisor % scale.tick == 0:
+        return None
+    longest = max(each.high for each in durations)
+    # A duration far below the longest matters only through its rounding error.
+    comparable = [each for each in durations if each.high * FEW_TICKS >= longest]
+    ticks = (tick for tick in round_ticks(scale.tick // 2) if keeps_order(tick, comparable))
+    tick = next(ticks, 1)
+    if divisor < scale.tick and tick <= EXACTNESS_FACTOR * divisor:
+        tick = divisor
+    needed = Scale(tick).rounded(0, longest)[1]
+    return Scale(tick, scale.horizon if needed <= FEW_TICKS else max(scale.horizon, needed))
+
+
+def common_divisor(durations: Sequence[Duration]) -> int:
+    return gcd(*(bound for each in durations for bound in (each.low, each.high)))
+
+
+def keeps_order(tick: int, durations: Sequence[Duration]) -> bool:
+    """Return whether each duration that outlasts one or two others in a row does so on `tick`."""
+    rounded = Scale(tick).rounded
+    chains = [*combinations(durations, 1), *combinations_with_replacement(durations, 2)]
+    return all(
+        sum(rounded(each.low, each.high)[1] for each in chain) < rounded(long.low, long.high)[0]
+        for chain, long in product(chains, durations)
+        if sum(each.high for each in chain) < long.low
+    )

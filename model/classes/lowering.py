@@ -14,8 +14,7 @@ from functools import cached_property
 from typing import Any
 
 from roamcheck.model.compiler.faults.ticks import exact_scale
-from roamcheck.model.compiler.guards import property_functions
-from roamcheck.model.compiler.set_warnings import observes_send_order, set_warnings
+from roamcheck.model.compiler.guards import observes_send_order, property_functions
 from roamcheck.model.compiler.validation import may_restart, validate_keywords
 from roamcheck.model.interface import Model
 from roamcheck.model.network import Inject, Network, network_runtime
@@ -263,6 +262,8 @@ class Lowering:
 
     def own_warnings(self) -> Iterator[str]:
         """Yield the warnings about the handlers that have run in this process."""
+        from roamcheck.model.compiler.set_warnings import set_warnings
+
         table = self.nodes.table
         for warnings in self.nodes.handler_warnings.values():
             yield from warnings

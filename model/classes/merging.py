@@ -70,6 +70,9 @@ class MergedSnapshot(Snapshot):
             return self.paths()
         return node_paths(self.variants[0].definition, self.outline, timers=())
 
+    def may_have_chosen(self) -> bool:
+        return self.merger.table.has_branched
+
     def frozen(self) -> tuple[Any, Any]:
         state = self.variants[0]
         form = self.outline if self.kind.__runtime__.is_opaque else state.form

@@ -222,6 +222,7 @@ class LocalStateTable:
         self.runs = 0  # of handlers, since the last garbage collection
         self.runs_per_collection = MIN_RUNS_PER_COLLECTION
         self.sampled: set[str] = set()  # the places at which set orders were left out
+        self.has_branched = False  # whether any handler has made a choice
         self.sampled_folds: set[str] = set()  # of the current call, if its results should differ
         self.by_history: dict[str, str] = {}  # by node, the first unreadable class that it held
 
@@ -254,6 +255,7 @@ class LocalStateTable:
         """Run a handler with each sequence of choices, and return the results that do not defer."""
         self.sampled_folds.clear()
         results = all_choices(call, partial(self.run_twice, state.definition, state, call))
+        self.has_branched |= len(results) > 1
         if self.sampled_folds and len({*map(result_key, results)}) > 1:
             self.sampled |= self.sampled_folds
         return tuple(filter(None, results))

@@ -10,7 +10,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
-from typing import Any
+from typing import Any, NamedTuple
 
 from roamcheck.model.interface import Disabled
 from roamcheck.model.network import ALL, Network, RandomLosses
@@ -176,3 +176,19 @@ class BudgetCost:
         if self.resource == other.resource:
             return set(self.accounts).isdisjoint(other.accounts)
         return self.resource != other.after and self.after != other.resource
+
+
+# The steps that spend these budgets. Each affects a message whenever it happens.
+BUDGET_ACTIONS = {
+    "losses": "lose",
+    "duplicates": "deliver again later",
+    "early_timeouts": "timeout too early",
+}
+
+
+class Call(NamedTuple):
+    """A kind of handler call; or, without a node, one of the BUDGET_ACTIONS."""
+
+    node: str
+    event: str
+    subject: str = ""  # the kind of its message, timer or action

@@ -11,7 +11,7 @@ from __future__ import annotations
 import re
 from collections.abc import Hashable, Iterable, Mapping, Sequence
 from enum import Enum
-from typing import Any, NamedTuple
+from typing import Any
 
 from roamcheck.model.effects import Branch
 from roamcheck.model.interface import Disabled, Model, State, evaluate_step, footprint_in_state
@@ -19,24 +19,11 @@ from roamcheck.nodes.handlers import HANDLERS
 from roamcheck.nodes.snapshot import Packet
 from roamcheck.nodes.values.identity import attributes
 
+from .budget import BUDGET_ACTIONS, Call
 from .execution import Event, Outcome
 
 TAG_FIELDS = ("kind", "type", "tag", "op")
-# The steps that spend these budgets. Each affects a message whenever it happens.
-BUDGET_ACTIONS = {
-    "losses": "lose",
-    "duplicates": "deliver again later",
-    "early_timeouts": "timeout too early",
-}
 MAX_PACKETS = 10_000
-
-
-class Call(NamedTuple):
-    """A kind of handler call; or, without a node, one of the BUDGET_ACTIONS."""
-
-    node: str
-    event: str
-    subject: str = ""  # the kind of its message, timer or action
 
 
 class CutOffs:

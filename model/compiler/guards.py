@@ -71,3 +71,19 @@ def property_functions(network: Network) -> Iterator[object]:
     )
     yield from network.every_step
     yield from (network.constraint, *(function for pair in network.leads_to for function in pair))
+
+
+def observes_send_order(network: Network) -> bool:
+    """Return whether anything can see the order of one handler's sends to different nodes.
+
+    A `sent` or `returned` handler can, since it is called for one send after another. So can a
+    network with `synchronous` deliveries, which happen within the sender's step.
+    """
+    kinds = {
+        node.kind if isinstance(node, Blueprint) else type(node)
+        for nodes in network.initial_nodes()
+        for node in nodes.values()
+    }
+    return bool(network.synchronous) or any(
+        callable(getattr(kind, event, None)) for kind in kinds for event in ("sent", "returned")
+    )

@@ -247,11 +247,14 @@ class NetworkCompiler(NetworkLayout):
                         action, arguments, kind, act, accesses, cost=cost
                     )
                 else:
+                    from .faults.changes import change_steps, move_input_slot
+
                     # A function move's effect is not known in advance, so it may access any slot.
-                    input_slot = self.move_input_slot(move)
+                    input_slot = move_input_slot(self, move)
                     accesses = self.all_accesses()
                     effect = partial(self.change_or_guard, move)
-                    yield from self.factory.change_steps(
+                    yield from change_steps(
+                        self.factory,
                         action,
                         arguments,
                         kind,
@@ -280,7 +283,9 @@ class NetworkCompiler(NetworkLayout):
 
         Requests a model rebuild if it resets a node whose initial state is not yet tracked.
         """
-        change = super().evaluate_move(move, argument)
+        from .faults import changes
+
+        change = changes.evaluate_move(self, move, argument)
         # The nodes that it resets.
         for name in change.forgets if isinstance(change, Change) else ():
             if name not in self.origin_nodes and self.depends_on_origin(name):

@@ -12,7 +12,6 @@ from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from dataclasses import replace
 from enum import Flag, auto
 from functools import cached_property, partial
-from inspect import signature
 from itertools import combinations, permutations
 from typing import Any, TypeVar
 
@@ -33,20 +32,17 @@ from roamcheck.nodes.guards.lint import Mentions, accepted_warnings
 from roamcheck.nodes.handlers import METHODS, handler_error
 from roamcheck.nodes.interface import NodeState, call_actions, call_timers, method_of
 from roamcheck.nodes.learned import Learned
-from roamcheck.nodes.mutation import MutationGuard
 from roamcheck.nodes.outcomes import HandlerCall
 from roamcheck.nodes.recording import DIAL_DROPPED, recorded
 from roamcheck.nodes.runtime import runtime_of, shared_runtime
-from roamcheck.nodes.sends import FIFO, SendOrder
+from roamcheck.nodes.sends import SendOrder
 from roamcheck.nodes.snapshot import is_snapshot, node_class, unpack
 from roamcheck.nodes.values.identity import (
-    attributes,
     encode_tuple,
     identity,
     memoize,
     node_identity,
 )
-from roamcheck.nodes.values.set_order import call_order_free
 
 from .budget import FaultBudget, NetworkBudget, keyword_of
 from .channels import append_distinct, append_unordered
@@ -66,14 +62,7 @@ from .layout import (
     has_tag,
     nonempty_guard,
 )
-from .set_warnings import set_warnings
-from .validation import (
-    flatten_moves,
-    frozen_findings,
-    require_node,
-    validate_change,
-    validate_network,
-)
+from .validation import flatten_moves, frozen_findings, require_node, validate_network
 
 T = TypeVar("T")
 MAX_REACTIONS = 10_000  # memoized handler calls
@@ -477,6 +466,8 @@ class NetworkLayout(NodeLayout):
         """
         yield from accepted_warnings(frozen_findings(self.net))  # class nodes: see `ClassNodes`
         if not any(is_snapshot(node) for nodes in self.initial_nodes for node in nodes.values()):
+            from .set_warnings import set_warnings
+
             yield from set_warnings(self.net)
         for name in self.nodes:
             events = {event for node, event in self.events_seen if node == name}
@@ -490,47 +481,6 @@ class NetworkLayout(NodeLayout):
                     f"{name}.link_up was never called: it runs on the node that accepts a link;"
                     f" for links that {name} opens, define opened(self, other, instead_of)"
                 )
-
-    def move_input_slot(self, move: Any) -> SlotName:
-        """Return the state variable that a user-defined move reads. Raises ModelError.
-
-        The function's parameter names it: a node, or `environment` for the environment state.
-        """
-        params = list(signature(move).parameters.values()) if callable(move) else []
-        # The first parameter counts even if it has a default.
-        names = [p.name for p in params if p is params[0] or p.default is p.empty]
-        has_state = self.net.environment is not None
-        # A node called "environment" keeps its name, as in the releases that knew only `ground`.
-        # `ground` means a node of that name only if the network has no environment state.
-        if (names == ["environment"] and "environment" not in self.nodes) or (
-            names == ["ground"] and (has_state or "ground" not in self.nodes)
-        ):
-            if not has_state:
-                name = getattr(move, "__name__", move)
-                raise ModelError(
-                    f"{name} reads `{names[0]}`, but there is none; pass Network(environment=...)"
-                )
-            return GROUND
-        if len(names) != 1 or names[0] not in self.nodes:
-            raise ModelError(
-                f"{move!r} is not a valid move: expected a function with one parameter,"
-                " named `environment` or after a node"
-            )
-        return names[0]
-
-    def evaluate_move(self, move: Callable[[Any], object], argument: object) -> Change | str:
-        """Call a function move, and return its validated change or why it is disabled."""
-        name = getattr(move, "__name__", "happens")
-        change = self.guards.steps.call(name, change_key, call_move, name, move, argument)
-        if not isinstance(change, Change | str):
-            raise ModelError(
-                f"{name} must return a Change or a string that says why not, got {change!r}"
-            )
-        if isinstance(change, Change):
-            validate_change(change, name, self.nodes, GROUND in self.slot)
-            if change.tells:  # injected messages must be made immutable
-                return replace(change, tells=[(to, self.pack(m)) for to, m in change.tells])
-        return change
 
     # ---- footprints ------------------------------------------------------------------------------
 
@@ -632,26 +582,6 @@ class NetworkLayout(NodeLayout):
             SlotSpec(slot_label(name), self.append_function(name, append), nonempty_guard(name))
             for name in self.names
         )
-
-
-def call_move(name: str, move: Callable[[Any], object], argument: object) -> object:
-    """Call a function move. Raises ModelError unless it is a pure function of its argument."""
-    guard = MutationGuard(None, (move, argument))
-    change = call_order_free(name, move, argument, change_key)
-    guard.verify(name)
-    return change
-
-
-def change_key(change: object) -> str:
-    """Encode a move's result, ignoring the order of its links and of different receivers."""
-    # A string says why the move is disabled. All reasons count as the same result.
-    if not isinstance(change, Change):
-        return "disabled"
-    parts = attributes(change)
-    ground = parts.pop("environment")
-    # Injected messages keep their order per receiver. The remaining parts are sorted.
-    tells = FIFO.normalize(parts.pop("tells"), False)
-    return identity((ground, tells, [sorted(map(identity, part)) for part in parts.values()]))
 
 
 def uses_sockets(node: object) -> bool:

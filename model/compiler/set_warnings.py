@@ -8,11 +8,13 @@ from typing import Any
 
 from roamcheck.model.network import Inject, Network
 from roamcheck.nodes.class_node import Blueprint
+from roamcheck.nodes.guards.holes import find_order_holes
 from roamcheck.nodes.guards.reachability import Scan
-from roamcheck.nodes.values.set_order import convert_sets, node_view
+from roamcheck.nodes.values.all_orders import node_view
+from roamcheck.nodes.values.set_order import convert_sets
 from roamcheck.nodes.values.sets import CHOICE_SETS
 
-from .guards import function_moves, property_functions
+from .guards import function_moves, observes_send_order, property_functions
 
 
 def set_warnings(
@@ -28,8 +30,6 @@ def set_warnings(
     code that they can reach. `executed` has the addresses of the code that they have run. With
     `keeps_sets`, one of them keeps ordinary sets from call to call.
     """
-    from roamcheck.nodes.guards.holes import find_order_holes  # slow to import
-
     nodes = [node for nodes in network.initial_nodes() for node in nodes.values()]
     frozen = [node for node in nodes if not isinstance(node, Blueprint)]
     messages = [move.message for move in network.all_moves() if isinstance(move, Inject)]
@@ -54,20 +54,4 @@ def set_warnings(
         runs_libraries=[
             isinstance(n, Blueprint) and n.kind.__runtime__.runs_libraries for n in nodes
         ],
-    )
-
-
-def observes_send_order(network: Network) -> bool:
-    """Return whether anything can see the order of one handler's sends to different nodes.
-
-    A `sent` or `returned` handler can, since it is called for one send after another. So can a
-    network with `synchronous` deliveries, which happen within the sender's step.
-    """
-    kinds = {
-        node.kind if isinstance(node, Blueprint) else type(node)
-        for nodes in network.initial_nodes()
-        for node in nodes.values()
-    }
-    return bool(network.synchronous) or any(
-        callable(getattr(kind, event, None)) for kind in kinds for event in ("sent", "returned")
     )

@@ -24,22 +24,17 @@ from roamcheck.model.interface import (
     StepKind,
     Value,
 )
-from roamcheck.model.network import (
-    Change,
-    PermanentReason,
-)
 from roamcheck.nodes.learned import NOTHING_LEARNED, Learned, grown
 from roamcheck.nodes.recording import DUPLICATED, LINK_DOWN, RECEIVER_DOWN
 from roamcheck.nodes.values.identity import ExactTuple, distinct, memoize
 
-from .branching import NO_DEFERRAL, EffectCache, NodeAction, Outcomes
 from .branching import Act as Act
+from .branching import EffectCache, NodeAction, Outcomes
 from .branching import SlotValues as SlotValues
 from .channels import Arrival, Removal
 from .execution import Outcome, StepExecution
 from .layout import (
     BUDGET,
-    GROUND,
     HALF_OPEN,
     Accesses,
     Channel,
@@ -416,86 +411,4 @@ class StepFactory:
         steps = self.make_steps("notice", arguments, StepKind.PROTOCOL, act, accesses, serves=flag)
         yield from self.with_dynamic_footprint(
             steps, flag, lambda is_half_open: footprint if is_half_open else disabled
-        )
-
-    def change_steps(
-        self,
-        action: str,
-        arguments: Arguments,
-        kind: StepKind,
-        input_slot: SlotName,
-        effect: Callable[[Any], Change | str],
-        cost: Cost | None = None,
-        serves: SlotName | None = None,
-        awaited_ends: Sequence[Channel] | None = None,
-        deferred_reason: str = NO_DEFERRAL,
-        *,
-        max_accesses: Accesses,
-    ) -> Iterator[Step]:
-        """Yield the steps of a move whose `effect` is a function of one slot.
-
-        `awaited_ends` must have detected any disconnect first; by default, the ends of the links
-        that change. `deferred_reason` is reported if a receiver returns LATER. `max_accesses`
-        bounds the accesses of all possible effects.
-
-        `effect` maps the environment state or a node's neighbours, from `input_slot`, to a Change
-        or to the reason why the move is disabled. `cost` charges a budget, and `serves` is the slot
-        whose pending work the move processes. A HALF_OPEN flag marks an end that has yet to detect
-        a disconnect.
-        """
-
-        effect = memoize(effect)
-
-        def ends_to_await(change: Change) -> Sequence[Channel]:
-            """Return `awaited_ends`, or none for a change that no node observes."""
-            # GROUND is the environment's state. Changing only that involves no link.
-            is_invisible = serves == GROUND and change == Change(environment=change.environment)
-            return () if is_invisible else awaited_ends or ()
-
-        @memoize
-        def dynamic_footprint(argument: Any) -> Footprint | Disabled:
-            change = effect(argument)
-            if isinstance(change, str):
-                return Disabled(change, permanent=isinstance(change, PermanentReason))
-            reads, appends = self.layout.change_accesses(change, argument)
-            flags = [(HALF_OPEN, *channel) for channel in ends_to_await(change)]
-            return self.footprint(([input_slot, *flags, *reads], appends))
-
-        def act(slots: SlotValues, _: Any) -> Iterator[Outcome | Disabled]:
-            change = effect(
-                self.layout.move_argument(input_slot, self.layout.unwrap_node(slots[input_slot]))
-            )
-            if isinstance(change, str):
-                yield Disabled(change, permanent=isinstance(change, PermanentReason))
-                return
-            for name in change.required_nodes:
-                if not slots[name].up:
-                    yield Disabled(f"{name} is running")
-                    return
-            execution = self.layout.begin_step(slots)
-            if change.environment is not None:
-                execution.values[GROUND] = change.environment
-            ends = None if awaited_ends is None else ends_to_await(change)
-            if disabled := execution.pending_detection(change, ends):
-                yield disabled
-                return
-            happened = False
-            for after in execution.apply_change(change):
-                happened = True
-                yield after.outcome()
-            if not happened:  # no branch means that a receiver deferred
-                yield Disabled(
-                    deferred_reason, permanent=isinstance(deferred_reason, PermanentReason)
-                )
-
-        flags = [(HALF_OPEN, *channel) for channel in awaited_ends or ()]
-        reads, appends = max_accesses
-        reads = [input_slot, *flags, *reads]
-        steps = self.make_steps(
-            action, arguments, kind, act, accesses=(reads, appends), serves=serves, cost=cost
-        )
-        yield from self.with_dynamic_footprint(
-            steps,
-            input_slot,
-            lambda value: dynamic_footprint(self.layout.move_argument(input_slot, value)),
         )

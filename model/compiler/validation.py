@@ -8,9 +8,7 @@ from typing import Any
 
 from roamcheck.model.network import (
     ALL,
-    CHANGE_LISTS,
     NETWORK_LISTS,
-    Change,
     Heal,
     Inject,
     Move,
@@ -20,13 +18,7 @@ from roamcheck.model.network import (
 )
 from roamcheck.nodes.class_node import Node
 from roamcheck.nodes.errors import ModelError
-from roamcheck.nodes.guards.lint import (
-    Finding,
-    Mentions,
-    accepted_warnings,
-    frozen_class_findings,
-    frozen_node_findings,
-)
+from roamcheck.nodes.guards.lint import Finding, Mentions, accepted_warnings
 from roamcheck.nodes.guards.reachability import Scan
 from roamcheck.nodes.handlers import METHODS
 from roamcheck.nodes.outcomes import require_hashable
@@ -92,6 +84,8 @@ def frozen_findings(net: Network) -> Iterator[Finding]:
             by_class.setdefault(type(node), []).append(node)
     restarts = may_restart(net)
     for kind, nodes in by_class.items():
+        from roamcheck.nodes.guards.frozen_lint import frozen_class_findings, frozen_node_findings
+
         mentions = Mentions(kind, *nodes, *property_functions(net))
         yield from frozen_class_findings(kind, mentions)
         for node in nodes:
@@ -212,29 +206,6 @@ def validate_groups(groups: Any, nodes: Collection[str]) -> None:
         require_node(name, nodes, "symmetric")
         if members.count(name) > 1:
             raise ModelError(f"symmetric lists {name} twice; a node can be in only one group")
-
-
-def validate_change(change: Change, move: str, nodes: Collection[str], has_ground: bool) -> None:
-    """Raise ModelError if a function move returned a change that cannot be applied."""
-    if change.environment is not None and not has_ground:
-        raise ModelError(
-            f"{move} sets `environment`, but there is none; pass Network(environment=...)"
-        )
-    for field in CHANGE_LISTS:
-        where = f"{move}: Change({field}=...)"
-        items = getattr(change, field)
-        if not isinstance(items, tuple):
-            raise ModelError(f"{where}: expected a list, got {items!r}")
-        # Entries are pairs, except: `forgets` has bare names, and the peer that a link replaces is
-        # a third item, optional in `opens` and required in `follows`.
-        sizes = {"forgets": (1,), "opens": (2, 3), "follows": (3,)}.get(field, (2,))
-        for item in items:
-            parts = (item,) if field == "forgets" else item
-            if not isinstance(parts, tuple) or len(parts) not in sizes:
-                raise ModelError(f"{where}: expected tuples of {sizes[0]} items, got {item!r}")
-            # The first two items are nodes, except in `tells`, where the second is a message.
-            for name in parts[: 1 if field == "tells" else 2]:
-                require_node(name, nodes, where)
 
 
 def flatten_moves(moves: Iterable[Any]) -> tuple[list[Any], list[int | None]]:

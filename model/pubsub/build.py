@@ -8,6 +8,7 @@ from functools import partial
 from typing import Any
 
 from roamcheck.model.compiler.execution import Outcome, StepExecution
+from roamcheck.model.compiler.faults.changes import change_steps
 from roamcheck.model.compiler.layout import BUDGET, GROUND, HALF_OPEN, Channel, SlotName
 from roamcheck.model.compiler.steps import SlotValues
 from roamcheck.model.interface import (
@@ -100,7 +101,8 @@ def action_steps(
         return iter([overlay_only_step(world, move, cost, when_quiescent, kind)])
     # A protocol step `serves` the overlay: it is fair and works off the overlay's pending work. A
     # client's move may involve any broker to which that client can attach.
-    branches = world.factory.change_steps(
+    branches = change_steps(
+        world.factory,
         move.action,
         move.arguments,
         kind,

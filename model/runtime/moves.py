@@ -8,6 +8,7 @@ from functools import partial
 from typing import Any
 
 from roamcheck.model.compiler.budget import BudgetCost
+from roamcheck.model.compiler.faults.changes import move_input_slot
 from roamcheck.model.compiler.faults.partitions import all_splits
 from roamcheck.model.compiler.layout import GROUND, Channel, NodeLayout, SlotName
 from roamcheck.model.compiler.moves import move_label
@@ -141,7 +142,7 @@ def network_runtime_move(
             action=name,
             actor="",
             label=name,
-            input_slot=compiler.move_input_slot(move),
+            input_slot=move_input_slot(compiler, move),
             effect=partial(compiler.evaluate_move, move),
             kind=kind,
             cost=cost,

@@ -29,12 +29,8 @@ from typing import Any, TypeAlias
 
 from roamcheck import native
 from roamcheck.nodes.class_caches import class_cache
+from roamcheck.nodes.objects.adapters import is_sealed_iterator
 from roamcheck.nodes.objects.class_layout import is_native
-from roamcheck.nodes.objects.interpreter import (
-    is_sealed_iterator,
-    loop_indices,
-    read_sealed_iterator,
-)
 
 if native.is_built():
     from roamcheck.native import extension
@@ -312,6 +308,8 @@ def read_buffer(value: Any) -> tuple[int]:
 
 def read_generator(generator: Any) -> tuple[object, ...]:
     """Return a generator's position, and the objects that it holds."""
+    from roamcheck.nodes.objects.interpreter import loop_indices
+
     frame = generator.gi_frame
     parts = [part for part in gc.get_referents(generator) if part is not frame]
     position = (frame.f_lasti, *loop_indices(generator)) if frame else None
@@ -320,6 +318,8 @@ def read_generator(generator: Any) -> tuple[object, ...]:
 
 def read_iterator(base: type, iterator: object) -> Iterator[object]:
     """Yield the fields of an `itertools` object that cannot be pickled, and what it holds."""
+    from roamcheck.nodes.objects.interpreter import read_sealed_iterator
+
     fields, *parts = read_sealed_iterator(base, iterator)
     yield fields
     for part in parts:

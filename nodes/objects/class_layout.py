@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import builtins
+import sys
 import types
 from collections.abc import Mapping
 from enum import Enum
@@ -18,7 +19,7 @@ from roamcheck.nodes.runtime import Reader
 from roamcheck.nodes.values.identity import ExactTuple, is_standard
 from roamcheck.nodes.values.sets import PLAIN_SETS
 
-from .adapters import ADAPTERS, PLAIN, Adapter, pickle_adapter
+from .adapters import ADAPTERS, PLAIN, Adapter
 from .forms import OPAQUE
 
 # The checker's own subclasses, which are frozen as the built-in types that they stand for.
@@ -78,6 +79,8 @@ def class_layout(kind: Any) -> ClassLayout:
     is_program = issubclass(kind, PROGRAM_TYPES)
     # A Fraction or a path caches results in its attributes. Its pickled state omits them.
     if package(kind) in PYTHON_VALUE_MODULES and is_standard(kind) and has_value_hash(kind):
+        from .library_adapters import pickle_adapter
+
         adapter = pickle_adapter(kind, needs_trial=False)
         return ClassLayout(kind=kind, base=kind, adapter=adapter, slots={}, is_program=is_program)
     while not is_native(base):
@@ -91,7 +94,7 @@ def class_layout(kind: Any) -> ClassLayout:
     return ClassLayout(
         kind=kind,
         base=base,
-        adapter=ADAPTERS.get(base) or default_adapter(base),
+        adapter=known_adapter(base) or default_adapter(base),
         slots=slots,
         nullable=frozenset(fields),
         has_dict=has_dict,
@@ -110,8 +113,17 @@ def has_value_hash(kind: Any) -> bool:
     return kind.__hash__ not in (None, object.__hash__)
 
 
+def known_adapter(kind: type) -> Adapter | None:
+    """Return the adapter that was written for a C type, if there is one."""
+    if kind in ADAPTERS or kind is object or package(kind) not in sys.stdlib_module_names:
+        return ADAPTERS.get(kind)
+    from .library_adapters import LIBRARY_ADAPTERS
+
+    return LIBRARY_ADAPTERS.get(kind)
+
+
 def default_adapter(base: type) -> Adapter:
-    """Return the adapter of a C type that is not in ADAPTERS.
+    """Return the adapter of a C type for which none was written.
 
     If its instances are no larger than plain objects, it has no hidden state. Otherwise the pickle
     protocol is the only way to read that state.
@@ -123,6 +135,8 @@ def default_adapter(base: type) -> Adapter:
         is_plain = storage(base) <= storage(object) and not base.__itemsize__
     if is_plain:
         return PLAIN
+    from .library_adapters import pickle_adapter
+
     return pickle_adapter(base, needs_trial=package(base) not in ("datetime", "decimal"))
 
 
@@ -136,7 +150,7 @@ def storage(kind: type) -> int:
 
 def is_native(kind: Any) -> bool:
     """Return whether a class may add state that is neither in `__dict__` nor in `__slots__`."""
-    if not kind.__flags__ & HEAP_TYPE or kind in ADAPTERS:
+    if not kind.__flags__ & HEAP_TYPE or known_adapter(kind):
         return True
     if getattr(vars(kind).get("__new__"), "__self__", None) is kind:  # its __new__ is written in C
         return True

@@ -111,11 +111,6 @@ def loop_indices(generator: Any) -> list[int]:
     return stack_integers(generator) if hides_loop_indices() else []
 
 
-def is_sealed_iterator(kind: type) -> bool:
-    """Return whether a class is one of those in `itertools` that cannot be pickled."""
-    return kind.__module__ == "itertools" and "__reduce__" not in vars(kind)
-
-
 def read_sealed_iterator(base: type, iterator: object) -> tuple[object, ...]:
     """Return the fields of an `itertools` object as one tuple, then the objects that it holds.
 

@@ -41,7 +41,6 @@ from .forms import (
     UnsupportedState,
     form_bytes,
 )
-from .interpreter import hidden_dict
 from .references import References
 
 TRUE = (BOOL, 1)  # tagged, because True == 1
@@ -276,6 +275,8 @@ class Freezer:
             try:
                 stored = object.__getattribute__(value, "__dict__")
             except AttributeError:
+                from .interpreter import hidden_dict
+
                 stored = hidden_dict(value)
             # A `__dict__` that is shared, or has unusual keys, is frozen as a dict in its own
             # right.

@@ -6,7 +6,8 @@ from functools import partial
 from random import Random
 
 from roamcheck.app import api, report
-from roamcheck.app.options import SearchOptions, given_options, load_target, reject_options
+from roamcheck.app.options import given_options, load_target, reject_options
+from roamcheck.app.sampling_options import SearchOptions
 from roamcheck.checker.core.storage.files import write_text
 from roamcheck.checker.core.traces.folder import TraceFolder
 from roamcheck.checker.explorer.enumeration.space import EnumerationBounds, ScenarioSize

@@ -14,13 +14,13 @@ import click
 from roamcheck.app import report
 from roamcheck.app.figures import write_figures
 from roamcheck.app.options import (
-    SEED,
     add_options,
     common_options,
     parse_assignments,
     refuse,
     warn_unused,
 )
+from roamcheck.app.sampling_options import SEED
 from roamcheck.app.sweep_options import (
     SPARK_OPTIONS,
     local_folder,

@@ -8,8 +8,9 @@ from pathlib import Path
 from time import monotonic
 
 from roamcheck.app import report
-from roamcheck.app.options import SearchOptions, refuse, require_z3, to_config, warn_unused
+from roamcheck.app.options import refuse, require_z3, to_config, warn_unused
 from roamcheck.app.results import trace_folder
+from roamcheck.app.sampling_options import SearchOptions
 from roamcheck.checker.core.storage.files import FileError, require_writable_folder
 from roamcheck.checker.core.support.interrupts import defer_interrupts
 from roamcheck.checker.core.traces.folder import TraceFolder

@@ -20,7 +20,6 @@ from roamcheck.model.interface import Model
 from roamcheck.nodes.errors import RebuildModel
 from roamcheck.nodes.records import record
 
-from .handover import hand_over_by, hand_over_if_wide
 from .memoized.engine import MemoizedSearch
 from .memoized.partial_order import is_reducible
 from .memoized.resumption import resume_or_start, suspend, task
@@ -95,6 +94,12 @@ def explore(
     if result.counts.states > COMPILE_THRESHOLD:
         result = replace(result, notes=notes)
     return replace(phase.conclude(result, observe), seconds=monotonic() - began)
+
+
+def hand_over_if_wide(search: MemoizedSearch) -> int | None:
+    from . import handover  # a small search never gets this far
+
+    return handover.hand_over_if_wide(search)
 
 
 def needs_python(model: Model) -> bool:
@@ -236,6 +241,8 @@ class PythonPhase:
             return
         search.milestone = COMPILE_THRESHOLD
         if self.reduce and self.model.semantics.declares_independence:
+            from .handover import hand_over_by
+
             hand_over_by(search, COMPILE_THRESHOLD)
         elif COMPILE_THRESHOLD:
             is_untried = self.reduce and len(search.states) <= COMPILE_THRESHOLD

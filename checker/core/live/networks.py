@@ -41,7 +41,7 @@ from roamcheck.model.interface import (
 )
 from roamcheck.model.network import Network
 from roamcheck.model.runtime.live import RandomScripts
-from roamcheck.nodes.handlers import call_handler
+from roamcheck.nodes.frozen_calls import call_handler
 from roamcheck.nodes.interface import NodeState, method_of
 from roamcheck.nodes.learned import Learned
 from roamcheck.nodes.outcomes import HandlerCall

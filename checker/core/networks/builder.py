@@ -25,7 +25,6 @@ from roamcheck.checker.core.system.system import (
 )
 from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION, UserCodeError, format_error
 from roamcheck.model.compiler.bounds import OUTSIDE_CONSTRAINT, StateConstraints
-from roamcheck.model.compiler.cut_offs import CutOffs
 from roamcheck.model.compiler.guards import NetworkGuards
 from roamcheck.model.compiler.layout import NodeLayout
 from roamcheck.model.compiler.network_compiler import NetworkCompiler
@@ -167,6 +166,8 @@ class NetworkBuilder(ModelBuilder):
             self.compiler.recorder = self.recorder
             # An excluded exception prunes steps like a bound, but is reported as a violation.
             if self.recorder and is_bounded(system.network) and not system.excluded_failures:
+                from roamcheck.model.compiler.cut_offs import CutOffs
+
                 self.compiler.cut_offs = CutOffs()
             if system.network.every_step:
                 self.compiler.step_checks = self.make_step_checks(self.compiler)

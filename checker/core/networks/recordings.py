@@ -1,4 +1,4 @@
-"""Load a Python network as a trace has recorded it."""
+"""Load a Python network as a trace or a folder of logs has recorded it."""
 
 from __future__ import annotations
 
@@ -10,6 +10,7 @@ from typing import Any
 from roamcheck.checker.core.loading.factories import as_params
 from roamcheck.checker.core.loading.projects import FILE_TARGET
 from roamcheck.checker.core.results.recorded import replay_recording, starts_in
+from roamcheck.checker.core.storage.files import FileError
 from roamcheck.checker.core.system.system import System
 from roamcheck.checker.core.traces import network_reader
 from roamcheck.checker.core.traces.recording import Recording
@@ -20,7 +21,6 @@ from roamcheck.model.worlds import WORLDS
 from roamcheck.nodes.errors import ReplayMismatch, UsageError
 from roamcheck.nodes.learned import NOTHING_LEARNED, Learned
 
-from . import system as networks
 from .loading import load_network, without_unset
 from .system import UNNAMED, NetworkSystem
 
@@ -118,7 +118,7 @@ def system_for_network_trace(
     if not any_name and name != system.name and UNNAMED not in (name, system.name):
         raise UsageError(f"{path} is a trace of the network {name}, not of {system.name}")
     losses = ALL if inputs.get("losses") == "ALL" else inputs.get("losses")
-    if (keyed := networks.read_keyed_losses(path, inputs)) is not None:
+    if (keyed := read_keyed_losses(path, inputs)) is not None:
         losses = keyed or 0
     return system.assuming(**without_unset({"world": inputs.get("world"), "losses": losses}))
 
@@ -131,3 +131,32 @@ def is_edited(system: System, recording: network_reader.NetworkRecording) -> boo
         return False
     # Commands that follow single executions record their traces with unbounded queues.
     return recorded not in (current, system.without_capacity().digest())
+
+
+def read_keyed_losses(path: object, data: Mapping[str, Any]) -> dict[Any, float] | None:
+    """Return the mapping that `stored_losses` wrote, if it wrote one. Raises FileError."""
+    if (entries := data.get("keyed_losses")) is None:
+        return None
+    losses: dict[Any, float] = {}
+    for entry in entries if isinstance(entries, list) else [None]:
+        match entry:
+            case [str() | [str(), str()] as key, int() | "ALL" as count]:
+                losses[key if isinstance(key, str) else (*key,)] = ALL if count == "ALL" else count
+            case _:
+                raise FileError(f'{path}: keyed_losses must be a list such as [[["a", "b"], 1]]')
+    return losses
+
+
+def with_logged_losses(system: NetworkSystem, logged: float | Mapping[Any, float]) -> NetworkSystem:
+    """Return the system with a loss budget that also allows what a run's manifest records."""
+    own = system.network.losses
+    if isinstance(own, Mapping) and isinstance(logged, Mapping):
+        if own.keys() == logged.keys():
+            logged = {key: max(limit, logged[key]) for key, limit in own.items()}
+    elif isinstance(own, Mapping):
+        logged = logged or own
+    elif isinstance(logged, Mapping):
+        logged = max(own, sum(logged.values())) if own else logged
+    else:
+        logged = max(own, logged)
+    return system if logged == own else system.assuming(losses=logged)

@@ -13,7 +13,6 @@ from typing import TYPE_CHECKING, Any, ClassVar, Self
 from roamcheck.checker.core.loading.projects import Project
 from roamcheck.checker.core.loading.watchdog import watch_user_code
 from roamcheck.checker.core.presenter.presenter import NodePresenter
-from roamcheck.checker.core.storage.files import FileError
 from roamcheck.checker.core.system.system import Deployment, json_digest
 from roamcheck.checker.core.traces import network_format
 from roamcheck.checker.core.traces.trace import Trace, TraceFiles
@@ -367,35 +366,6 @@ def stored_losses(losses: float | Mapping[Any, float]) -> dict[str, object]:
     if isinstance(losses, Mapping):
         return {"keyed_losses": json_value([*losses.items()])}
     return {"losses": json_value(losses)}
-
-
-def read_keyed_losses(path: object, data: Mapping[str, Any]) -> dict[Any, float] | None:
-    """Return the mapping that `stored_losses` wrote, if it wrote one. Raises FileError."""
-    if (entries := data.get("keyed_losses")) is None:
-        return None
-    losses: dict[Any, float] = {}
-    for entry in entries if isinstance(entries, list) else [None]:
-        match entry:
-            case [str() | [str(), str()] as key, int() | "ALL" as count]:
-                losses[key if isinstance(key, str) else (*key,)] = ALL if count == "ALL" else count
-            case _:
-                raise FileError(f'{path}: keyed_losses must be a list such as [[["a", "b"], 1]]')
-    return losses
-
-
-def with_logged_losses(system: NetworkSystem, logged: float | Mapping[Any, float]) -> NetworkSystem:
-    """Return the system with a loss budget that also allows what a run's manifest records."""
-    own = system.network.losses
-    if isinstance(own, Mapping) and isinstance(logged, Mapping):
-        if own.keys() == logged.keys():
-            logged = {key: max(limit, logged[key]) for key, limit in own.items()}
-    elif isinstance(own, Mapping):
-        logged = logged or own
-    elif isinstance(logged, Mapping):
-        logged = max(own, sum(logged.values())) if own else logged
-    else:
-        logged = max(own, logged)
-    return system if logged == own else system.assuming(losses=logged)
 
 
 def json_setting(name: str, value: object) -> object:

@@ -8,8 +8,7 @@ from itertools import product
 
 from roamcheck.checker.core.verdicts.unreached import Unreached
 from roamcheck.checker.core.verdicts.verdict import Exploration
-from roamcheck.model.compiler.budget import FaultBudget, Names
-from roamcheck.model.compiler.cut_offs import BUDGET_ACTIONS, Call
+from roamcheck.model.compiler.budget import BUDGET_ACTIONS, Call, FaultBudget, Names
 from roamcheck.model.compiler.moves import move_label
 from roamcheck.model.compiler.network_compiler import NetworkCompiler
 from roamcheck.model.interface import Model

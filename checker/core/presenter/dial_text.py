@@ -6,11 +6,8 @@ from collections import Counter
 from collections.abc import Iterator
 from typing import Any
 
-from roamcheck.checker.core.traces.connection_names import (
-    ConnectionNames,
-    connection_calls,
-    opened_connections,
-)
+from roamcheck.checker.core.traces.connection_events import connection_calls, opened_connections
+from roamcheck.checker.core.traces.connection_names import ConnectionNames
 from roamcheck.checker.core.traces.fates import multiset_difference
 from roamcheck.checker.core.traces.links import LinkSlots
 from roamcheck.checker.core.traces.trace import TraceStep

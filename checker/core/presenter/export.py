@@ -12,7 +12,6 @@ from typing import Any
 from roamcheck.checker.core.storage.jsonlines import encode_line
 from roamcheck.checker.core.support.text import escape_controls
 from roamcheck.checker.core.traces import fates
-from roamcheck.checker.core.traces.connection_names import End
 from roamcheck.checker.core.traces.elapsed import is_tick
 from roamcheck.checker.core.traces.fates import (
     CUT_OFF,
@@ -22,6 +21,7 @@ from roamcheck.checker.core.traces.fates import (
     HELD,
     RETURNED,
 )
+from roamcheck.checker.core.traces.links import End
 from roamcheck.checker.core.traces.trace import Presenter, Trace, TraceStep
 from roamcheck.checker.core.traces.tracking import send_records
 from roamcheck.checker.core.verdicts.failures import INDENT
@@ -32,7 +32,7 @@ from roamcheck.nodes.interface import ClockedState, unmarked
 from roamcheck.nodes.snapshot import Packet, Snapshot
 from roamcheck.nodes.values.identity import attributes
 
-from .fault_text import connection_suffix, step_end
+from .tcp_text import connection_suffix, step_end
 
 ACTOR_ARGUMENTS = (
     "subscriber",

@@ -1,17 +1,10 @@
-"""The wording in traces of partitions, tcp connections and time."""
+"""The wording in traces of partitions, discarded messages and time."""
 
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
 from typing import Any
 
-from roamcheck.checker.core.traces.connection_names import (
-    ConnectionNames,
-    End,
-    connection_calls,
-    learned_end,
-    served_request,
-)
 from roamcheck.checker.core.traces.elapsed import Microseconds, format_seconds, tick_seconds
 from roamcheck.checker.core.traces.fates import (
     CUT_OFF,
@@ -20,20 +13,24 @@ from roamcheck.checker.core.traces.fates import (
     discarded_sends,
     queue_changes,
 )
-from roamcheck.checker.core.traces.links import ConnectionEnd, LinkSlots
+from roamcheck.checker.core.traces.links import LinkSlots
 from roamcheck.checker.core.traces.trace import TraceStep
 from roamcheck.checker.core.wording.changes import SlotChange, slot_runtime
 from roamcheck.model.compiler import channels
 from roamcheck.model.compiler.channels import Ended, Opening, Timed
 from roamcheck.model.compiler.durations import format_microseconds
 from roamcheck.model.compiler.faults.ticks import model_tick
-from roamcheck.model.interface import Model, State
-from roamcheck.nodes.interface import Close, NodeState
-from roamcheck.nodes.segments import Segment
+from roamcheck.model.interface import Model
+from roamcheck.nodes.interface import NodeState
 
 
 def fault_headline(step: TraceStep) -> str | None:
     """Return a dial, network fault or tick as a sentence; None for any other step."""
+    if LinkSlots.of(step.model).live:  # only a model with tcp has such slots
+        from .tcp_text import tcp_headline
+
+        if text := tcp_headline(step):
+            return text
     match step.action, step.arguments:
         case "tick", {"seconds": _}:
             clock = "" if step.time is None else f" to t = {format_seconds(step.time)}"
@@ -60,26 +57,7 @@ def fault_headline(step: TraceStep) -> str | None:
                 return "the partition heals"
             return f"the partition heals; another still blocks {', '.join(map('→'.join, after))}"
         case "disconnect", {"a": a, "b": b}:
-            if len(live_names(step.names_before, step, step.before, a, b)) > 1:
-                return f"{ended_text(step, a, b)} between {a} and {b} breaks"
-            # Only a model with tcp has `live` slots.
-            noun = "connection" if LinkSlots.of(step.model).live else "link"
-            return f"the {noun} between {a} and {b} breaks"
-        case "connection timeout", {"a": a, "b": b}:
-            if len(live_names(step.names_before, step, step.before, a, b)) > 1:
-                return f"the connections between {a} and {b} time out"
-            return f"the connection between {a} and {b} times out"
-        case "learn", {"node": node, "of": peer} if learned := learned_end(step):
-            name = step.names_after.name(*learned.end)
-            if any(event == "opened" for event, _ in connection_calls(step.events)):
-                return f"{node} learns that its dial to {peer} has made connection {name}"
-            return f"{node} accepts connection {name} from {peer}"
-        case "notice", {"node": node, "of": peer, "connection": number}:
-            name = step.names_before.name(node, peer, int(number))
-            aside = step.names_before.aside(node, peer, int(number))
-            return f"{node} detects that its connection {name} to {peer} has ended{aside}"
-        case (("deliver" | "deliver ended"), _):
-            return handshake_headline(step)
+            return f"the link between {a} and {b} breaks"
         case "relink", {"node": node}:
             from .dial_text import dial_phrases
 
@@ -88,83 +66,8 @@ def fault_headline(step: TraceStep) -> str | None:
     return None
 
 
-def live_names(names: ConnectionNames, step: TraceStep, state: State, a: str, b: str) -> set[int]:
-    """Return the names of the live connections between two nodes, whichever knows them."""
-    ends = names.ends(LinkSlots.of(step.model), state)
-    return {name for end, name in ends if end.is_live and {end.node, end.peer} == {a, b}}
-
-
-def ended_text(step: TraceStep, a: str, b: str) -> str:
-    """Name the one connection between two nodes that a disconnect ends."""
-    before = live_names(step.names_before, step, step.before, a, b)
-    ended = before - live_names(step.names_after, step, step.after, a, b)
-    return f"connection {min(ended)}" if ended else "a connection"
-
-
-def handshake_headline(step: TraceStep) -> str | None:
-    """Return the sentence for a step that tells a program of a new connection."""
-    if not isinstance(step.consumed, Segment) or (end := step_end(step)) is None:
-        return None
-    node, peer, _ = end
-    name = step.names_before.name(*end)
-    return {
-        "accept": f"{node} learns that its dial to {peer} has made connection {name}",
-        "refuse": f"{node} learns that {peer} has refused connection {name}",
-        "confirm": f"{node} accepts connection {name} from {peer}",
-    }.get(step.consumed.kind)
-
-
 def is_one_way(step: TraceStep) -> bool:
     return step.arguments["one_way"] == "True"
-
-
-def step_end(step: TraceStep) -> End | None:
-    """Return the end of a tcp connection at which a step delivers, or notices that it has ended."""
-    match step.action, step.arguments:
-        case "notice", {"node": node, "of": peer, "connection": own}:
-            return node, peer, int(own)
-    match LinkSlots.of(step.model).source_queue(step.step, step.before):
-        case sender, receiver, int(number):
-            return receiver, sender, number
-    return None
-
-
-def connection_suffix(step: TraceStep) -> str:
-    """Name the tcp connection on which a step delivers, if there is one."""
-    if (end := step_end(step)) is None:
-        return ""
-    # A program reads all that its peer wrote before closing, which is no reason for a remark.
-    is_ended = step.action == "deliver ended" and not isinstance(step.consumed, Segment)
-    ended = "ended " if is_ended else ""
-    return f" on {ended}{step.names_before.text(*end)}"
-
-
-def connection_changes(step: TraceStep) -> Iterator[SlotChange]:
-    """Yield the connections that a step opens, ends or closes."""
-    slots = LinkSlots.of(step.model)
-    before = step.names_before.ends(slots, step.before)
-    after = step.names_after.ends(slots, step.after)
-
-    def change(end: ConnectionEnd, name: int, verb: str, names: ConnectionNames) -> SlotChange:
-        text = f"connection {name} to {end.peer} {verb}"
-        return SlotChange(end.node, text, text + names.aside(end.node, end.peer, end.number))
-
-    kept = {(end.node, end.number, name) for end, name in after}  # whether live or not
-    # The headline of a "notice" step already says that the connection has ended.
-    noticed = step_end(step) if step.action == "notice" else None
-    if isinstance(served_request(step), Close):  # likewise, and the peer's "close" is in flight
-        return
-    for end, name in before:
-        if (end.node, end.number, name) not in kept and end[:3] != noticed:
-            yield change(end, name, "closes", step.names_before)
-    known = {(end.node, name) for end, name in before}
-    for end, name in after:
-        if (end, name) in before:
-            continue
-        verb = "opens" if end.is_live else "ends unnoticed"
-        if not end.is_live and (end.node, name) not in known:
-            verb = "opens, but has already ended"
-        yield change(end, name, verb, step.names_after)
 
 
 def message_changes(step: TraceStep) -> Iterator[SlotChange]:
@@ -235,16 +138,6 @@ def format_queued(item: Any, show: Callable[[Any], str]) -> str:
     return show(item)
 
 
-def format_connection(item: Ended | channels.End | Opening, show: Callable[[Any], str]) -> str:
-    """Format what a slot says about a tcp connection, other than its number."""
-    if isinstance(item, Ended):
-        unread = ", ".join(format_queued(message, show) for message in item.messages)
-        return unread or "nothing left to read"
-    if isinstance(item, Opening):
-        return f"`{'opened' if item.is_dialler else 'link_up'}` is pending"
-    return "ended" if item.peer_number is None else "live"
-
-
 def format_fault_slot(label: str, value: Any, connection_text: Callable[[int], str]) -> str | None:
     """Format the budget of partitions, or a fault's flag; None for any other slot."""
     kind = label.partition(" ")[0]
@@ -257,3 +150,13 @@ def format_fault_slot(label: str, value: Any, connection_text: Callable[[int], s
     if kind == "live":
         return "no connection" if value is None else connection_text(value)
     return str(bool(value)) if kind == "blocked" else None
+
+
+def format_connection(item: Ended | channels.End | Opening, show: Callable[[Any], str]) -> str:
+    """Format what a slot says about a tcp connection, other than its number."""
+    if isinstance(item, Ended):
+        unread = ", ".join(format_queued(message, show) for message in item.messages)
+        return unread or "nothing left to read"
+    if isinstance(item, Opening):
+        return f"`{'opened' if item.is_dialler else 'link_up'}` is pending"
+    return "ended" if item.peer_number is None else "live"

@@ -72,6 +72,11 @@ def has_class_nodes(state: State) -> bool:
     return any(isinstance(v, NodeState) and isinstance(v.node, Snapshot) for v in state)
 
 
+def may_have_chosen(state: State) -> bool:
+    nodes = (value.node for value in state if isinstance(value, NodeState))
+    return any(isinstance(node, Snapshot) and node.may_have_chosen() for node in nodes)
+
+
 def node_lines(node: Any) -> list[str]:
     """Format a node in full; a class node gets a line for each attribute."""
     if isinstance(node, Snapshot):
@@ -191,7 +196,12 @@ class NodePresenter(Presenter):
         if step.action == "tell":  # its argument is the stored text of the message
             inputs = (args for _, event, args in step.events if event == "receive")
             values["message"] = next((self.show(args[1]) for args in inputs), values["message"])
-        return HEADLINES[step.action].format_map(values) + fault_text.connection_suffix(step)
+        text = HEADLINES[step.action].format_map(values)
+        if LinkSlots.of(step.model).live:
+            from .tcp_text import connection_suffix
+
+            text += connection_suffix(step)
+        return text
 
     def changes(self, step: TraceStep) -> list[SlotChange]:
         stored = replace(self, is_stored=True)
@@ -202,9 +212,9 @@ class NodePresenter(Presenter):
             return [*self.choices(step), *(self.differences(step) if step.error is None else ())]
 
     def choices(self, step: TraceStep) -> list[SlotChange]:
-        if not has_class_nodes(step.before):
+        if not may_have_chosen(step.before):
             return []
-        from .choices import step_choices  # frozen nodes need none of its imports
+        from .choices import step_choices
 
         with self.rerunning():
             return [*step_choices(step)]
@@ -227,7 +237,11 @@ class NodePresenter(Presenter):
             elif not is_connection and not spec.name.startswith(HIDDEN_SLOTS):
                 others += self.slot_changes(step, slot, is_channel=slot in links.channels)
         of_nodes += self.task_changes(step)
-        of_nodes += (*fault_text.timer_changes(step), *fault_text.connection_changes(step))
+        of_nodes += fault_text.timer_changes(step)
+        if links.live:
+            from .tcp_text import connection_changes
+
+            of_nodes += connection_changes(step)
         return [*of_nodes, *fault_text.message_changes(step), *others]
 
     def slot_changes(self, step: TraceStep, slot: int, is_channel: bool) -> Iterator[SlotChange]:
@@ -350,7 +364,7 @@ class NodePresenter(Presenter):
         values = self.nodes(trace.model, initial) or dict(zip(names, initial, strict=True))
         lines = [f"   0  initial state {trace.initial_index + 1} of {count}"]
         lines += [f"{INDENT}{name} = {self.show(value)}" for name, value in values.items()]
-        if has_class_nodes(initial):
+        if may_have_chosen(initial):
             from .choices import initial_choices
 
             with self.rerunning():

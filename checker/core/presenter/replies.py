@@ -14,7 +14,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from typing import NamedTuple
 
-from roamcheck.checker.core.traces.connection_names import connection_calls
+from roamcheck.checker.core.traces.connection_events import connection_calls
 from roamcheck.checker.core.traces.fates import CUT_OFF, DELIVERED, TrackedMessage
 from roamcheck.checker.core.traces.links import LinkSlots
 from roamcheck.checker.core.traces.trace import Trace, TraceStep

@@ -16,9 +16,9 @@ from roamcheck.nodes.interface import NodeState
 from roamcheck.nodes.records import record
 from roamcheck.nodes.values.identity import identity, index_of, is_same
 
-from .connection_names import ConnectionNames, Transition, learned_end
+from .connection_names import ConnectionNames
 from .links import DELIVERIES as DELIVERIES
-from .links import LinkSlots, QueueKey
+from .links import LinkSlots, QueueKey, Transition
 
 # The values appear in `replay --json`.
 DELIVERED = "taken"
@@ -107,6 +107,10 @@ def queue_changes(
 
 def renumbered_queues(executed: ExecutedStep) -> dict[QueueKey, QueueKey]:
     """Return the new key of the queue whose receiver learns of its connection in this step."""
+    if executed.step.action != "learn":
+        return {}
+    from .connection_events import learned_end
+
     if (learned := learned_end(executed)) is None:
         return {}
     node, peer, number = learned.end

@@ -5,15 +5,17 @@ from __future__ import annotations
 from collections.abc import Sequence
 from functools import lru_cache
 from itertools import count, takewhile
-from typing import Any, NamedTuple
+from typing import Any, NamedTuple, Protocol
 
 from roamcheck.checker.core.wording.published import is_published_node
 from roamcheck.model.compiler.channels import End, payload
+from roamcheck.model.compiler.execution import Event
 from roamcheck.model.compiler.layout import LANE, Channel
 from roamcheck.model.interface import Model, State, Step
 from roamcheck.nodes.interface import NodeState
 
 DELIVERIES = ("deliver", "deliver again later", "deliver ended")
+End = tuple[str, str, int]  # a node, its peer, and the node's own number for the connection
 # Sender, receiver and, over tcp, the receiver's number for the connection, which it keeps when the
 # connection ends. The number is negative until the receiver learns of the connection.
 QueueKey = tuple[str, str, int | None]
@@ -160,3 +162,22 @@ class LinkSlots:
 
 
 _cached_slots = lru_cache(16)(LinkSlots)
+
+
+class Transition(Protocol):
+    """The part of a `TraceStep` that shows which connections it opens."""
+
+    @property
+    def step(self) -> Step: ...
+
+    @property
+    def model(self) -> Model: ...
+
+    @property
+    def events(self) -> Sequence[Event]: ...
+
+    @property
+    def before(self) -> State: ...
+
+    @property
+    def after(self) -> State: ...

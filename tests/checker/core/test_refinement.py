@@ -7,10 +7,10 @@ from random import Random
 import pytest
 
 from roamcheck import Network, Node, check, load, search, validate
+from roamcheck.checker.core import refinement
 from roamcheck.checker.core.check import check_system
 from roamcheck.checker.core.networks.builder import NetworkBuilder
 from roamcheck.checker.core.support.options import EngineOptions
-from roamcheck.checker.core.traces import finer_scales
 from roamcheck.checker.core.verdicts.conflict import Duration
 from roamcheck.model.compiler.faults import ticks
 from roamcheck.model.compiler.faults.ticks import Scale
@@ -145,7 +145,7 @@ def test_a_narrow_margin_selects_its_tick_at_once():
         Duration("latency", 0, 1_000_000),
         Duration("release", 8_990_000, 8_990_000),
     ]
-    assert finer_scales.finer_scale(Scale(1_000_000, 4), durations) == Scale(10_000, 1_000)
+    assert refinement.finer_scale(Scale(1_000_000, 4), durations) == Scale(10_000, 1_000)
 
 
 def test_few_ticks_stay_exact():
@@ -153,7 +153,7 @@ def test_few_ticks_stay_exact():
 
 
 def test_a_conflict_beyond_the_limits_is_unknown(monkeypatch):
-    monkeypatch.setattr(finer_scales, "MAX_HORIZON", 10)
+    monkeypatch.setattr(refinement, "MAX_HORIZON", 10)
     result = check(lease(4.999, 5, 0.0005))
     assert statuses(result) == {**SAFE, "holder_first": "unknown", "server_first": "unknown"}
     assert "timer 'alarm' of holder (4.999 s)" in result["holder_first"].reason

@@ -9,6 +9,7 @@ import pytest
 
 from roamcheck.nodes.guards.reachability import Scan
 from roamcheck.nodes.objects import interpreter
+from roamcheck.nodes.objects.adapters import is_sealed_iterator
 from roamcheck.nodes.objects.freezing import UnsupportedState, digest, freeze
 from roamcheck.nodes.objects.references import References
 from support.class_nodes import Program, is_violated
@@ -90,7 +91,7 @@ def test_positions_in_a_product_of_repeated_items_are_never_merged():
     def make():
         return itertools.product("aaa")
 
-    if interpreter.is_sealed_iterator(itertools.product):
+    if is_sealed_iterator(itertools.product):
         with pytest.raises(UnsupportedState, match="product of repeated items"):
             digest_after(make, 1)
     else:

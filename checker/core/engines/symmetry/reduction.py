@@ -8,11 +8,13 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from roamcheck.checker.core.search.context import SearchContext, SymmetryGroup
-from roamcheck.checker.core.verdicts.verdict import SYMMETRY, Exploration
+from roamcheck.checker.core.verdicts.verdict import LIVENESS_KINDS, SYMMETRY, Exploration
 from roamcheck.model.compiler.network_compiler import NetworkCompiler
+from roamcheck.model.compiler.network_layout import NetworkLayout
+from roamcheck.model.compiler.properties import declared_properties
 from roamcheck.model.interface import Model, Predicate, Property, Step
 
-from .applicability import require_applicable
+from .applicability import SymmetryUnavailable
 from .canonical import Symmetry
 from .handlers import SymmetricCompiler
 from .predicates import PredicateCheck
@@ -93,3 +95,25 @@ def as_reduced(exploration: Exploration, model: Model, symmetry: SymmetryGroup) 
     fired = {shape(step) for index, step in enumerate(model.steps) if index not in unfired}
     remaining = tuple(i for i in exploration.unfired if shape(model.steps[i]) not in fired)
     return replace(exploration, reductions=(SYMMETRY,), unfired=remaining)
+
+
+def require_applicable(layout: NetworkLayout, selected: Collection[str]) -> None:
+    """Raise SymmetryUnavailable for liveness, or if a built-in step depends on name order.
+
+    `selected` names the properties to check; empty means all.
+    """
+    net = layout.net
+    if all(len(group) < 2 for group in net.symmetric):
+        raise SymmetryUnavailable("no group has two nodes")
+    for name, (kind, _) in declared_properties(net):
+        if kind in LIVENESS_KINDS and (name in selected or not selected):
+            raise SymmetryUnavailable(
+                f"it is unsound for the liveness property {name}; select the others with --property"
+            )
+    # A renaming would change the order of events in this built-in step.
+    if net.order == "any" and any(
+        layout.has_handler(sender, "returned") for sender, _ in layout.breakable_links
+    ):
+        raise SymmetryUnavailable(
+            'with order="any", a link that goes down returns its messages in sorted order'
+        )

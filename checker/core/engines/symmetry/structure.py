@@ -12,6 +12,7 @@ from typing import Any
 
 from roamcheck.model.compiler.budget import FaultBudget
 from roamcheck.model.compiler.channels import append_unordered
+from roamcheck.model.compiler.faults.changes import move_input_slot
 from roamcheck.model.compiler.faults.crashes import REMAINING as CRASHES
 from roamcheck.model.compiler.faults.disconnects import REMAINING as DISCONNECTS
 from roamcheck.model.compiler.layout import BUDGET, ORIGIN, RestartOrigin, SlotName
@@ -159,7 +160,7 @@ class Automorphism:
             return frozenset(move.directions())
         if isinstance(move, Move):
             return move
-        slot = self.layout.move_input_slot(move)
+        slot = move_input_slot(self.layout, move)
         names = [v for v in bound_values(move) if type(v) is str and v in self.layout.nodes]
         # A slot whose name is a string is a node's. Otherwise the move reads the environment.
         return (slot if isinstance(slot, str) else None, *names)

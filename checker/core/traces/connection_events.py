@@ -1,0 +1,78 @@
+"""Read from a step which tcp connections it opens, and which end of one gets its number."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from typing import NamedTuple
+
+from roamcheck.model.compiler.execution import Event
+from roamcheck.nodes.segments import Post
+from roamcheck.nodes.sends import Close
+
+from .links import End, LinkSlots, Transition
+
+
+class Learned(NamedTuple):
+    """The end of a connection, before and after its node learns of it."""
+
+    provisional: End
+    end: End
+
+
+def connection_calls(events: Sequence[Event]) -> Iterator[tuple[str, End]]:
+    """Yield each handler that a step calls for a connection, with the end at which it runs."""
+    number = None
+    for node, event, arguments in events:
+        if number is not None:
+            yield event, (node, arguments[0], number)
+        # The event "connection" precedes the call to which it belongs.
+        number = arguments[0] if event == "connection" else None
+
+
+def announced_ends(step: Transition) -> list[End]:
+    return [end for event, end in connection_calls(step.events) if event in ("link_up", "opened")]
+
+
+def learned_end(step: Transition) -> Learned | None:
+    """Return the end that gets its number in this step, although its connection opened earlier."""
+    if step.step.action != "learn" or not (announced := announced_ends(step)):
+        return None
+    before, after = map(LinkSlots.of(step.model).unknown_ends, (step.before, step.after))
+    (provisional,) = {*before} - {*after}
+    return Learned(provisional, announced[0])
+
+
+def served_request(step: Transition) -> Post | Close | None:
+    """Return the request of a program that a step serves, if it serves one."""
+    return next((arguments[0] for _, event, arguments in step.events if event == "served"), None)
+
+
+def dialled_ends(step: Transition) -> list[End]:
+    """Return the dialler's end and the other, if the step opens a connection for a program."""
+    request = served_request(step)
+    if not isinstance(request, Post) or request.segment.kind != "connect":
+        return []
+    node = dict(step.step.arguments)["node"]
+    peer = request.other
+    for name, event, arguments in step.events:
+        if (name, event) == (peer, "connection"):  # the number with which the peer is told
+            for end in LinkSlots.of(step.model).live_ends(step.after).get((peer, node), ()):
+                if end.number == arguments[0] and end.peer_number is not None:
+                    return [(node, peer, end.peer_number), (peer, node, end.number)]
+    return []
+
+
+def opened_connections(step: Transition) -> list[list[End]]:
+    """Return the ends of each connection that a step opens; it opens at most one per pair.
+
+    States alone would not do: a step can close a connection and give its numbers to a new one.
+    """
+    if ends := dialled_ends(step):
+        return [ends]
+    if step.step.action == "learn" or not (announced := announced_ends(step)):
+        return []
+    before, after = map(LinkSlots.of(step.model).unknown_ends, (step.before, step.after))
+    by_pair: dict[frozenset[str], list[End]] = {}
+    for end in (*announced, *(end for end in after if end not in before)):
+        by_pair.setdefault(frozenset(end[:2]), []).append(end)
+    return [*by_pair.values()]

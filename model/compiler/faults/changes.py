@@ -1,0 +1,192 @@
+"""The moves that are functions, which return a `Change` or the reason why they are disabled."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Iterator, Sequence
+from dataclasses import replace
+from inspect import signature
+from typing import Any
+
+from roamcheck.model.compiler.branching import NO_DEFERRAL
+from roamcheck.model.compiler.branching import SlotValues as SlotValues
+from roamcheck.model.compiler.execution import Outcome
+from roamcheck.model.compiler.layout import GROUND, HALF_OPEN, Accesses, Channel, SlotName
+from roamcheck.model.compiler.network_layout import NetworkLayout
+from roamcheck.model.compiler.steps import Arguments, Cost, StepFactory
+from roamcheck.model.compiler.validation import require_node
+from roamcheck.model.interface import Disabled, Footprint, Step, StepKind
+from roamcheck.model.network import CHANGE_LISTS, Change, PermanentReason
+from roamcheck.nodes.errors import ModelError
+from roamcheck.nodes.mutation import MutationGuard
+from roamcheck.nodes.sends import FIFO
+from roamcheck.nodes.values.all_orders import call_order_free
+from roamcheck.nodes.values.identity import attributes, identity, memoize
+
+
+def change_steps(
+    factory: StepFactory,
+    action: str,
+    arguments: Arguments,
+    kind: StepKind,
+    input_slot: SlotName,
+    effect: Callable[[Any], Change | str],
+    cost: Cost | None = None,
+    serves: SlotName | None = None,
+    awaited_ends: Sequence[Channel] | None = None,
+    deferred_reason: str = NO_DEFERRAL,
+    *,
+    max_accesses: Accesses,
+) -> Iterator[Step]:
+    """Yield the steps of a move whose `effect` is a function of one slot.
+
+    `awaited_ends` must have detected any disconnect first; by default, the ends of the links
+    that change. `deferred_reason` is reported if a receiver returns LATER. `max_accesses`
+    bounds the accesses of all possible effects.
+
+    `effect` maps the environment state or a node's neighbours, from `input_slot`, to a Change
+    or to the reason why the move is disabled. `cost` charges a budget, and `serves` is the slot
+    whose pending work the move processes. A HALF_OPEN flag marks an end that has yet to detect
+    a disconnect.
+    """
+
+    effect = memoize(effect)
+
+    def ends_to_await(change: Change) -> Sequence[Channel]:
+        """Return `awaited_ends`, or none for a change that no node observes."""
+        # GROUND is the environment's state. Changing only that involves no link.
+        is_invisible = serves == GROUND and change == Change(environment=change.environment)
+        return () if is_invisible else awaited_ends or ()
+
+    @memoize
+    def dynamic_footprint(argument: Any) -> Footprint | Disabled:
+        change = effect(argument)
+        if isinstance(change, str):
+            return Disabled(change, permanent=isinstance(change, PermanentReason))
+        reads, appends = factory.layout.change_accesses(change, argument)
+        flags = [(HALF_OPEN, *channel) for channel in ends_to_await(change)]
+        return factory.footprint(([input_slot, *flags, *reads], appends))
+
+    def act(slots: SlotValues, _: Any) -> Iterator[Outcome | Disabled]:
+        change = effect(
+            factory.layout.move_argument(input_slot, factory.layout.unwrap_node(slots[input_slot]))
+        )
+        if isinstance(change, str):
+            yield Disabled(change, permanent=isinstance(change, PermanentReason))
+            return
+        for name in change.required_nodes:
+            if not slots[name].up:
+                yield Disabled(f"{name} is running")
+                return
+        execution = factory.layout.begin_step(slots)
+        if change.environment is not None:
+            execution.values[GROUND] = change.environment
+        ends = None if awaited_ends is None else ends_to_await(change)
+        if disabled := execution.pending_detection(change, ends):
+            yield disabled
+            return
+        happened = False
+        for after in execution.apply_change(change):
+            happened = True
+            yield after.outcome()
+        if not happened:  # no branch means that a receiver deferred
+            yield Disabled(deferred_reason, permanent=isinstance(deferred_reason, PermanentReason))
+
+    flags = [(HALF_OPEN, *channel) for channel in awaited_ends or ()]
+    reads, appends = max_accesses
+    reads = [input_slot, *flags, *reads]
+    steps = factory.make_steps(
+        action, arguments, kind, act, accesses=(reads, appends), serves=serves, cost=cost
+    )
+    yield from factory.with_dynamic_footprint(
+        steps,
+        input_slot,
+        lambda value: dynamic_footprint(factory.layout.move_argument(input_slot, value)),
+    )
+
+
+def move_input_slot(layout: NetworkLayout, move: Any) -> SlotName:
+    """Return the state variable that a user-defined move reads. Raises ModelError.
+
+    The function's parameter names it: a node, or `environment` for the environment state.
+    """
+    params = list(signature(move).parameters.values()) if callable(move) else []
+    # The first parameter counts even if it has a default.
+    names = [p.name for p in params if p is params[0] or p.default is p.empty]
+    has_state = layout.net.environment is not None
+    # A node called "environment" keeps its name, as in the releases that knew only `ground`.
+    # `ground` means a node of that name only if the network has no environment state.
+    if (names == ["environment"] and "environment" not in layout.nodes) or (
+        names == ["ground"] and (has_state or "ground" not in layout.nodes)
+    ):
+        if not has_state:
+            name = getattr(move, "__name__", move)
+            raise ModelError(
+                f"{name} reads `{names[0]}`, but there is none; pass Network(environment=...)"
+            )
+        return GROUND
+    if len(names) != 1 or names[0] not in layout.nodes:
+        raise ModelError(
+            f"{move!r} is not a valid move: expected a function with one parameter,"
+            " named `environment` or after a node"
+        )
+    return names[0]
+
+
+def evaluate_move(
+    layout: NetworkLayout, move: Callable[[Any], object], argument: object
+) -> Change | str:
+    """Call a function move, and return its validated change or why it is disabled."""
+    name = getattr(move, "__name__", "happens")
+    change = layout.guards.steps.call(name, change_key, call_move, name, move, argument)
+    if not isinstance(change, Change | str):
+        raise ModelError(
+            f"{name} must return a Change or a string that says why not, got {change!r}"
+        )
+    if isinstance(change, Change):
+        validate_change(change, name, layout.nodes, GROUND in layout.slot)
+        if change.tells:  # injected messages must be made immutable
+            return replace(change, tells=[(to, layout.pack(m)) for to, m in change.tells])
+    return change
+
+
+def call_move(name: str, move: Callable[[Any], object], argument: object) -> object:
+    """Call a function move. Raises ModelError unless it is a pure function of its argument."""
+    guard = MutationGuard(None, (move, argument))
+    change = call_order_free(name, move, argument, change_key)
+    guard.verify(name)
+    return change
+
+
+def change_key(change: object) -> str:
+    """Encode a move's result, ignoring the order of its links and of different receivers."""
+    # A string says why the move is disabled. All reasons count as the same result.
+    if not isinstance(change, Change):
+        return "disabled"
+    parts = attributes(change)
+    ground = parts.pop("environment")
+    # Injected messages keep their order per receiver. The remaining parts are sorted.
+    tells = FIFO.normalize(parts.pop("tells"), False)
+    return identity((ground, tells, [sorted(map(identity, part)) for part in parts.values()]))
+
+
+def validate_change(change: Change, move: str, nodes: Collection[str], has_ground: bool) -> None:
+    """Raise ModelError if a function move returned a change that cannot be applied."""
+    if change.environment is not None and not has_ground:
+        raise ModelError(
+            f"{move} sets `environment`, but there is none; pass Network(environment=...)"
+        )
+    for field in CHANGE_LISTS:
+        where = f"{move}: Change({field}=...)"
+        items = getattr(change, field)
+        if not isinstance(items, tuple):
+            raise ModelError(f"{where}: expected a list, got {items!r}")
+        # Entries are pairs, except: `forgets` has bare names, and the peer that a link replaces is
+        # a third item, optional in `opens` and required in `follows`.
+        sizes = {"forgets": (1,), "opens": (2, 3), "follows": (3,)}.get(field, (2,))
+        for item in items:
+            parts = (item,) if field == "forgets" else item
+            if not isinstance(parts, tuple) or len(parts) not in sizes:
+                raise ModelError(f"{where}: expected tuples of {sizes[0]} items, got {item!r}")
+            # The first two items are nodes, except in `tells`, where the second is a message.
+            for name in parts[: 1 if field == "tells" else 2]:
+                require_node(name, nodes, where)

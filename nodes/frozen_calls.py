@@ -1,0 +1,224 @@
+"""Call a frozen node's handler and verify that it is a pure function.
+
+The engines memoize handlers, so each call is checked for mutation (`mutation.py`) and
+repeated to detect nondeterminism, unless its code rules that out (`guards/determinism.py`). If
+its input contains sets, it is repeated under their iteration orders (`values/set_order.py`), and
+different results become alternative outcomes.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+from functools import partial
+from typing import Any
+
+from roamcheck.nodes.values.all_orders import call_order_free, node_view, single_result, try_orders
+from roamcheck.nodes.values.identity import (
+    SET,
+    canonical,
+    distinct,
+    identity,
+    is_copy,
+    node_identity,
+    referents,
+)
+from roamcheck.nodes.values.set_order import MAX_ORDERS, convert_sets, note_sampled, order_error
+from roamcheck.nodes.values.sets import CHOICE_SETS, PLAIN_SETS
+
+from .errors import HandlerError, ModelError, pass_interruption
+from .handlers import MAY_BRANCH, handler_error
+from .mutation import MutationGuard
+from .outcomes import (
+    HandlerCall,
+    Outcome,
+    format_outcomes,
+    parse_outcomes,
+    require_hashable,
+    take_bounded,
+)
+from .recording import traced
+from .sends import FIFO, SendOrder
+
+
+def handler_outcomes(where: HandlerCall, node: Any, order: SendOrder = FIFO) -> list[Outcome]:
+    """Return a handler's outcomes under every order of the sets in its node and arguments.
+
+    Raises HandlerError if it raises, and ModelError if it is not a pure function.
+
+    An outcome is (next node, sends). `where` has the event and its arguments. `order` says which
+    orders of sends the network can tell apart.
+    """
+    arguments = where.arguments
+    handler = where.bind(getattr(node, where.event))
+    guard = MutationGuard(node, arguments)
+    has_sets = SET in guard.encoding  # the marker of a set, in the encoded node and arguments
+    known_objects = len(referents)  # the objects seen so far that compare by address
+    try:
+        outcomes = call_handler(where, handler, arguments, node)
+    except HandlerError:
+        guard.verify(where)
+        if has_sets:  # raise the same exception under every hash seed
+            try_orders(call_on_views(where, node))
+        raise
+    if guard.is_needed:
+        guard.verify(where)
+    # A second call tests determinism. A new lambda or sentinel would differ on each call.
+    should_repeat = guard.should_repeat() or has_new_objects(outcomes, known_objects)
+    if has_sets:
+        outcomes = outcomes_in_any_order(where, node, order, outcomes, should_repeat)
+    elif should_repeat:
+        require_repeatable(where, outcomes, call_handler(where, handler, arguments, node))
+    if guard.is_needed:
+        guard.verify(where)
+    return outcomes
+
+
+def has_new_objects(outcomes: list[Outcome], known: int) -> bool:
+    """Return whether the outcomes hold a new object that compares by address, such as a lambda."""
+    # Encoding a value adds such objects to `referents`, which had `known` entries before the call.
+    for node, sends in outcomes:
+        node_identity(node)
+        for send in sends:
+            identity(send[1] if type(send) is tuple else send)
+    return len(referents) != known
+
+
+def outcome_key(outcome: Outcome) -> str:
+    """Return a text that two (next node, sends) pairs share only if they are the same."""
+    return node_identity(outcome[0]) + identity(outcome[1])
+
+
+def require_repeatable(where: HandlerCall, first: list[Outcome], second: list[Outcome]) -> None:
+    """Raise ModelError unless two calls of the same handler had the same outcomes."""
+    if is_copy((*first,), (*second,)) or [*map(outcome_key, first)] == [*map(outcome_key, second)]:
+        return
+    # Outcomes that print alike, or with an address, point to an object made during the call.
+    if format_outcomes(first) == format_outcomes(second) or " at 0x" in format_outcomes(first):
+        raise ModelError(
+            f"{where} returns a different object on each call, in {format_outcomes(first)};"
+            " define functions and sentinels outside the handler, and use frozen dataclasses"
+            " with eq=True for data"
+        )
+    raise ModelError(
+        f"{where} is not deterministic: it returned {format_outcomes(first)}, then"
+        f" {format_outcomes(second)}; use only self and the arguments, and yield alternatives"
+    )
+
+
+def call_on_views(where: HandlerCall, node: Any) -> partial[list[Outcome]]:
+    """Return the call with copies of its node and arguments whose set order can be chosen."""
+    view = node_view(node)
+    arguments = tuple([convert_sets(argument, CHOICE_SETS) for argument in where.arguments])
+    return partial(call_handler, where, where.bind(getattr(view, where.event)), arguments, view)
+
+
+def outcomes_in_any_order(
+    where: HandlerCall, node: Any, order: SendOrder, native: list[Outcome], should_compare: bool
+) -> list[Outcome]:
+    """Merge the outcomes of all set orders. `native` are those of the interpreter's own order.
+
+    Outcomes that differ only in an unobservable order of their sends count as one. The strict
+    comparison also tells apart the orders of sends to different receivers; see `SendOrder`.
+
+    `where` is the handler call, and an outcome is (next node, sends). If no order has to be chosen,
+    `should_compare` asks to compare the repeated call with `native`, as a test of determinism.
+    Raises ModelError if the order matters but cannot be turned into alternatives.
+    """
+
+    def keyed(outcomes: list[Outcome], is_strict: bool) -> dict[str, Outcome]:
+        return {
+            outcome_key((after, order.normalize(sends, is_strict))): (after, sends)
+            for after, sends in outcomes
+        }
+
+    def agree(results: list[list[Outcome]], is_strict: bool) -> bool:
+        return len({frozenset(keyed(outcomes, is_strict)) for outcomes in results}) == 1
+
+    def is_broadcast(results: list[list[Outcome]]) -> bool:
+        """Return whether the set order changes the order of the sends, but nothing observable."""
+        are_reordered = [*map(outcome_key, results[0])] != [*map(outcome_key, results[1])]
+        return are_reordered and agree(results, where.event in MAY_BRANCH)
+
+    def require_deterministic() -> None:
+        """Repeat the native call. A set that was built from a view may have another order."""
+        handler = where.bind(getattr(node, where.event))
+        require_repeatable(where, native, call_handler(where, handler, where.arguments, node))
+
+    results, is_complete, places = try_orders(call_on_views(where, node), is_broadcast)
+    # No set order had to be chosen.
+    if len(results) == 1:
+        if should_compare and [*map(outcome_key, native)] != [*map(outcome_key, results[0])]:
+            require_deterministic()
+        return native
+    can_branch = where.event in MAY_BRANCH and is_complete
+    if not can_branch and not agree([*results, native], is_strict=False):
+        if is_complete:
+            raise order_error(
+                where, "but only start, receive, timeout and act may have alternatives"
+            )
+        raise order_error(where, f"which has more than {MAX_ORDERS} orders")
+    if not can_branch and not agree(results, is_strict=True):  # a visible order of sends
+        note_sampled(places)
+    # An empty list of outcomes means LATER.
+    if any(results) and not all(results):
+        raise order_error(where, "which decides whether it returns LATER")
+    merged = [*results[0]]
+    if can_branch:
+        known = keyed(merged, is_strict=True)
+        for outcomes in results[1:]:
+            found = keyed(outcomes, is_strict=True)
+            new = {key: outcome for key, outcome in found.items() if key not in known}
+            known |= new
+            merged += new.values()
+        # The native order is one of those tried, so a missing outcome suggests nondeterminism.
+        if not keyed(native, is_strict=False).keys() <= keyed(merged, is_strict=False).keys():
+            require_deterministic()
+    return [  # with plain frozensets in place of the views
+        (
+            convert_sets(after, PLAIN_SETS, is_node=type(after) is type(node)),
+            convert_sets(sends, PLAIN_SETS),
+        )
+        for after, sends in merged
+    ]
+
+
+def call_handler(
+    where: HandlerCall | str, handler: Any, arguments: tuple[Any, ...], node: Any
+) -> list[Outcome]:
+    """Return the handler's outcomes. Raises HandlerError if it raises, ModelError on misuse."""
+    try:
+        return parse_outcomes(traced(handler, *arguments), node, where)
+    except BaseException as error:
+        pass_interruption(error)
+        raise handler_error(where, handler, arguments, error) from error
+
+
+def frozen_timers(node: Any) -> Any:
+    guard = MutationGuard(node, ())
+    has_sets = SET in guard.encoding
+    where = f"{type(node).__name__}.timers()"
+    # With sets, the result comes from a copy below; the original is called only for the guard.
+    timers = traced(node.timers) if guard.is_needed or not has_sets else None
+    guard.verify(where)
+    return traced(single_result, where, node_view(node).timers, timers_key) if has_sets else timers
+
+
+def timers_key(timers: Any) -> frozenset[str]:
+    """Return a key by which results of `timers()` are compared, whatever their order."""
+    return frozenset(map(identity, timers.items()) if isinstance(timers, Mapping) else ())
+
+
+def frozen_actions(node: Any) -> tuple[Any, ...]:
+    where = f"{type(node).__name__}.actions()"
+    guard = MutationGuard(node, ())
+
+    def listed(view: Any) -> tuple[Any, ...]:
+        actions = view.actions()
+        if isinstance(actions, str) or not isinstance(actions, Iterable):
+            raise ModelError(f"{where} must return a list, got {actions!r}")
+        return distinct(sorted(take_bounded(actions, where, "actions"), key=canonical))
+
+    actions: tuple[Any, ...] = traced(call_order_free, where, listed, node, identity)
+    guard.verify(where)
+    require_hashable(actions, where)
+    return actions

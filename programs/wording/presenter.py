@@ -6,7 +6,8 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import Any
 
 from roamcheck.checker.core.presenter.presenter import EVENTS, NodePresenter, node_lines
-from roamcheck.checker.core.traces.connection_names import ConnectionNames, served_request
+from roamcheck.checker.core.traces.connection_events import served_request
+from roamcheck.checker.core.traces.connection_names import ConnectionNames
 from roamcheck.checker.core.traces.trace import Trace, TraceStep
 from roamcheck.checker.core.wording.changes import SlotChange, slot_runtime, state_runtime
 from roamcheck.model.compiler.dialling import sends_of

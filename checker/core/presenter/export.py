@@ -12,6 +12,7 @@ from typing import Any
 from roamcheck.checker.core.storage.jsonlines import encode_line
 from roamcheck.checker.core.support.text import escape_controls
 from roamcheck.checker.core.traces import fates
+from roamcheck.checker.core.traces.connection_events import End
 from roamcheck.checker.core.traces.elapsed import is_tick
 from roamcheck.checker.core.traces.fates import (
     CUT_OFF,
@@ -21,7 +22,6 @@ from roamcheck.checker.core.traces.fates import (
     HELD,
     RETURNED,
 )
-from roamcheck.checker.core.traces.links import End
 from roamcheck.checker.core.traces.trace import Presenter, Trace, TraceStep
 from roamcheck.checker.core.traces.tracking import send_records
 from roamcheck.checker.core.verdicts.failures import INDENT

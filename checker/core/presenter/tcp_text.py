@@ -5,12 +5,13 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from roamcheck.checker.core.traces.connection_events import (
+    End,
     connection_calls,
     learned_end,
     served_request,
 )
 from roamcheck.checker.core.traces.connection_names import ConnectionNames
-from roamcheck.checker.core.traces.links import ConnectionEnd, End, LinkSlots
+from roamcheck.checker.core.traces.links import ConnectionEnd, LinkSlots
 from roamcheck.checker.core.traces.trace import TraceStep
 from roamcheck.checker.core.wording.changes import SlotChange
 from roamcheck.model.interface import State

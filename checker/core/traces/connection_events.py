@@ -9,7 +9,9 @@ from roamcheck.model.compiler.execution import Event
 from roamcheck.nodes.segments import Post
 from roamcheck.nodes.sends import Close
 
-from .links import End, LinkSlots, Transition
+from .links import LinkSlots, Transition
+
+End = tuple[str, str, int]  # a node, its peer, and the node's own number for the connection
 
 
 class Learned(NamedTuple):

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import field, replace
+from typing import TYPE_CHECKING
 
 from roamcheck.model.interface import Model, State
 from roamcheck.nodes.handler_code import handler_code
@@ -17,7 +18,10 @@ from roamcheck.nodes.records import record
 from roamcheck.nodes.runtime import runtime_of
 from roamcheck.nodes.snapshot import node_class
 
-from .links import ConnectionEnd, End, LinkSlots, Transition
+from .links import ConnectionEnd, LinkSlots, Transition
+
+if TYPE_CHECKING:
+    from .connection_events import End
 
 
 @record(frozen=True, slots=True)

@@ -15,7 +15,6 @@ from roamcheck.model.interface import Model, State, Step
 from roamcheck.nodes.interface import NodeState
 
 DELIVERIES = ("deliver", "deliver again later", "deliver ended")
-End = tuple[str, str, int]  # a node, its peer, and the node's own number for the connection
 # Sender, receiver and, over tcp, the receiver's number for the connection, which it keeps when the
 # connection ends. The number is negative until the receiver learns of the connection.
 QueueKey = tuple[str, str, int | None]

@@ -1,0 +1,46 @@
+"""A small check loads only what it uses. These tests count, since times depend on the machine."""
+
+import subprocess
+import sys
+from pathlib import Path
+
+from roamcheck.app.commands.check import check
+from roamcheck.checker.explorer.enumeration.space import KINDS, ScenarioSize
+from roamcheck.nodes.objects.class_layout import known_adapter
+from roamcheck.nodes.objects.library_adapters import LIBRARY_ADAPTERS
+from roamcheck.spec.readings import NAMED_SETS
+
+MAX_LINES = 32_000
+SCRIPT = """
+import sys
+from roamcheck.app.cli import main
+sys.argv[1:] = ["check", "roamcheck.examples.classes.phone"]
+try:
+    main()
+except SystemExit as done:
+    assert done.code == 1
+for name, module in [*sys.modules.items()]:
+    if name.partition(".")[0] == "roamcheck" and not name.startswith("roamcheck.examples"):
+        print("loaded", module.__file__)
+"""
+
+
+def test_a_small_check_imports_a_bounded_number_of_lines(tmp_path):
+    done = subprocess.run(
+        [sys.executable, "-c", SCRIPT], check=True, capture_output=True, text=True, cwd=tmp_path
+    )
+    reported = (line.partition("loaded ")[2] for line in done.stdout.splitlines())
+    sources = [Path(name) for name in reported if name.endswith(".py")]
+    assert 0 < sum(len(path.read_bytes().splitlines()) for path in sources) <= MAX_LINES
+
+
+def test_options_that_are_declared_without_their_feature_agree_with_it():
+    options = {option.name: option for option in check.params}
+    assert f"{', '.join(KINDS)}." in options["kinds"].help
+    assert f"{', '.join(NAMED_SETS)}." in options["readings"].help
+    for name in ScenarioSize.__match_args__:
+        assert options[name].default == str(getattr(ScenarioSize(), name))
+
+
+def test_each_adapter_that_is_loaded_on_demand_is_found():
+    assert {kind: known_adapter(kind) for kind in LIBRARY_ADAPTERS} == LIBRARY_ADAPTERS

@@ -24,8 +24,9 @@ from hypothesis import strategies as st
 from hypothesis.configuration import set_hypothesis_home_dir, storage_directory
 from hypothesis.database import DirectoryBasedExampleDatabase, ExampleDatabase
 
-from .random_walks import LazyWeights, weight_groups
+from .random_walks import weight_groups
 from .sampler import Choices, Run, Sampler, peak_measures
+from .weights import LazyWeights, Periods, constant
 
 if TYPE_CHECKING:
     from .live_runs import LiveRuns
@@ -200,10 +201,10 @@ def run_live_round(live: LiveRuns, round_seed: int, database: SearchDatabase | N
     rng = Random(round_seed)
     draws = count(1)
 
-    def weigh(run: bytes, rng: Random) -> LazyWeights:
+    def weigh(run: bytes, rng: Random) -> Periods:
         bits = cycle(run[:WEIGHT_BITS])
         weights = (WEIGHTS_BY_BITS[4 * bit + 2 * next(bits) + next(bits)] for bit in bits)
-        return LazyWeights(weight_groups(live.model, rng.choice), partial(next, weights))
+        return constant(LazyWeights(weight_groups(live.model, rng.choice), partial(next, weights)))
 
     def fails(run: bytes) -> bool:
         return live.sample(int.from_bytes(run), partial(weigh, run))
@@ -292,7 +293,11 @@ def runs(sampler: Sampler, interrupts: InterruptRelay) -> st.SearchStrategy[Run]
         with interrupts.recording():
             # True until one of this round's properties fails.
             if sampler.pending >= properties:
-                return sampler.sample(choose, initial)
+                sampler.require_budget()
+                first = sampler.execute(choose, properties, initial)
+                sampler.count(len(first.steps))
+                sampler.record(first)
+                return first
             # Hypothesis is now shrinking that failure.
             shorter = sampler.execute(choose, properties, initial)
             sampler.record(shorter)

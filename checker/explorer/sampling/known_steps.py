@@ -7,15 +7,13 @@ leaves all others to them. It draws the same random numbers, so a seed means the
 
 from __future__ import annotations
 
-from bisect import bisect
-from collections.abc import Mapping, Sequence
-from itertools import accumulate
 from typing import Any
 
 from roamcheck.checker.core.live.observer import Observer
 from roamcheck.model.interface import State
 
-Weights = Mapping[int, float] | None  # by step; None if all are equally likely
+from .weights import Weights, draw
+
 Taken = list[tuple[int, State]]  # each step and its target
 UNKNOWN = object()
 NO_REACTION = None, (), None
@@ -75,15 +73,3 @@ def take_known_steps(
         observer.state = state
         executor.objects.hits += 1
     return candidates_in(state) if observer.awaits_rest else [], None
-
-
-def draw(steps: Sequence[int], weights: Weights, fraction: float) -> int:
-    """Return one of `steps`, given a random number below 1.
-
-    A step of weight 0 is drawn only if all have that weight.
-    """
-    if weights is not None and len(steps) > 1:
-        sums = [*accumulate(map(weights.__getitem__, steps))]
-        if sums[-1]:
-            return steps[bisect(sums, fraction * sums[-1], 0, len(steps) - 1)]
-    return steps[int(fraction * len(steps))]

@@ -1,25 +1,39 @@
 """A state graph that is expanded on demand, using the tables of the memoized engine.
 
-Each state's successors are computed once. Counterexamples found on this graph are replayed with
-`fire` before they are reported.
+A caller asks for all successors of a state, or for the outcomes of one action. Counterexamples
+found on this graph are replayed with `fire` before they are reported.
 """
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
+from operator import attrgetter
 
 from roamcheck.checker.core.engines.memoized.memo_tables import (
+    NEVER_ENABLED,
+    Case,
     MemoizedFunction,
     MemoTables,
     Row,
     memoize,
 )
 from roamcheck.checker.core.traces.spaces import ReferenceSpace, StateSpace
-from roamcheck.model.interface import Measure, Model, Predicate, Property, PropertyKind, Slot, State
+from roamcheck.model.interface import (
+    Measure,
+    Model,
+    Predicate,
+    Property,
+    PropertyKind,
+    Slot,
+    State,
+    Step,
+)
 from roamcheck.nodes.violation import Violation
 
 MAX_CACHED_STATES = 200_000  # beyond this, the cache is cleared before the next run
+IS_NODE_STEP = attrgetter("kind.is_node_step")
+IS_FAIR = attrgetter("kind.is_fair")
 
 
 class HandlerRaised(Exception):
@@ -44,6 +58,7 @@ class StateNode:
     # (step index, target) for each enabled step, in the model's order
     successors: list[tuple[int, StateNode]] | None = None
     pruned: tuple[int, ...] = ()  # the steps that a constraint prunes; set with `successors`
+    targets: dict[int, StateNode | None] | None = None  # the results of `target`, by step
     violations: dict[int, Violation] | None = None  # by property index
     measure_values: list[float] | None = None  # by measure index
 
@@ -95,17 +110,50 @@ class LazyGraph(StateSpace[StateNode]):
         """Return the slots that are not idle."""
         return self.rows.busy_slots(node.row)
 
+    def transitions(
+        self, node: StateNode, cases: Sequence[Case] | None = None
+    ) -> Iterator[tuple[int, Row | None]]:
+        """As `MemoTables.transitions`. Raises HandlerRaised."""
+        try:
+            yield from self.rows.transitions(node.row, node.quiescent, cases)
+        except Exception as cause:
+            # Only an error in a handler is a finding about the model.
+            if not self.model.semantics.is_failure(cause):
+                raise
+            raise HandlerRaised(self.rows.current_step, cause) from cause
+
+    def actions(self, node: StateNode) -> dict[int, Case]:
+        """Return the actions that may be enabled, by their first step. No handler is called."""
+        cases = self.rows.cases_in(node.row)
+        return {case[0].first: case for case in cases if case[4] is not NEVER_ENABLED}
+
+    def outcomes(self, node: StateNode, action: Case) -> Iterator[tuple[int, Row]]:
+        """Yield one action's part of `choices`, and evaluate no other. Raises HandlerRaised."""
+        for step, row in self.transitions(node, (action,)):
+            if row is None or (self.model.steps[step].needs_effect and row == node.row):
+                continue
+            if self.first_violation(self.model.constraints, row) is None:
+                yield step, row
+
+    def target(self, node: StateNode, step: int) -> StateNode | None:
+        """Return where a step leads, or None if it is not among `choices`. Raises HandlerRaised."""
+        if node.targets is None:
+            node.targets = {}
+        if step not in node.targets:
+            rows = (
+                row
+                for first, action in self.actions(node).items()
+                if first <= step < first + action[0].group.size
+                for outcome, row in self.outcomes(node, action)
+                if outcome == step
+            )
+            node.targets[step] = next(map(self.node, rows), None)
+        return node.targets[step]
+
     def successors(self, node: StateNode) -> list[tuple[int, StateNode]]:
         """Return (step index, target) for each enabled step, in order. Raises HandlerRaised."""
         if node.successors is None:
-            try:
-                transitions = list(self.rows.transitions(node.row, node.quiescent))
-            except Exception as cause:
-                # Only an error in a handler is a finding about the model; others propagate as they
-                # are.
-                if not self.model.semantics.is_failure(cause):
-                    raise
-                raise HandlerRaised(self.rows.current_step, cause) from cause
+            transitions = [*self.transitions(node)]
             # A row of None marks a step that is pruned by a constraint, a condition on taking it.
             node.successors = [
                 (step, self.node(row)) for step, row in transitions if row is not None
@@ -133,11 +181,33 @@ class LazyGraph(StateSpace[StateNode]):
     def evaluate(self, predicate: Predicate, node: StateNode) -> Violation | None:
         return self.first_violation((predicate,), node.row)
 
-    def is_self_loop(self, node: StateNode, step: int) -> bool:
+    def is_quiescent(self, node: StateNode) -> bool:
+        if self.model.declares_quiescence:
+            return node.quiescent
+        return all(row == node.row for row in self.pending_rows(node, IS_NODE_STEP))
+
+    def is_terminal(self, node: StateNode) -> bool:
+        if self.has_move_budget:
+            return super().is_terminal(node)
+        return not any(True for _ in self.pending_rows(node, IS_FAIR))
+
+    def may_stay(self, node: StateNode) -> bool:
+        return self.is_terminal(node)
+
+    def pending_rows(
+        self, node: StateNode, is_wanted: Callable[[Step], bool]
+    ) -> Iterator[Row | None]:
+        """Yield the target of each wanted step in `pending`; None if it is pruned or raises.
+
+        The first one usually decides a question, and the others are then not evaluated.
+        """
+        cases = [case for case in self.rows.cases_in(node.row) if is_wanted(case[0].step)]
         try:
-            return any(s == step and target.row == node.row for s, target in self.successors(node))
+            for step, row in self.transitions(node, cases):
+                if row != node.row or not self.model.steps[step].needs_effect:
+                    yield row
         except HandlerRaised:
-            return super().is_self_loop(node, step)
+            yield None
 
     def is_idle(self, node: StateNode) -> bool:
         return node.quiescent

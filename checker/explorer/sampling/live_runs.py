@@ -1,6 +1,6 @@
 """Sample the runs of a class-node network on live objects.
 
-A step on the state graph costs a snapshot for every enabled step. A step here costs one handler
+A step on the state graph costs a snapshot of its node. A step here costs one handler
 call, or a lookup if that call has been made before. But a live run only raises a suspicion: it is
 then followed through the graph, under the guards, and what `Run` finds there is reported. A few
 runs without suspicion are followed too.
@@ -10,7 +10,7 @@ The graph samples the models that live objects would serve badly; see `live_runs
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass, field
 from functools import cached_property
 from random import Random
@@ -31,13 +31,13 @@ from roamcheck.model.network import network_runtime
 from roamcheck.nodes.class_node import Blueprint
 from roamcheck.nodes.errors import HandlerError, RebuildModel
 
-from .known_steps import Taken, Weights, draw, take_known_steps
+from .known_steps import Taken, take_known_steps
 from .sampler import EXCEPTION, NeedsGraph, Run, Sampler
+from .weights import Periods, Weigh, Weights, draw
 
 if TYPE_CHECKING:
     from roamcheck.model.classes.lowering import ClassNodes
 
-Weigh = Callable[[Random], Mapping[int, float]]  # returns one run's weights, by step
 SPOT_CHECKS = frozenset(32**n for n in range(5))  # the numbers of the runs that are always followed
 # The graph takes over once the work beyond one handler call per step exceeds these.
 MAX_REPEATS_PER_STEP = 4  # inputs that are given again to bring an object back to an earlier state
@@ -122,10 +122,10 @@ class LiveRuns:
         properties = enumerate(sampler.model.properties)
         return Observer(self.executor, [prop for n, prop in properties if n in sampler.pending])
 
-    def sample(self, seed: int, weigh: Weigh | None = None) -> bool:
+    def sample(self, seed: int, weigh: Weigh) -> bool:
         """Execute, count and record one run, and return whether it has found anything.
 
-        Without `weigh`, all enabled steps are equally likely. Raises StopSampling.
+        `seed` must identify the run, including its weights. Raises StopSampling.
         """
         sampler = self.sampler
         sampler.require_budget()
@@ -147,11 +147,11 @@ class LiveRuns:
         return (
             repeats > MAX_REPEATS_PER_STEP * (sampler.steps + GRACE_STEPS)
             or self.followed > MAX_FOLLOWED_SHARE * sampler.run_count + GRACE_RUNS
-            # The graph ends a run where any step raises, so it could not follow a run past there.
+            # A live run ends at an exception, whereas one on the graph takes another step.
             or EXCEPTION not in sampler.pending
         )
 
-    def judge(self, seed: int, weigh: Weigh | None) -> bool:
+    def judge(self, seed: int, weigh: Weigh) -> bool:
         sampler = self.sampler
         walk = self.walk(seed, weigh)
         if not (walk.failures or walk.is_doubtful or sampler.run_count + 1 in SPOT_CHECKS):
@@ -172,7 +172,7 @@ class LiveRuns:
         self.observer = self.make_observer()
         return True
 
-    def report(self, walk: Walk, seed: int, weigh: Weigh | None, reason: str) -> None:
+    def report(self, walk: Walk, seed: int, weigh: Weigh, reason: str) -> None:
         """Record the failures that the graph does not confirm, unless the user's code is why."""
         self.builder.verify()  # a handler that changes a global is refused
         # A property may change its arguments. Such a failure goes away if they are rebuilt.
@@ -186,13 +186,13 @@ class LiveRuns:
 
     # ---- on live objects -------------------------------------------------------------------------
 
-    def walk(self, seed: int, weigh: Weigh | None) -> Walk:
+    def walk(self, seed: int, weigh: Weigh) -> Walk:
         """Execute a run until it fails, ends or reaches the step limit."""
         self.rng.seed(seed)
-        weights = None if weigh is None else weigh(self.rng)
+        periods = weigh(self.rng)
         walk = Walk()
         try:
-            self.extend(walk, weights)
+            self.extend(walk, periods)
         except (RebuildModel, MemoryError):
             raise
         except (Unobservable, Unrepeatable):
@@ -204,7 +204,7 @@ class LiveRuns:
         walk.is_doubtful |= self.observer.has_cycle
         return walk
 
-    def extend(self, walk: Walk, weights: Weights) -> None:
+    def extend(self, walk: Walk, periods: Periods) -> None:
         executor = self.executor
         observer = self.observer
         observer.reset()
@@ -212,9 +212,13 @@ class LiveRuns:
         if executor.is_bounded and not executor.is_within_bounds(walk.start):
             return
         walk.failures = observer.visit(walk.start)
+        max_steps = self.sampler.max_steps
+        end, weights = next(periods)
         while not walk.failures:
-            untried, index = take_known_steps(observer, walk.taken, self.sampler.max_steps, weights)
-            if not self.advance(walk, untried, index, weights):
+            untried, index = take_known_steps(observer, walk.taken, min(end, max_steps), weights)
+            if len(walk.taken) == end < max_steps:
+                end, weights = next(periods)
+            elif not self.advance(walk, untried, index, weights):
                 return
 
     def advance(self, walk: Walk, untried: list[int], index: int | None, weights: Weights) -> bool:

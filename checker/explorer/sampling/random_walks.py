@@ -9,69 +9,36 @@ from typing import TYPE_CHECKING
 
 from roamcheck.model.interface import Model
 
-from .sampler import Choices, Sampler
+from .sampler import Sampler
+from .weights import LazyWeights, Periods, Weigh, constant
 
 if TYPE_CHECKING:
     from .live_runs import LiveRuns
 
 
-class LazyWeights(dict[int, float]):
-    """The weights of one run, by step. That of a group is drawn when a step of it is first enabled.
-
-    So a run stays the same when a rebuild of the model adds steps that it never meets.
-    """
-
-    def __init__(self, groups: Sequence[Hashable], draw: Callable[[], float]) -> None:
-        self.groups = groups
-        self.draw = draw
-        self.by_group: dict[Hashable, float] = {}
-
-    def __missing__(self, step: int) -> float:
-        group = self.groups[step]
-        if group not in self.by_group:
-            self.by_group[group] = self.draw()
-        return self.setdefault(step, self.by_group[group])
-
-
-def on_live_objects(live: LiveRuns, seed: int, is_swarm: bool) -> None:
-    """Sample like `swarm`, or else like `uniform`. Raises StopSampling."""
-
-    def weigh(rng: Random) -> LazyWeights:
-        return LazyWeights(weight_groups(live.model, rng.choice), partial(swarm_weight, rng))
-
-    seeds = Random(seed)
-    while True:
-        live.sample(seeds.getrandbits(64), weigh if is_swarm else None)
-
-
-def uniform(sampler: Sampler, seed: int) -> None:
+def uniform(runs: Sampler | LiveRuns, seed: int) -> None:
     """Sample runs that choose uniformly among the enabled steps. Raises StopSampling."""
-    rng = Random(seed)
-    while True:
-        sampler.sample(lambda choices: rng.randrange(len(choices)), initial_state(sampler, rng))
+    sample_forever(runs, seed, lambda _: constant(None))
 
 
-def swarm(sampler: Sampler, seed: int) -> None:
+def swarm(runs: Sampler | LiveRuns, seed: int) -> None:
     """Sample runs that each use their own random step weights. Raises StopSampling.
 
     A step of weight 0 is taken only when nothing else is enabled, because some bugs need an event
     to be late or absent (Groce et al., "Swarm Testing", ISSTA 2012).
     """
-    rng = Random(seed)
+
+    def weigh(rng: Random) -> Periods:
+        groups = weight_groups(runs.model, rng.choice)
+        return constant(LazyWeights(groups, partial(swarm_weight, rng)))
+
+    sample_forever(runs, seed, weigh)
+
+
+def sample_forever(runs: Sampler | LiveRuns, seed: int, weigh: Weigh) -> None:
+    seeds = Random(seed)
     while True:
-        groups = weight_groups(sampler.model, rng.choice)
-        group_weights = {kind: swarm_weight(rng) for kind in dict.fromkeys(groups)}
-        step_weights = [group_weights[group] for group in groups]
-
-        def choose(choices: Choices, step_weights: list[float] = step_weights) -> int:
-            weights = [step_weights[step] for step, _ in choices]
-            return (
-                rng.choices(range(len(choices)), weights)[0]
-                if any(weights)
-                else rng.randrange(len(choices))
-            )
-
-        sampler.sample(choose, initial_state(sampler, rng))
+        runs.sample(seeds.getrandbits(64), weigh)
 
 
 def swarm_weight(rng: Random) -> float:
@@ -89,8 +56,3 @@ def weight_groups(model: Model, choose: Callable[[Sequence[bool]], bool]) -> Seq
     if model.is_scenario or not choose((True, True, True, False)):
         return [step.action for step in model.steps]
     return range(len(model.steps))
-
-
-def initial_state(sampler: Sampler, rng: Random) -> int:
-    """Return the index of a random initial state."""
-    return rng.randrange(len(sampler.model.initial_states))

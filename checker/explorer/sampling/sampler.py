@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Sequence
 from dataclasses import dataclass
+from random import Random
 from time import monotonic
 from typing import TypeVar
 
@@ -25,6 +26,7 @@ from roamcheck.model.interface import Measure, Model, PropertyKind
 from roamcheck.nodes.violation import Violation
 
 from .lazy_graph import HandlerRaised, LazyGraph, StateNode
+from .weights import Weigh, Weights, draw
 
 Choices = list[tuple[int, StateNode]]  # (step index, target), in the model's order
 EXCEPTION = -1  # the index of the built-in property no_exception
@@ -66,18 +68,56 @@ class Run:
         """The last state of the run."""
         return self.nodes[-1]
 
+    @property
+    def is_over(self) -> bool:
+        """Whether the run has violated a property or the state constraint."""
+        return bool(self.violations) or not self._is_admitted
+
     def choices(self) -> Choices:
-        """Return the possible next steps; there are none after a violation or an exception."""
+        """Return all possible next steps; there are none after a violation or an exception."""
         try:
-            return (
-                self.graph.choices(self.node) if self._is_admitted and not self.violations else []
-            )
+            return [] if self.is_over else self.graph.choices(self.node)
         except HandlerRaised as raised:
-            # EXCEPTION is the index of the built-in property no_exception. None means no cycle.
-            if EXCEPTION in self.property_indices:
-                self.failing_step = raised.step
-                self.violations[EXCEPTION] = Violation(summarize(raised.cause)), None
+            self._record_exception(raised)
             return []
+
+    def advance(self, weights: Weights, rng: Random, later_outcomes: dict[int, int]) -> bool:
+        """Take a random step, and return whether there was one.
+
+        Steps are drawn until one is enabled, and only their actions are evaluated. That gives each
+        enabled step the same chance as if all had been evaluated first.
+
+        An action has a step for each outcome. `later_outcomes` maps those that have been enabled in
+        this search to their action's first step. The model's own list of them would not do: it
+        grows with each rebuild, which would change the runs and could lose a violation.
+        """
+        graph = self.graph
+        node = self.node
+        actions = graph.actions(node)
+        untried = [*actions, *(step for step, first in later_outcomes.items() if first in actions)]
+        while untried and not self.is_over:
+            step = draw(untried, weights, rng.random())
+            first = later_outcomes.get(step, step)
+            rows = {}
+            try:
+                for outcome, row in graph.outcomes(node, actions[first]):
+                    rows[outcome] = row
+            except HandlerRaised as raised:
+                self._record_exception(raised)
+            if new := [other for other in rows if other != first and other not in later_outcomes]:
+                later_outcomes.update(dict.fromkeys(new, first))
+                untried += new
+                step = draw([*rows], weights, rng.random())
+            if step in rows and not self.violations:
+                self.take(step, graph.node(rows[step]))
+                return True
+            untried.remove(step)
+        return False
+
+    def _record_exception(self, raised: HandlerRaised) -> None:
+        if EXCEPTION in self.property_indices:
+            self.failing_step = raised.step
+            self.violations[EXCEPTION] = Violation(summarize(raised.cause)), None  # no cycle
 
     def take(self, step: int, target: StateNode) -> None:
         """Append a step, and evaluate the properties in the new state."""
@@ -89,11 +129,14 @@ class Run:
 
     def follow(self, step: int) -> bool:
         """Take the step if it is enabled, and return whether it was."""
-        for index, target in self.choices():
-            if index == step:
-                self.take(index, target)
-                return True
-        return False
+        try:
+            target = None if self.is_over else self.graph.target(self.node, step)
+        except HandlerRaised as raised:
+            self._record_exception(raised)
+            return False
+        if target is not None:
+            self.take(step, target)
+        return target is not None
 
     def counterexample(self, property_index: int) -> Counterexample:
         """Return this run as a counterexample to a property that it violates."""
@@ -205,6 +248,7 @@ class Sampler:
         self.counterexamples: dict[str, SampledCounterexample] = {}  # by property name
         # The runs so far, their total number of steps, and the length of the longest.
         self.run_count = self.steps = self.max_depth = 0
+        self.later_outcomes: dict[int, int] = {}  # see `Run.advance`
         self.live_runs = 0  # those of the runs that were on live objects
         self.disagreements: dict[str, str] = {}  # by property, a failure that was not confirmed
         self.error: BaseException | None = None  # what stopped the search; the caller raises it
@@ -217,16 +261,32 @@ class Sampler:
         """Seconds since the search began."""
         return monotonic() - self.start_time
 
-    def sample(self, choose: Callable[[Choices], int], initial: int = 0) -> Run:
-        """Execute, count and record one run whose steps `choose` selects. Raises StopSampling.
+    def sample(self, seed: int, weigh: Weigh) -> bool:
+        """Execute, count and record one run, and return whether it has found anything.
 
-        `choose` receives the enabled (step, target) pairs and returns a position in that list.
-        `initial` is the index of the initial state.
+        Raises StopSampling.
         """
+        return bool(self.add(self.walk, seed, weigh).violations)
+
+    def add(self, execute: Callable[..., Run], *arguments: object) -> Run:
+        """Count and record the run that `execute` returns. Raises StopSampling."""
         self.require_budget()
-        run = self.execute(choose, self.pending, initial)
+        self.pause()
+        run = self.catching(execute, *arguments)
         self.count(len(run.steps))
         self.record(run)
+        return run
+
+    def walk(self, seed: int, weigh: Weigh) -> Run:
+        """Execute a run until it fails, ends or reaches the step limit."""
+        rng = Random(seed)
+        run = Run(self.graph, self.pending, rng.randrange(len(self.model.initial_states)))
+        for end, weights in weigh(rng):
+            while len(run.steps) < end:
+                if len(run.steps) >= self.max_steps or run.is_over:
+                    return run
+                if not run.advance(weights, rng, self.later_outcomes):
+                    return run
         return run
 
     def require_budget(self) -> None:

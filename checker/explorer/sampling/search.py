@@ -178,12 +178,10 @@ def run_strategy(
         seed = options.seed
         if options.strategy == "hypothesis":
             import_hypothesis_guide().guided(sampler, seed, options.targets, database, live)
-        elif live is not None:
-            random_walks.on_live_objects(live, seed, is_swarm=options.strategy == "swarm")
         elif options.strategy == "swarm":
-            random_walks.swarm(sampler, seed)
+            random_walks.swarm(live or sampler, seed)
         else:
-            random_walks.uniform(sampler, seed)
+            random_walks.uniform(live or sampler, seed)
 
     try:
         with defer_interrupts():

@@ -162,8 +162,8 @@ class _Shrinker:
                     ]
                     del steps[position : position + random.randrange(2)]
                 case _:  # drop one step, and take another one anywhere
-                    other, _ = random.choice(self.graph.choices(self.best.nodes[position]))
-                    steps.insert(position, other)
+                    if others := self._successors(self.best.nodes[position]):
+                        steps.insert(position, random.choice(others)[0])
                     del steps[random.randrange(len(steps))]
             self.best = (
                 self.execute(self.best.initial, steps, len(self.best.steps), settle=True)

@@ -2,7 +2,7 @@
 
 The engines memoize handlers, so each call is checked for mutation (`mutation.py`) and
 repeated to detect nondeterminism, unless its code rules that out (`guards/determinism.py`). If
-its input contains sets, it is repeated under their iteration orders (`values/set_order.py`), and
+its input contains sets, it is repeated under their iteration orders (`values/all_orders.py`), and
 different results become alternative outcomes.
 """
 

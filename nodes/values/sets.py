@@ -6,7 +6,7 @@ that ask the current `SetOrders` for each next member. Taking one member out of 
 and only a complete iteration costs n!.
 
 A class node's orders are among the choices of its script (`ScriptedOrders`). Any other code is
-simply called once per order (`set_order.py`). Sets that are not views are left to
+simply called once per order (`all_orders.py`). Sets that are not views are left to
 `guards/set_flow.py`, which finds the places to warn of.
 """
 

@@ -32,7 +32,7 @@ def model():
     return Network({"counter": Counter()}, moves=moves, always=[small, tiny])
 
 def test_model(roamcheck):
-    roamcheck(model(), holds=["small"], violated=["tiny"])
+    roamcheck(model()).holds("small").violated("tiny")
 """
 WAYS = {
     "command": """

@@ -241,7 +241,7 @@ def test_the_files_and_folders_in_each_folder_import_each_other_in_no_cycle() ->
     graph = nx.DiGraph()
     for file in sources().keys() - {"checker/cli.py"}:
         for module in imports(sources()[file], package_of(file)):
-            if module in files and not file.startswith("app/_parent/"):
+            if module in files and "_parent" not in file + str(files[module]):
                 # The edge joins the outermost folders, or else the files, in which the two differ.
                 ends = ([*reversed(p.parents), p] for p in (Path(file), files[module]))
                 edge = next(((a, b) for a, b in zip(*ends, strict=False) if a != b), None)

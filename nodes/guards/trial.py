@@ -76,14 +76,14 @@ class Trial:
         progress = self.calls, len(self.causes), len(changed)
         if progress in self.passed or not (self.causes or changed):
             return None
-        failure = next(self.failures(undone=()), None)
-        if failure is None and changed:
-            latest = [watch.contents() for watch in changed]
-            try:
+        latest = [watch.contents() for watch in changed]
+        try:
+            failure = next(self.failures(undone=()), None)
+            if failure is None and changed:
                 failure = next(self.failures(undone=changed), None)
-            finally:
-                for watch, contents in zip(changed, latest, strict=True):
-                    watch.restore(contents)
+        finally:
+            for watch, contents in zip(changed, latest, strict=True):
+                watch.restore(contents)
         if failure is None:
             self.passed.add(progress)
         return failure

@@ -278,8 +278,17 @@ class ScenarioBuilder(ModelBuilder):
         if uses.guard_counts and self.system.mutant is None:
             self.coverage = GuardCoverage()
 
+    @cached_property
+    def input_warnings(self) -> list[str]:
+        """The warnings that need no search."""
+        scenario = self.system.config.effective_scenario()
+        if self.system.random_losses is not None:  # then a budget of 0 does not rule losses out
+            scenario = replace(scenario, assume=replace(scenario.assume, radio="reliable"))
+        problem = assignment_problem()
+        return [*scenario_warnings(scenario), *([Caveat(problem)] if problem else [])]
+
     def review(self) -> ScenarioReview:
-        return ScenarioReview(self.system, self.guards, self.coverage)
+        return ScenarioReview(self.system, self.guards, self.coverage, self.input_warnings)
 
 
 @dataclass(frozen=True)
@@ -287,6 +296,7 @@ class ScenarioReview(Review):
     system: ScenarioSystem
     guards: FunctionGuards | None
     coverage: GuardCoverage | None
+    input_warnings: Sequence[str]
 
     def all_verdicts(self, verdicts: Mapping[str, Verdict]) -> dict[str, Verdict]:
         """Return a verdict for each selected property, including those that do not apply."""
@@ -303,12 +313,7 @@ class ScenarioReview(Review):
         """Yield warnings about the scenario and, after a complete search, about scripted moves that
         never fire or may wait forever.
         """
-        scenario = self.system.config.effective_scenario()
-        if self.system.random_losses is not None:  # then a budget of 0 does not rule losses out
-            scenario = replace(scenario, assume=replace(scenario.assume, radio="reliable"))
-        yield from scenario_warnings(scenario)
-        if problem := assignment_problem():
-            yield Caveat(problem)
+        yield from self.input_warnings
         if self.guards is not None:
             yield from map(Caveat, self.guards.warnings())
         # Only a complete search shows that a move never fires.

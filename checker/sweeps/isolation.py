@@ -16,7 +16,7 @@ import sys
 import warnings
 from collections.abc import Callable
 from contextlib import closing, suppress
-from functools import partial
+from dataclasses import replace
 from multiprocessing.connection import Connection, Pipe
 from pathlib import Path
 from time import monotonic
@@ -174,15 +174,32 @@ class JobProcess:
 
     def __init__(self, execute: JobFunction) -> None:
         self.execute = execute
-        self.child = ForkedFunction(partial(run_job, execute))
+        self.child = ForkedFunction(self.run_in_child)
+        self.payload: object = None  # of the latest job, in both processes
+
+    def run_in_child(self, request: tuple[Job, bool]) -> Row:
+        job, has_same_payload = request
+        if has_same_payload:
+            job = replace(job, payload=self.payload)
+        self.payload = job.payload
+        if isinstance(self.execute, JobChecker):
+            self.execute.kept.owns_process = CAN_FORK
+        return run_job(self.execute, job)
+
+    def send(self, job: Job) -> Row:
+        """Run the job in the child. A payload is sent only once, as it may hold a user's code."""
+        if job.payload is self.payload:  # a new child inherits it
+            return self.child((replace(job, payload=None), True))
+        self.payload = job.payload
+        return self.child((job, False))
 
     def run(self, job: Job) -> Row:
         """Return the job's row. Raises what `run_job` raises."""
         with suppress(ProcessDiedError):
-            return self.child(job)
+            return self.send(job)
         start_time = monotonic()
         try:
-            return self.child(job)
+            return self.send(job)
         except ProcessDiedError as death:
             return self.death_row(job, death) | bookkeeping(job, start_time)
 

@@ -10,11 +10,13 @@ from io import StringIO
 from typing import ClassVar
 
 from roamcheck.checker.core.checkpoints import library_inputs
+from roamcheck.checker.core.live.known_states import GRACE_STATES
 from roamcheck.checker.core.loading.factories import as_params
 from roamcheck.checker.core.loading.libraries import require_libraries
 from roamcheck.checker.core.networks.system import NetworkSystem
 from roamcheck.checker.core.results.result import Result
 from roamcheck.checker.core.storage.resume import SOURCES
+from roamcheck.checker.core.support.options import SamplingOptions
 from roamcheck.checker.core.system.system import System
 from roamcheck.checker.loader import Target
 from roamcheck.checker.spark.shipping import ShippedTarget, ship
@@ -23,12 +25,29 @@ from roamcheck.nodes.errors import ModelError
 from .grid import Point
 from .isolation import CAN_FORK, ForkedFunction, ProcessDiedError
 from .jobs import Job, JobList, signature
+from .kept_models import KeepingBuilder, can_keep_models
 from .rows import JobChecker, JobLimits
 from .schema import Row
 from .sweep import NETWORK, Plan
+from .warm import WarmSearch
 
 MAX_SAMPLE_ERRORS = 3
 MAX_SAMPLE_DEATHS = 100
+
+
+class NetworkSearch(WarmSearch):
+    builder: KeepingBuilder
+
+    def search(self, options: SamplingOptions) -> Result | None:
+        result = super().search(options)
+        executors = self.memory.executors or {}
+        # The search gives up live objects that need much repetition, and earlier seeds change how
+        # much they need. They need none if all their states are known.
+        objects = (executor.objects for executor in executors.values())
+        if any(each.repeated_inputs or len(each.states) >= GRACE_STATES for each in objects):
+            self.memory.executors = None
+            result = super().search(options)
+        return None if self.builder.may_hide_warning() else result
 
 
 @dataclass(frozen=True)
@@ -58,6 +77,10 @@ class NetworkChecker(JobChecker):
         point, world = job.payload
         require_libraries(self.libraries)
         return self.target.load(params=as_params(point), world=world).select(self.properties)
+
+    def warm_search(self, system: System) -> WarmSearch | None:
+        assert isinstance(system, NetworkSystem)
+        return NetworkSearch(KeepingBuilder(system)) if can_keep_models(system) else None
 
     def columns(self, result: Result) -> Row:
         return super().columns(result) | {"world": result.system.world}

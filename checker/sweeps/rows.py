@@ -2,9 +2,12 @@
 
 from __future__ import annotations
 
+import gc
 import json
 from abc import ABC, abstractmethod
+from contextlib import ExitStack, suppress
 from dataclasses import dataclass
+from functools import cached_property
 from typing import ClassVar
 
 from roamcheck import __version__
@@ -21,6 +24,7 @@ from roamcheck.nodes.errors import RoamcheckError, UsageError
 
 from .jobs import Job, describe_job_error, signature
 from .schema import Row
+from .warm import WarmSearch
 
 MAX_SEEDS = 1_000_000
 OUTCOMES = {ExitCode.HOLDS: "holds", ExitCode.VIOLATED: "violated", ExitCode.UNDECIDED: "undecided"}
@@ -65,6 +69,24 @@ class JobLimits:
             import_hypothesis_guide()
 
 
+class Kept:
+    """What a process keeps between the seeds of one configuration."""
+
+    def __init__(self) -> None:
+        # Entering a model's imports and guards takes longer than a short search. A process that
+        # does nothing else stays inside them.
+        self.owns_process = False
+        self.imports = ExitStack()
+        self.clear()
+
+    def clear(self) -> None:
+        self.imports.close()
+        self.number: int | None = None  # of the configuration
+        self.blank_row: Row = {}
+        self.search: WarmSearch | None = None  # None if each seed starts from scratch
+        self.descriptions: dict[int, Row] = {}  # by the address of a system of `search`
+
+
 @dataclass(frozen=True)
 class JobChecker(ABC):
     """The job function of a sweep: exhaustive without a seed, a random search with one.
@@ -82,9 +104,24 @@ class JobChecker(ABC):
     @abstractmethod
     def load(self, job: Job) -> System: ...
 
+    @abstractmethod
+    def warm_search(self, system: System) -> WarmSearch | None:
+        """Return what searches a loaded system with many seeds; None if nothing can be kept."""
+
+    @cached_property
+    def kept(self) -> Kept:
+        return Kept()
+
+    def __getstate__(self) -> dict[str, object]:
+        return {name: value for name, value in vars(self).items() if name != "kept"}
+
     def columns(self, result: Result) -> Row:
         """Return the columns that hold the result."""
-        return result_columns(result)
+        # A warm search keeps its systems alive, and its warnings are always the same.
+        descriptions = {} if self.kept.search is None else self.kept.descriptions
+        if id(result.system) not in descriptions:
+            descriptions[id(result.system)] = result.system_json()
+        return result_columns(result, descriptions[id(result.system)])
 
     def __call__(self, job: Job) -> Row:
         """Run the job and return its row.
@@ -92,7 +129,13 @@ class JobChecker(ABC):
         A failure becomes an error row, unless it is a fault of the machine, which is raised so that
         Spark retries the task.
         """
-        row = self.blank_row(job)
+        kept = self.kept
+        if job.seed is None or kept.number != job.number:
+            kept.clear()
+        elif kept.search is not None and kept.search.is_full():
+            kept.clear()
+            gc.collect()  # before new tables are filled
+        row = kept.blank_row = kept.blank_row or self.blank_row(job)
         try:
             if job.loss is not None:
                 return row | probability_columns(self.load(job), job.loss, self.limits.max_states)
@@ -120,25 +163,43 @@ class JobChecker(ABC):
         return row | error_columns(message, ExitCode.UNDECIDED)
 
     def run(self, job: Job) -> Result:
-        system = self.load(job)
         if job.seed is None:
             options = EngineOptions(self.limits.max_states, reduce=self.reduce)
-            result = check_system(system, options=options, diagnoses=False)
+            result = check_system(self.load(job), options=options, diagnoses=False)
         else:
-            result = search_system(system, self.limits.sampling(job.seed))
+            result = self.search(job, self.limits.sampling(job.seed))
         # The engine has caught Ctrl-C. Raise it again, so that no partial result is stored.
         if result.stats.interrupted:
             raise KeyboardInterrupt
         return result
+
+    def search(self, job: Job, options: SamplingOptions) -> Result:
+        """Search with the tables of the configuration's earlier seeds, if they can be used."""
+        kept = self.kept
+        if kept.number is None:
+            system = self.load(job)
+            if system.why_not_applicable() is None:
+                with suppress(RoamcheckError):  # the search from scratch reports it
+                    kept.search = self.warm_search(system)
+            if kept.search is not None and kept.owns_process:
+                kept.imports.enter_context(system.imports())
+            kept.number = job.number
+        # Whatever ends the search early may leave the tables in any state.
+        search, kept.search = kept.search, None
+        if search is not None and (result := search.search(options)) is not None:
+            kept.search = None if result.stats.interrupted else search
+            return result
+        kept.imports.close()
+        return search_system(self.load(job), options)
 
 
 def error_columns(message: str, code: ExitCode) -> Row:
     return {"outcome": "error", "error": message, "exit_code": int(code)}
 
 
-def result_columns(result: Result) -> Row:
+def result_columns(result: Result, description: Row) -> Row:
     """Return the columns that every kind of model has. They do not depend on the machine."""
-    record = result.to_json()
+    record = description | result.outcome_json()
     stats = result.stats
     del record["seconds"]
     traces = [

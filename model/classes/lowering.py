@@ -209,7 +209,10 @@ class Lowering:
         self.views = Views(
             nodes.packer, shares_copies, has_pools=not learned.properties_read_dict_order
         )
-        self.inspected: object = None  # the progress at the last analysis
+        self.analysed: object = None  # the progress when these two were found
+        self.guard_warnings: list[str] = []
+        self.order_warnings: list[str] = []
+        self.inspected: object = None  # the progress when `findings` was last added to
         original = nodes.network
         initial = [
             {**given, **{name: self.merger.snapshot(state) for name, state in states.items()}}
@@ -262,29 +265,42 @@ class Lowering:
 
     def own_warnings(self) -> Iterator[str]:
         """Yield the warnings about the handlers that have run in this process."""
-        from roamcheck.model.compiler.set_warnings import set_warnings
-
         table = self.nodes.table
         for warnings in self.nodes.handler_warnings.values():
             yield from warnings
-        yield from self.nodes.guards.warnings()
-        yield from self.nodes.precision.warnings.values()
+        guards = self.nodes.guards
         # A state that cannot be rebuilt from its frozen form has ordinary sets, with one order.
         keeps_sets = any(s.has_sets and not s.is_thawable for s in table.states.values())
+        reach = len(guards.executed), len(guards.shared.scan.visited), len(guards.shared.scan.code)
+        progress = reach, [*guards.observed_warnings()], keeps_sets
+        # The analyses take longer than a seed of a sweep. That of libraries reads their caches.
+        if progress != self.analysed or guards.all_run_libraries:
+            self.guard_warnings = [*guards.warnings()]
+            self.order_warnings = [*self.find_order_warnings(keeps_sets)]
+            self.analysed = progress
+        yield from self.guard_warnings
+        yield from self.nodes.precision.warnings.values()
+        yield from self.order_warnings
+        if table.sampled:
+            yield sample_warning(table.sampled)
+
+    def find_order_warnings(self, keeps_sets: bool) -> Iterable[str]:
+        from roamcheck.model.compiler.set_warnings import set_warnings
+
         initial = dict.fromkeys(s for states in self.nodes.initial_states for s in states.values())
-        yield from set_warnings(
+        return set_warnings(
             self.nodes.network,
             class_nodes=[state.restore(chooses_set_order=True) for state in initial],
             class_scan=self.nodes.guards.shared.scan,
             executed=self.nodes.guards.executed,
             keeps_sets=keeps_sets,
         )
-        if table.sampled:
-            yield sample_warning(table.sampled)
 
     def cost_notes(self) -> Iterator[str]:
         """Yield a hint for each node whose local states are mostly reorderings of one another."""
         yield from self.nodes.precision.cost_notes()
+        if len(self.merger.by_state) == len(self.merger.by_digest):
+            return
         # Both counts are by node. A snapshot covers the states that differ only in dict order.
         snapshots = Counter(snapshot.name for snapshot in self.merger.by_digest.values())
         for name, states in Counter(s.name for s in self.merger.by_state.values()).items():

@@ -464,23 +464,32 @@ class NetworkLayout(NodeLayout):
 
         Set orders are covered too, unless there are class nodes, whose lowering knows more.
         """
-        yield from accepted_warnings(frozen_findings(self.net))  # class nodes: see `ClassNodes`
-        if not any(is_snapshot(node) for nodes in self.initial_nodes for node in nodes.values()):
-            from .set_warnings import set_warnings
-
-            yield from set_warnings(self.net)
-        for name in self.nodes:
-            events = {event for node, event in self.events_seen if node == name}
-            only_opens = "opened" in events and "link_up" not in events
-            if (
-                only_opens
-                and self.has_handler(name, "link_up")
-                and not self.has_handler(name, "opened")
-            ):
+        yield from self.code_warnings
+        for name in self.openers_without_handler():
+            if (name, "link_up") not in self.events_seen:
                 yield (
                     f"{name}.link_up was never called: it runs on the node that accepts a link;"
                     f" for links that {name} opens, define opened(self, other, instead_of)"
                 )
+
+    @cached_property
+    def code_warnings(self) -> list[str]:
+        """The warnings that do not depend on what has run."""
+        warnings = [*accepted_warnings(frozen_findings(self.net))]  # class nodes: see `ClassNodes`
+        if not any(is_snapshot(node) for nodes in self.initial_nodes for node in nodes.values()):
+            from .set_warnings import set_warnings
+
+            warnings += set_warnings(self.net)
+        return warnings
+
+    def openers_without_handler(self) -> list[str]:
+        """Return the nodes that have opened a link, and handle `link_up` but not `opened`."""
+        openers = (name for name in self.nodes if (name, "opened") in self.events_seen)
+        return [
+            name
+            for name in openers
+            if self.has_handler(name, "link_up") and not self.has_handler(name, "opened")
+        ]
 
     # ---- footprints ------------------------------------------------------------------------------
 

@@ -100,8 +100,8 @@ class Project:
         if self.is_active:
             yield
             return
-        tops = self.hidden
-        saved = {n: m for n, m in sys.modules.items() if n in self.modules or top_level(n) in tops}
+        hidden = [n for n in sys.modules if top_level(n) in self.hidden] if self.hidden else []
+        saved = {n: sys.modules[n] for n in (*self.modules, *hidden) if n in sys.modules}
         for name in saved:
             del sys.modules[name]
         before = set(sys.modules)

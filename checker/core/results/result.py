@@ -358,13 +358,17 @@ class Result:
 
     def to_json(self, paths: Mapping[str, Path] | None = None) -> dict[str, Any]:
         """Return the object that `--json` prints. `paths` says where the traces were saved."""
+        return self.system_json() | self.outcome_json(paths)
+
+    def system_json(self) -> dict[str, Any]:
         described = self.system.describe()
         # Sweeps show the fault model beside the verdicts, and no warnings.
         if any(isinstance(warning, DroppedDial) for warning in self.warnings):
             described["fault_model"].append("dials beyond Network(connections=N) were dropped")
+        return described | {"digest": self.system.digest()}
+
+    def outcome_json(self, paths: Mapping[str, Path] | None = None) -> dict[str, Any]:
         return {
-            **described,
-            "digest": self.system.digest(),
             "engine": self.engine,
             **self.stats.to_json(),
             "properties": {

@@ -72,10 +72,12 @@ class LazyGraph(StateSpace[StateNode]):
     that guides the search.
     """
 
-    def __init__(self, model: Model, measures: tuple[Measure, ...] = ()) -> None:
+    def __init__(
+        self, model: Model, measures: tuple[Measure, ...] = (), tables: MemoTables | None = None
+    ) -> None:
         super().__init__(model)
         # Encodes states as rows, and caches the effects of steps on them.
-        self.rows = MemoTables(model)
+        self.rows = tables or MemoTables(model)
         self.measures = [memoize(measure.reads, measure.value) for measure in measures]
         self._memoized: dict[int, MemoizedFunction] = {}  # by id() of the predicate
         # By property index and changed slots: the predicates that read one of those slots.
@@ -86,9 +88,13 @@ class LazyGraph(StateSpace[StateNode]):
     def initial(self, index: int = 0) -> StateNode:
         """Return the node of an initial state, clearing the cache first if it is full."""
         if len(self.nodes) > MAX_CACHED_STATES:
-            self.nodes = {}
-            self.fairness_classes = {}
+            self.forget_states()
         return self.node_of(self.model.initial_states[index])
+
+    def forget_states(self) -> None:
+        """Drop all that is stored by state. The tables of steps and predicates stay."""
+        self.nodes = {}
+        self.fairness_classes = {}
 
     def node_of(self, state: State) -> StateNode:
         """Return the node of a decoded state."""

@@ -54,6 +54,7 @@ class Memory:
     is_suitable: bool | None = None  # see `has_predictable_code`
     layout: object = None  # of the model to which `lengths` applies
     lengths: dict[int, int] = field(default_factory=dict)  # of the runs without a finding, by seed
+    executors: dict[int, DirectExecutor] | None = None  # if they are kept: by address of the model
 
 
 @dataclass
@@ -110,8 +111,11 @@ class LiveRuns:
             memory.layout = sampler.model.layout
             memory.lengths.clear()
         self.lengths = memory.lengths
-        self.rng = Random(0)  # each run sets its own seed
-        self.executor = builder.make_executor(DirectExecutor, self.rng, trusts_properties=True)
+        executors = {} if memory.executors is None else memory.executors
+        if id(sampler.model) not in executors:
+            executors[id(sampler.model)] = builder.make_executor(DirectExecutor, Random(0), True)
+        self.executor = executors[id(sampler.model)]
+        self.rng = self.executor.rng  # each run sets its own seed
         self.model = self.executor.model
         self.is_node_step = [step.kind.is_node_step for step in self.model.steps]
         self.observer = self.make_observer()

@@ -226,6 +226,7 @@ class Sampler:
         seconds: float | None = None,
         observe: Callable[[SamplingProgress], None] | None = None,
         findings: Findings = NO_FINDINGS,
+        graph: LazyGraph | None = None,
     ) -> None:
         """Allow `examples` runs of at most `max_steps` steps each, within `seconds` in total.
 
@@ -233,7 +234,7 @@ class Sampler:
         receives progress reports, and `findings` the counterexamples as they are found.
         """
         self.model = model
-        self.graph = LazyGraph(model, measures)
+        self.graph = graph or LazyGraph(model, measures)
         self.measures = measures
         self.examples = examples
         self.max_steps = max_steps

@@ -32,6 +32,7 @@ from roamcheck.model.interface import Model
 from roamcheck.nodes.errors import EngineSetupError
 
 from . import random_walks
+from .lazy_graph import LazyGraph
 from .live_runs import LiveRuns, Memory, live_runs
 from .sampler import NeedsGraph, Sampler, SamplingProgress, StopSampling
 from .shrinking import shrink
@@ -57,14 +58,26 @@ def search_system(
     if options.database is not None:
         prepare_database(options.database)
     builder.prepare(Uses(widening=True))
+    return search_with(builder, options, Memory(), progress=progress, on_violation=on_violation)
+
+
+def search_with(
+    builder: ModelBuilder,
+    options: SamplingOptions,
+    memory: Memory,
+    graph_of: Callable[[Model], LazyGraph] | None = None,
+    progress: Callable[[SamplingProgress], None] | None = None,
+    on_violation: ViolationListener | None = None,
+) -> Result:
+    """As `search_system`, with a prepared builder. `graph_of` supplies graphs without states."""
     refinement = Refinement(builder)
     announcer = None
     if on_violation is not None:
         announcer = Announcer(builder, Findings(), on_violation, options.strategy, options.seed)
-    search = partial(search_model, builder, options, progress, announcer, Memory(), monotonic())
+    search = partial(search_model, builder, options, progress, announcer, memory, monotonic())
 
     def attempt(model: Model) -> Result:
-        result = search(model)
+        result = search(model, None if graph_of is None else graph_of(model))
         is_late = options.seconds is not None and result.stats.seconds >= options.seconds
         scale = None if is_late or result.stats.interrupted else refinement.next_scale(result)
         if scale is not None:
@@ -94,6 +107,7 @@ def search_model(
     memory: Memory,
     start_time: float,
     model: Model,
+    graph: LazyGraph | None,
 ) -> Result:
     """Sample one build of the system's model, and shrink the counterexamples.
 
@@ -110,6 +124,7 @@ def search_model(
         seconds=options.seconds,
         observe=progress,
         findings=NO_FINDINGS if announcer is None else announcer.findings,
+        graph=graph,
     )
     sampler.start_time = start_time  # the time limit includes attempts before a rebuild
     interrupted = run_strategy(

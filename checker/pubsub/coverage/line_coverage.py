@@ -1,14 +1,16 @@
 """Line coverage of the papers' algorithms, measured by AST instrumentation.
 
 Memoization does not affect the result, since every distinct handler input is executed once.
+A set of source lines is an integer with one bit for each, so that it is cheap to store and to join.
 """
 
 from __future__ import annotations
 
 import ast
-from collections.abc import Mapping
-from functools import cache
+from collections.abc import Callable, Mapping
+from functools import cache, lru_cache
 from types import ModuleType
+from typing import Any, TypeVar
 
 from roamcheck.spec.protocols import Protocol, base_protocol
 
@@ -16,7 +18,12 @@ from .instrumentation import LineRange, function_spans, reachable_functions, rec
 from .line_tags import executable_tags, select_numbering
 
 _RECORDER = "__passed__"
-SourceLines = set[tuple[str, int]]  # (algorithm module, source line) pairs
+_POSITIONS: dict[tuple[str, int], int] = {}  # of the bit of each (algorithm module, source line)
+T = TypeVar("T")
+
+
+def _bit(module: str, line: int) -> int:
+    return 1 << _POSITIONS.setdefault((module, line), len(_POSITIONS))
 
 
 class LineCoverage:
@@ -25,39 +32,50 @@ class LineCoverage:
     """
 
     def __init__(self) -> None:
-        # The (module, Python line) pairs that have run.
-        self.executed: SourceLines = set()
+        self.executed = 0  # the source lines that have run
 
-        def record(module: str, first: int, last: int) -> None:
-            self.executed.update((module, line) for line in range(first, last + 1))
+        def record(lines: int) -> None:
+            self.executed |= lines
 
         # Copies of the algorithm modules that call `record` before each line that cites the paper.
         self.algorithms: Mapping[str, ModuleType] = recompile(_instrumented, {_RECORDER: record})
 
     def clear(self) -> None:
         """Reset the coverage before another search."""
-        self.executed.clear()
+        self.executed = 0
+
+    def measure(self, function: Callable[..., T], *arguments: Any) -> tuple[T, int]:
+        """Return the result of a call, and the source lines that it has run."""
+        earlier = self.executed
+        self.executed = 0
+        try:
+            return function(*arguments), self.executed
+        finally:
+            self.executed |= earlier
 
     def printed(self, protocol: Protocol) -> tuple[str, ...]:
         """Return the citations of the executed lines in order, such as "TR19 Alg. 6 l.24"."""
-        return tuple(
-            name for name, lines in printed_lines(protocol.name).items() if lines & self.executed
-        )
+        return _citations(protocol.name, self.executed)
+
+
+@lru_cache(1_000)
+def _citations(protocol: str, executed: int) -> tuple[str, ...]:
+    return tuple(name for name, lines in printed_lines(protocol).items() if lines & executed)
 
 
 @cache
-def printed_lines(name: str) -> Mapping[str, frozenset[tuple[str, int]]]:
+def printed_lines(name: str) -> Mapping[str, int]:
     """Map each pseudocode line that protocol `name` can reach, such as "TR19 Alg. 6 l.24", to the
     Python lines that implement it, in paper order.
     """
     protocol = base_protocol(name)
-    source_lines: dict[LineRange, SourceLines] = {}
+    source_lines: dict[LineRange, int] = {}
     for module, function in reachable_functions(protocol):
         first, last = function_spans(module)[function]
         for line in range(first, last + 1):
             for printed in select_numbering(executable_tags(module).get(line, ()), protocol.margin):
-                source_lines.setdefault(printed, set()).add((module, line))
-    return {str(printed): frozenset(source_lines[printed]) for printed in sorted(source_lines)}
+                source_lines[printed] = source_lines.get(printed, 0) | _bit(module, line)
+    return {str(printed): source_lines[printed] for printed in sorted(source_lines)}
 
 
 def _instrumented(module: str, text: str) -> ast.Module:
@@ -116,11 +134,9 @@ class _LineInstrumenter(ast.NodeTransformer):
 
     def record(self, location: ast.AST, first: int, last: int) -> list[ast.stmt]:
         """Return a call that marks lines `first` to `last` as covered, if any cites pseudocode."""
-        if not self.tags & {*range(first, last + 1)}:
+        cited = sorted(self.tags.intersection(range(first, last + 1)))
+        if not cited:
             return []
-        call = ast.Call(
-            ast.Name(_RECORDER, ast.Load()),
-            [ast.Constant(self.module), ast.Constant(first), ast.Constant(last)],
-            [],
-        )
+        lines = sum(_bit(self.module, line) for line in cited)
+        call = ast.Call(ast.Name(_RECORDER, ast.Load()), [ast.Constant(lines)], [])
         return [ast.copy_location(ast.Expr(call), location)]

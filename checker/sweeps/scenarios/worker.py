@@ -6,15 +6,19 @@ from dataclasses import dataclass
 from functools import cache
 
 from roamcheck.checker.core.results.result import Result
+from roamcheck.checker.core.support.options import SamplingOptions
 from roamcheck.checker.core.system.system import System
 from roamcheck.checker.core.verdicts.verdict import Violated
 from roamcheck.checker.pubsub.causes import CauseFinder
 from roamcheck.checker.pubsub.config import ScenarioConfig
 from roamcheck.checker.pubsub.coverage.line_coverage import LineCoverage
+from roamcheck.checker.pubsub.coverage.tables import CoveringTables
 from roamcheck.checker.pubsub.system import ScenarioSystem
 from roamcheck.checker.sweeps.jobs import Job, signature
 from roamcheck.checker.sweeps.rows import JobChecker
 from roamcheck.checker.sweeps.schema import Row
+from roamcheck.checker.sweeps.warm import WarmSearch
+from roamcheck.model.interface import Model
 from roamcheck.nodes.class_caches import forget_classes
 from roamcheck.nodes.errors import UsageError
 from roamcheck.spec.protocols import KNOWN_PROTOCOLS
@@ -41,6 +45,28 @@ class WorkerCaches:
 @cache
 def worker_caches() -> WorkerCaches:
     return WorkerCaches(CauseFinder(), LineCoverage())
+
+
+class ScenarioSearch(WarmSearch):
+    """Leaves in `coverage` the lines that the latest seed would have run in a new process."""
+
+    def __init__(self, system: ScenarioSystem, coverage: LineCoverage) -> None:
+        self.scenario_builder = system.builder()
+        super().__init__(self.scenario_builder)
+        self.coverage = coverage
+        self.initial_lines = coverage.executed  # clients attach while the model is built
+        self.tables = CoveringTables(self.scenario_builder.compiled[0], coverage)
+
+    def make_tables(self, model: Model) -> CoveringTables:
+        return self.tables
+
+    def search(self, options: SamplingOptions) -> Result | None:
+        self.tables.hide_results()
+        self.coverage.executed = self.initial_lines
+        result = super().search(options)
+        # A variant's own cache may have kept it from calling the algorithms.
+        guards = self.scenario_builder.guards
+        return None if guards and (guards.shared.cached or guards.shared.harmless) else result
 
 
 @dataclass(frozen=True)
@@ -83,6 +109,10 @@ class ScenarioChecker(JobChecker):
         return ScenarioSystem(
             job.payload.config, algorithms=lines.algorithms, selected=self.selected
         )
+
+    def warm_search(self, system: System) -> WarmSearch:
+        assert isinstance(system, ScenarioSystem)
+        return ScenarioSearch(system, worker_caches().lines)
 
     def columns(self, result: Result) -> Row:
         assert isinstance(result.system, ScenarioSystem)

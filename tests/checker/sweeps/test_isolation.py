@@ -78,7 +78,7 @@ def test_jobs_share_a_process_which_is_replaced_after_it_has_idled(monkeypatch):
             process.child.start()
         idle = process.child.pid
         assert process.child.connection.poll(60)
-        assert process.child(JOB)["pid"] != idle
+        assert process.send(JOB)["pid"] != idle
     assert not [pid for pid, parent, _ in processes() if pid == idle and parent == os.getpid()]
 
 

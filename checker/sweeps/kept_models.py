@@ -1,0 +1,78 @@
+"""Keeps every model of a network that a search has asked for, so that later ones compile none."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Hashable
+from typing import TYPE_CHECKING, NamedTuple
+
+from roamcheck.checker.core.networks.buildable import BuildableNetwork
+from roamcheck.checker.core.networks.builder import NetworkBuilder
+from roamcheck.checker.core.system.system import T
+from roamcheck.model.compiler.layout import NodeLayout
+from roamcheck.model.compiler.network_compiler import NetworkCompiler
+from roamcheck.model.compiler.steps import StepFactory
+from roamcheck.model.interface import Model
+from roamcheck.model.network import network_runtime
+
+if TYPE_CHECKING:
+    from roamcheck.model.classes.lowering import Lowering
+
+
+class Build(NamedTuple):
+    """A model, and the builder's state while it is the latest."""
+
+    model: Model
+    system: BuildableNetwork
+    compiler: NetworkCompiler
+    factory: StepFactory  # models that differ only in their steps share the compiler
+    lowering: Lowering | None
+
+
+def can_keep_models(system: BuildableNetwork) -> bool:
+    """Return whether each rebuild is asked for by one step, whatever has run before it."""
+    # A program's clock and merged dict orders are refined by comparing all the calls so far.
+    return not (network_runtime(system.network).has_event_loop or system.merges_dicts)
+
+
+class KeepingBuilder(NetworkBuilder):
+    """Starts each use on the first model. Only for a system that `can_keep_models`.
+
+    The tables store no step that asks for a rebuild, so each search asks for the same models as it
+    would of a new builder.
+    """
+
+    def __init__(self, system: BuildableNetwork) -> None:
+        super().__init__(system)
+        # By the compiler that is extended, if any, and by what has been learned.
+        self.builds: dict[Hashable, Build] = {}
+
+    def with_layout(self, use: Callable[[Model, NodeLayout], T]) -> T:
+        if self.builds:
+            self.restore(next(iter(self.builds.values())))
+        return super().with_layout(use)
+
+    def build(self) -> tuple[Model, NetworkCompiler]:
+        if self.model and self.compiler and self.compiler.learned is self.system.learned:
+            return self.model, self.compiler
+        key = self.model and self.compiler, repr(self.system.learned)
+        if key not in self.builds:
+            model, compiler = super().build()
+            self.builds[key] = Build(model, self.system, compiler, compiler.factory, self.lowering)
+        build = self.builds[key]
+        self.restore(build)
+        return build.model, build.compiler
+
+    def restore(self, build: Build) -> None:
+        self.model = build.model
+        self.system = build.system
+        self.lowering = build.lowering
+        self.compiler = build.compiler
+        self.compiler.learned = build.system.learned
+        self.compiler.factory = build.factory
+
+    def discard_model(self) -> None:
+        self.model = None
+
+    def may_hide_warning(self) -> bool:
+        """Return whether an earlier search may have withdrawn a warning that this one deserves."""
+        return self.compiler is not None and bool(self.compiler.openers_without_handler())

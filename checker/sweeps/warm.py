@@ -1,0 +1,79 @@
+"""Searches one configuration with seed after seed, and keeps its models and tables between them.
+
+A seed of a few runs spends nearly all its time on building the model and filling its tables. But
+its row must not depend on the seeds that the process has run before. Steps are pure, so the tables
+do no harm. Three other things would:
+
+* The visited states are counted, so each seed starts without any.
+* A search rebuilds a network's model when it meets something new, and a seed means other runs in
+  another model. So each seed starts on the first model, and goes through its own rebuilds.
+* Some warnings tell what the user's code was seen to do, by any seed. Once such a warning or an
+  error appears, that seed and all later ones are searched from scratch.
+"""
+
+from __future__ import annotations
+
+import sys
+from dataclasses import replace
+from time import monotonic
+
+from roamcheck.checker.core.engines.memoized.memo_tables import MemoTables
+from roamcheck.checker.core.results.result import Result
+from roamcheck.checker.core.support.options import SamplingOptions
+from roamcheck.checker.core.system.system import ModelBuilder, Uses
+from roamcheck.checker.explorer.sampling.lazy_graph import LazyGraph
+from roamcheck.checker.explorer.sampling.live_runs import Memory
+from roamcheck.checker.explorer.sampling.search import search_with
+from roamcheck.model.interface import Model
+from roamcheck.nodes.errors import RoamcheckError
+
+# Counting the process's objects covers every cache, also those of the nodes and the guards.
+MAX_NEW_OBJECTS = 2_000_000  # about 200 MB
+SECONDS_BETWEEN_COUNTS = 0.1
+
+
+class WarmSearch:
+    """The random searches of one system. `builder` must give the same models every time.
+
+    Raises what a search raises if the model cannot be built.
+    """
+
+    def __init__(self, builder: ModelBuilder) -> None:
+        self.objects_before = sys.getallocatedblocks()
+        self.next_count = 0.0
+        self.builder = builder
+        self.graphs: dict[int, LazyGraph] = {}  # by the address of the model
+        self.memory = Memory(executors={})
+        builder.prepare(Uses(widening=True))
+        # Before any run. They only grow, so a seed that ends with these has them in any process.
+        self.warnings = builder.with_model(lambda model: (*builder.review().warnings(model, None),))
+
+    def search(self, options: SamplingOptions) -> Result | None:
+        """Return what `search_system` would; None if earlier seeds may have affected that."""
+        self.memory = replace(self.memory, layout=None, lengths={})
+        try:
+            result = search_with(self.builder, options, self.memory, self.graph_of)
+        except RoamcheckError:
+            return None
+        return result if result.warnings == self.warnings else None
+
+    def graph_of(self, model: Model) -> LazyGraph:
+        if id(model) not in self.graphs:
+            tables = self.make_tables(model)
+            self.graphs[id(model)] = LazyGraph(model, self.builder.measures(), tables)
+        graph = self.graphs[id(model)]
+        graph.forget_states()
+        return graph
+
+    def make_tables(self, model: Model) -> MemoTables:
+        return MemoTables(model)
+
+    def is_full(self) -> bool:
+        """Return whether the tables have outgrown their share of the memory."""
+        if monotonic() < self.next_count:
+            return False
+        self.next_count = monotonic() + SECONDS_BETWEEN_COUNTS
+        objects = sys.getallocatedblocks()
+        # The previous configuration may have been collected since.
+        self.objects_before = min(self.objects_before, objects)
+        return objects > self.objects_before + MAX_NEW_OBJECTS

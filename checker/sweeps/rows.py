@@ -24,7 +24,7 @@ from roamcheck.nodes.errors import RoamcheckError, UsageError
 
 from .jobs import Job, describe_job_error, signature
 from .schema import Row
-from .warm import WarmSearch
+from .warm import MemoryLimit, WarmSearch
 
 MAX_SEEDS = 1_000_000
 OUTCOMES = {ExitCode.HOLDS: "holds", ExitCode.VIOLATED: "violated", ExitCode.UNDECIDED: "undecided"}
@@ -77,6 +77,7 @@ class Kept:
         # does nothing else stays inside them.
         self.owns_process = False
         self.imports = ExitStack()
+        self.limit = MemoryLimit()
         self.clear()
 
     def clear(self) -> None:
@@ -132,9 +133,10 @@ class JobChecker(ABC):
         kept = self.kept
         if job.seed is None or kept.number != job.number:
             kept.clear()
-        elif kept.search is not None and kept.search.is_full():
+        if job.seed is not None and kept.limit.is_exceeded():
             kept.clear()
-            gc.collect()  # before new tables are filled
+            gc.collect()
+            kept.limit.reset()
         row = kept.blank_row = kept.blank_row or self.blank_row(job)
         try:
             if job.loss is not None:

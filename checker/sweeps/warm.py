@@ -13,6 +13,7 @@ do no harm. Three other things would:
 
 from __future__ import annotations
 
+import gc
 import sys
 from dataclasses import replace
 from time import monotonic
@@ -27,7 +28,6 @@ from roamcheck.checker.explorer.sampling.search import search_with
 from roamcheck.model.interface import Model
 from roamcheck.nodes.errors import RoamcheckError
 
-# Counting the process's objects covers every cache, also those of the nodes and the guards.
 MAX_NEW_OBJECTS = 2_000_000  # about 200 MB
 SECONDS_BETWEEN_COUNTS = 0.1
 
@@ -39,8 +39,6 @@ class WarmSearch:
     """
 
     def __init__(self, builder: ModelBuilder) -> None:
-        self.objects_before = sys.getallocatedblocks()
-        self.next_count = 0.0
         self.builder = builder
         self.graphs: dict[int, LazyGraph] = {}  # by the address of the model
         self.memory = Memory(executors={})
@@ -68,12 +66,30 @@ class WarmSearch:
     def make_tables(self, model: Model) -> MemoTables:
         return MemoTables(model)
 
-    def is_full(self) -> bool:
-        """Return whether the tables have outgrown their share of the memory."""
+
+class MemoryLimit:
+    """Tells when what a process keeps has outgrown its share of the memory.
+
+    It counts the process's objects, which covers every cache, also those of nodes and guards.
+    """
+
+    def __init__(self) -> None:
+        self.reset()
+
+    def reset(self) -> None:
+        self.objects_before = sys.getallocatedblocks()
+        self.next_count = 0.0
+
+    def is_exceeded(self) -> bool:
         if monotonic() < self.next_count:
             return False
         self.next_count = monotonic() + SECONDS_BETWEEN_COUNTS
+        if self.new_objects() <= MAX_NEW_OBJECTS:
+            return False
+        gc.collect()  # a command collects rarely, so these may be the states of earlier seeds
+        return self.new_objects() > MAX_NEW_OBJECTS // 2
+
+    def new_objects(self) -> int:
         objects = sys.getallocatedblocks()
-        # The previous configuration may have been collected since.
         self.objects_before = min(self.objects_before, objects)
-        return objects > self.objects_before + MAX_NEW_OBJECTS
+        return objects - self.objects_before

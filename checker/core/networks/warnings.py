@@ -51,7 +51,7 @@ def network_warnings(
         yield from map(Caveat, compiler.handler_warnings())
         if dropped := compiler.dropped_dials():
             yield DroppedDial(dropped_dial_warning(dropped, compiler.net))
-        for name, scope in misplaced_step_properties(compiler):
+        for name, scope in misplaced_step_properties(compiler) if verdicts else ():
             if name in verdicts and path_of(verdicts[name]):
                 yield f"{name} was {scope}"
     if lowering is not None:

@@ -139,6 +139,7 @@ def test_live_objects_of_a_large_model_are_not_kept(tmp_path, monkeypatch):
     assert checker.kept.search.memory.executors is None
 
 
+@pytest.mark.integration
 def test_tables_are_dropped_when_they_are_full_and_for_another_configuration(tmp_path, monkeypatch):
     plan = network_plan(tmp_path, "choice", "none")
     first, second = plan.jobs
@@ -151,6 +152,7 @@ def test_tables_are_dropped_when_they_are_full_and_for_another_configuration(tmp
     assert tables_after(first, 1) is kept
     assert (kept := tables_after(second, 0)).builder.system.params == {"trouble": "none"}
     monkeypatch.setattr(warm, "MAX_NEW_OBJECTS", -1)
+    plan.execute.kept.limit.reset()
     assert tables_after(second, 1) is not kept
 
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import sys
 from collections.abc import Collection
+from contextlib import nullcontext
 from pathlib import Path
 from typing import Any
 
@@ -38,6 +39,14 @@ from roamcheck.spec.protocols import KNOWN_PROTOCOLS
 from .sweep_tables import print_report
 
 REMOTE_TRACES = "roamcheck-traces"  # for a sweep that is not on this machine
+SESSION_DEFAULTS = {
+    # The tallies are small, so a task should not open a file for each of 200 partitions.
+    "spark.shuffle.sort.bypassMergeThreshold": "0",
+    # Given more than 32 files, Spark would run a task for each just to find its size.
+    "spark.sql.sources.parallelPartitionDiscovery.threshold": "1000000",
+    # A batch of the default 4,096 rows can hold more traces than fit into the heap.
+    "spark.sql.parquet.columnarReaderBatchSize": "512",
+}
 
 
 @click.command("report", epilog="Example: roamcheck report sweep.d --html report.html")
@@ -73,6 +82,8 @@ def sweep_report(
     shortest traces, and the slowest jobs. Verdicts of a network are grouped by parameter. For
     scenarios, it adds pseudocode coverage and, with two protocols, what the second fixed and broke.
     For a sweep with --loss, it prints the probabilities instead.
+
+    A folder on this machine is read without Spark, unless --master or --conf is given.
 
     Exit code: 0 success, 2 bad input, 3 Spark failed, 130 interrupted.
     """
@@ -133,14 +144,23 @@ def run_queries(folder: str, master: str | None, properties: dict[str, str]) -> 
     `master` is the Spark master URL, or "none" to run without Spark. `properties` configure the
     Spark session.
     """
-    from roamcheck.checker.sweeps.pipeline import sweep_session
+    from roamcheck.checker.cluster.session import spark_session
+    from roamcheck.checker.sweeps.pipeline import NO_SPARK
     from roamcheck.checker.sweeps.report.migration import open_sweep
     from roamcheck.checker.sweeps.report.summary import summarize
+    from roamcheck.checker.sweeps.storage import parse_location
 
+    # Arrow reads a local folder many times faster than a Spark session on the same machine.
+    is_local = isinstance(parse_location(folder), Path)
+    needs_spark = master != NO_SPARK and bool(master or properties or not is_local)
     with (
         report.status() as set_status,
         defer_interrupts(),
-        sweep_session(master, properties) as session,
+        (
+            spark_session(master, properties, "roamcheck report", defaults=SESSION_DEFAULTS)
+            if needs_spark
+            else nullcontext()
+        ) as session,
     ):
         set_status("reading the files")
         with open_sweep(folder, session) as store:

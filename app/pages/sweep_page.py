@@ -11,7 +11,7 @@ from roamcheck.checker.core.support.text import plural
 from roamcheck.checker.pubsub.coverage.line_tags import describe, parse_citations
 from roamcheck.checker.sweeps.report import overview, probabilities
 from roamcheck.checker.sweeps.report.overview import Counts, Row
-from roamcheck.checker.sweeps.report.queries import MAX_ERRORS
+from roamcheck.checker.sweeps.report.tables import MAX_ERRORS
 from roamcheck.spec.properties import PROPERTIES
 
 from .chart import MARKERS

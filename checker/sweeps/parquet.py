@@ -60,13 +60,21 @@ def write_table(path: Path, table: pa.Table) -> None:
         file.write(content.getvalue())
 
 
-def read_rows(path: Path, columns: Sequence[str] | None = None) -> list[Row]:
-    """Return the rows of a file, without the columns that it lacks. Raises FileError."""
+@contextmanager
+def reporting_damage(path: Path) -> Iterator[None]:
+    """Turn a failure to read a Parquet file into a FileError."""
     try:
-        with path.open("rb") as file:
-            table = pq.ParquetFile(file, pre_buffer=False).read(columns, use_threads=False)
-        rows: list[Row] = table.to_pylist(maps_as_pydicts="strict")
+        yield
+    except FileError:
+        raise
     except (OSError, pa.ArrowException, KeyError, ValueError) as error:
         reason = re.sub(r"\s+", " ", str(error))[:200]
         raise FileError(f"{path}: not a valid Parquet file: {reason}; {DAMAGE_HINT}") from None
+
+
+def read_rows(path: Path, columns: Sequence[str] | None = None) -> list[Row]:
+    """Return the rows of a file, without the columns that it lacks. Raises FileError."""
+    with reporting_damage(path), path.open("rb") as file:
+        table = pq.ParquetFile(file, pre_buffer=False).read(columns, use_threads=False)
+        rows: list[Row] = table.to_pylist(maps_as_pydicts="strict")
     return rows

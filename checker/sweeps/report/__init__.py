@@ -1,1 +1,1 @@
-"""Summaries of stored sweeps, computed in SQL on Spark or, without Java, on SQLite."""
+"""Summaries of stored sweeps. Spark or, without Java, Arrow tallies the rows for SQLite."""

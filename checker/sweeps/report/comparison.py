@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+from sqlite3 import Connection
+
 from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
 from roamcheck.checker.sweeps.schema import Row
 
 from . import queries
-from .sql import Backend
+from .sql import select
 
 # By the status under the first and under the second protocol.
 CHANGES = {
@@ -21,12 +23,12 @@ CHANGES = {
 ALIKE_COLUMNS = queries.ALIKE.split(", ")
 
 
-def compare_protocols(backend: Backend) -> Row | None:
+def compare_protocols(database: Connection) -> Row | None:
     """Return the violations of either protocol by kind of change, or None if nothing is alike."""
-    sides = backend.rows(queries.SIDES)
+    sides = select(database, queries.SIDES)
     if len(sides) != 2:
         return None
-    rows = backend.rows(queries.PAIRED_VIOLATIONS)
+    rows = select(database, queries.PAIRED_VIOLATIONS)
     exceptions = {configuration(row): row for row in rows if row["property"] == NO_EXCEPTION}
     changes: dict[str, list[Row]] = {change: [] for change in CHANGES.values()}
     for row in rows:

@@ -1,10 +1,10 @@
-"""The queries of a report; see `sql` for the tables.
+"""The queries of a report; see `tables` for what they read.
 
-Each has a total order and sums only integers, so that every backend returns the same rows.
+Each has a total order and sums only integers, so that its result does not depend on the reader.
 """
 
-MAX_SLOWEST_JOBS = 10
-MAX_ERRORS = 100
+from .tables import CONFIGURATION, MAX_ERRORS, MAX_SLOWEST_JOBS
+
 # The columns by which verdicts are grouped, and those that name a job, for each kind of sweep.
 SCENARIO_GROUPS = "protocol, readings, radio, world, in_flight, bounce, client_links"
 SCENARIO_NAMES = "scenario, protocol, readings, radio"
@@ -22,10 +22,12 @@ VERDICT_COUNTS = """
     count(*) FILTER (WHERE verdict = 'not-applicable') AS not_applicable,
     min(length) FILTER (WHERE verdict = 'violated') AS shortest"""
 TOTALS = """
-    SELECT seed IS NOT NULL AS searched, outcome, count(*) AS jobs,
+    SELECT searched, outcome, sum(jobs) AS jobs,
            sum(coalesce(states, 0)) AS states, sum(coalesce(runs, 0)) AS runs,
-           sum(CAST(seconds * 1e6 AS BIGINT)) / 1e6 AS seconds
-    FROM {jobs} GROUP BY seed IS NOT NULL, outcome ORDER BY searched, outcome"""
+           sum(microseconds) / 1e6 AS seconds
+    FROM work GROUP BY searched, outcome ORDER BY searched, outcome"""
+# Joined with a tally, this adds the names of its configurations.
+NAMED = f"(SELECT DISTINCT {', '.join(CONFIGURATION)} FROM work) AS named USING (number)"
 
 # One row for each configuration and property: the violation with the shortest trace that any job
 # found, or else the exploration's verdict. Of a job that failed, only a violation is believed.
@@ -36,7 +38,8 @@ BEST_VERDICTS = f"""
     FROM (SELECT *, row_number() OVER (PARTITION BY number, property
                                        ORDER BY verdict <> 'violated', length IS NULL, length, seed
                                       ) AS ranking
-          FROM {{verdicts}}) AS ranked
+          FROM verdicts) AS ranked
+    JOIN {NAMED}
     WHERE ranking = 1"""
 
 
@@ -57,7 +60,7 @@ def outcomes(groups: str) -> str:
                      max(CASE WHEN NOT passes_strict THEN 1 ELSE 0 END) AS is_doubtful,
                      max(CASE outcome WHEN 'violated' THEN 4 WHEN 'error' THEN 3 WHEN 'holds' THEN 1
                                       WHEN 'not-applicable' THEN 0 ELSE 2 END) AS worst
-              FROM {{jobs}} GROUP BY number, {groups}) AS merged
+              FROM work GROUP BY number, {groups}) AS merged
         GROUP BY {groups} ORDER BY {groups}"""
 
 
@@ -77,7 +80,7 @@ PAIRED = f"""
                first_value(ending) OVER (PARTITION BY {ALIKE} ORDER BY number DESC) AS second_ending
         FROM (SELECT *, CASE WHEN outcome IN ('error', 'not-applicable') THEN outcome
                              WHEN complete THEN 'complete' ELSE 'incomplete' END AS ending
-              FROM {{jobs}} WHERE seed IS NULL) AS explorations
+              FROM explorations) AS endings
     ) AS sides WHERE alike = 2 AND one_protocol <> other_protocol"""
 SIDES = f"""
     SELECT side, side_protocol AS protocol,
@@ -98,11 +101,11 @@ PAIRED_VIOLATIONS = f"""
       ON number = paired
     GROUP BY {ALIKE}, property, first_ending, second_ending
     HAVING count(*) FILTER (WHERE verdict = 'violated') > 0 ORDER BY {ALIKE}, property"""
-COVERED_LINES = "SELECT DISTINCT protocol, line FROM {passed} ORDER BY protocol, line"
+COVERED_LINES = "SELECT DISTINCT protocol, item AS line FROM passed ORDER BY protocol, line"
 
 COMBINATIONS = f"""
     SELECT {NETWORK_GROUPS}, params, outcome, complete, bounded, states, fault_model, passes_strict
-    FROM {{jobs}} WHERE seed IS NULL ORDER BY number"""
+    FROM explorations ORDER BY number"""
 NETWORK_VERDICTS = f"""
     SELECT {NETWORK_GROUPS}, property, verdict, length, why, seed
     FROM ({BEST_VERDICTS}) AS best ORDER BY number, property"""
@@ -112,48 +115,50 @@ BY_PARAMETER = f"""
     FROM ({BEST_VERDICTS}) AS best
     JOIN (SELECT number AS combination, parameter, value,
                  count(*) OVER (PARTITION BY parameter, value) AS combinations
-          FROM (SELECT number, seed, outcome, parameter, value FROM {{parameters}}
-                UNION ALL SELECT number, seed, outcome, '--world', world FROM {{jobs}}) AS settings
-          WHERE seed IS NULL AND outcome <> 'error' AND value IS NOT NULL
+          FROM (SELECT number, outcome, parameter, value FROM parameters
+                UNION ALL
+                SELECT number, outcome, '--world', world FROM explorations) AS settings
+          WHERE outcome <> 'error' AND value IS NOT NULL
          ) AS axes ON combination = number
     GROUP BY parameter, value, property, combinations ORDER BY parameter, value, property"""
+VIOLATING_SEARCHES = """
+    sum(CASE WHEN verdict = 'violated' THEN jobs ELSE 0 END) AS violated,
+    min(length) FILTER (WHERE verdict = 'violated') AS shortest"""
 NETWORK_RATES = f"""
-    SELECT engine, {NETWORK_GROUPS}, property, searches,
-           count(*) FILTER (WHERE verdict = 'violated') AS violated,
-           min(length) FILTER (WHERE verdict = 'violated') AS shortest
-    FROM {{verdicts}}
-    JOIN (SELECT number AS combination, count(*) AS searches FROM {{jobs}}
-          WHERE seed IS NOT NULL AND runs IS NOT NULL GROUP BY number
+    SELECT engine, {NETWORK_GROUPS}, property, searches, {VIOLATING_SEARCHES}
+    FROM verdicts JOIN {NAMED}
+    JOIN (SELECT number AS combination, sum(jobs) AS searches FROM work
+          WHERE searched AND has_runs GROUP BY number
          ) AS sampled ON combination = number
-    WHERE seed IS NOT NULL
+    WHERE searched
     GROUP BY engine, {NETWORK_GROUPS}, property, searches ORDER BY engine, number, property"""
 SCENARIO_RATES = f"""
-    SELECT engine, {SCENARIO_GROUPS}, property, count(*) AS searches,
-           count(*) FILTER (WHERE verdict = 'violated') AS violated, min(length) AS shortest
-    FROM {{verdicts}} WHERE seed IS NOT NULL AND verdict <> 'not-applicable'
+    SELECT engine, {SCENARIO_GROUPS}, property, sum(jobs) AS searches, {VIOLATING_SEARCHES}
+    FROM verdicts JOIN {NAMED} WHERE searched AND verdict <> 'not-applicable'
     GROUP BY engine, {SCENARIO_GROUPS}, property ORDER BY engine, {SCENARIO_GROUPS}, property"""
 
 
 def causes(names: str) -> str:
-    """Select each cause with its shortest trace: required properties first, then by frequency."""
+    """Select each cause with its shortest violation: required properties first, then by count."""
     return f"""
-        SELECT cause, property, promised, conjunct, violations, questions, length, {names}, job,
-               place, cause_lines, trace
+        SELECT cause, property, promised, violations, questions, length, {names}, place,
+               number, seed
         FROM (SELECT *, row_number() OVER (PARTITION BY cause
                                            ORDER BY length, number, seed) AS ranking
-              FROM {{violations}}) AS ranked
-        JOIN (SELECT cause AS counted, count(*) AS violations, count(DISTINCT number) AS questions
-              FROM {{violations}} GROUP BY cause) AS counts ON counted = cause
+              FROM violations) AS ranked
+        JOIN {NAMED}
+        JOIN (SELECT cause AS counted, sum(jobs) AS violations, count(DISTINCT number) AS questions
+              FROM violations GROUP BY cause) AS counts ON counted = cause
         WHERE ranking = 1 ORDER BY promised DESC, questions DESC, length, cause"""
 
 
 def slowest_jobs(names: str) -> str:
     return f"""
         SELECT job, {names}, engine, seed, states, seconds
-        FROM {{jobs}} ORDER BY seconds DESC, job LIMIT {MAX_SLOWEST_JOBS}"""
+        FROM jobs ORDER BY seconds DESC, job LIMIT {MAX_SLOWEST_JOBS}"""
 
 
 def failed_jobs(names: str) -> str:
     return f"""
         SELECT place, {names}, seed, job, error
-        FROM {{jobs}} WHERE error IS NOT NULL ORDER BY number, seed LIMIT {MAX_ERRORS}"""
+        FROM jobs WHERE error IS NOT NULL ORDER BY number, seed LIMIT {MAX_ERRORS}"""

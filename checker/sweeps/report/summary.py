@@ -3,18 +3,23 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Collection
+from sqlite3 import Connection
 from typing import Any
 
 from roamcheck.checker.core.storage.filenames import safe_stem
 from roamcheck.checker.sweeps.schema import Row
-from roamcheck.checker.sweeps.storage import Store
+from roamcheck.checker.sweeps.storage import LocalStore, Store
 from roamcheck.checker.sweeps.sweep import NETWORK, PROBABILITY, SCENARIOS
 
 from . import probabilities, queries
+from .batches import JobBatches
 from .comparison import compare_protocols
 from .migration import sweep_manifest
+from .on_arrow import ArrowReader
+from .on_spark import SparkReader
 from .overview import result_sentences, with_rate
-from .sql import open_backend
+from .sql import load, select, temporary_database
+from .tables import TRACE_FIELDS, Reader, TraceKey
 
 NETWORK_SECTIONS = {
     "outcomes": queries.outcomes("network"),
@@ -46,14 +51,22 @@ def summarize(
     manifest = sweep_manifest(store)
     sections = section_queries(manifest["kind"])
     results: dict[str, list[Row]] = {"rates": [], "causes": []}  # probabilities have neither
-    with open_backend(store) as backend:
+    with temporary_database() as database:
+        reader = open_reader(store, database, on_progress)
+        load(database, reader.tables())
         for number, (name, query) in enumerate(sections.items(), 1):
             on_progress(f"query {number} of {len(sections)}: {name}")
-            results[name] = backend.rows(query)
+            results[name] = select(database, query)
         comparison = None
         if len({row.get("protocol") for row in results.get("outcomes", ())} - {None}) == 2:
             on_progress("comparing the protocols")
-            comparison = compare_protocols(backend)
+            comparison = compare_protocols(database)
+        on_progress("reading the shortest traces")
+        wanted = {*map(TraceKey.of, results["causes"])}
+        violations = reader.traces(wanted) if wanted else {}
+    for cause in results["causes"]:
+        violation = violations[TraceKey.of(cause)]
+        cause |= {name: violation[name] for name in ("job", *TRACE_FIELDS)}
     if manifest["kind"] == PROBABILITY:
         results["probabilities"] = probabilities.configurations(store)
     results["rates"] = [*map(with_rate, results["rates"])]
@@ -73,6 +86,14 @@ def summarize(
         "comparison": comparison,
     }
     return {**summary, "result": result_sentences(summary)}
+
+
+def open_reader(store: Store, database: Connection, on_progress: Callable[[str], None]) -> Reader:
+    # A folder that the executors cannot see would have to pass through this process anyway.
+    if isinstance(store, LocalStore) and not store.is_shared:
+        return ArrowReader(JobBatches(store, database), on_progress)
+    assert store.session is not None
+    return SparkReader(store.session, store.frame(), on_progress)
 
 
 def section_queries(kind: str) -> dict[str, str]:

@@ -117,6 +117,15 @@ def test_report_counts_a_retried_job_once(network, tmp_path):
     assert report_json(store.path) == report_json(network)
 
 
+def test_report_does_not_depend_on_batches_or_repeated_tasks(network, tmp_path, monkeypatch):
+    expected = report_json(network)
+    store = LocalStore(shutil.copytree(network, tmp_path / "out"))
+    store.append(to_table([*store.rows()][::2], store.schema))
+    monkeypatch.setattr("roamcheck.checker.sweeps.report.batches.BATCH_ROWS", 3)
+    monkeypatch.setattr("roamcheck.checker.sweeps.report.on_arrow.MAX_TALLY_ROWS", 4)
+    assert report_json(store.path) == expected
+
+
 def test_report_says_that_a_sweep_is_unfinished(network, tmp_path):
     shutil.copy(network / "sweep.json", tmp_path)
     assert roamcheck("report", tmp_path, "--master=none").stdout.startswith("Not finished: 0 of 8")

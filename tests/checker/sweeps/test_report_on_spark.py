@@ -8,7 +8,7 @@ from roamcheck.checker.sweeps.pipeline import sweep_session
 from support.commands import roamcheck
 from support.reports import report_json, sweep_counting
 from support.spark_cluster import CLUSTER_MARKS
-from support.stored import SAMPLES, copy_sample
+from support.stored import copy_sample
 from support.sweeps import small_plan, sweep_into
 
 pytestmark = CLUSTER_MARKS
@@ -57,20 +57,14 @@ def test_network_report_from_a_uri_matches_sqlite(root, tmp_path):
         assert (tmp_path / name).read_bytes() == (root / name).read_bytes()
 
 
-def test_scenario_report_from_a_path_matches_sqlite_and_leaves_views_alone(session, root):
+def test_scenario_report_matches_sqlite_and_leaves_views_alone(session, root):
     session.range(3).createOrReplaceTempView("jobs")
-    assert report_json(root / "scenarios", master=None) == report_json(root / "scenarios")
+    assert report_json(f"{MOUNT}/scenarios", master=None) == report_json(root / "scenarios")
     assert session.table("jobs").columns == ["id"]
 
 
 def test_report_of_an_old_folder_at_a_uri_matches_sqlite(root):
     assert report_json(f"{MOUNT}/sweep", master=None) == report_json(root / "sweep")
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize("sample", ["c5a61bd/sweep", "c5a61bd/grid"])
-def test_report_of_an_old_local_folder_matches_sqlite(sample):
-    assert report_json(SAMPLES / sample, master=None) == report_json(SAMPLES / sample)
 
 
 def test_report_rejects_a_bad_uri_in_one_line(root):

@@ -1,0 +1,104 @@
+"""Reads the jobs of a local folder as Arrow tables of bounded size, each job once."""
+
+from __future__ import annotations
+
+import sqlite3
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from itertools import count, repeat
+from pathlib import Path
+from typing import Any
+
+import pyarrow as pa
+import pyarrow.compute as pc
+import pyarrow.parquet as pq
+
+from roamcheck.checker.core.storage.files import FileError
+from roamcheck.checker.core.support.interrupts import check_interrupt
+from roamcheck.checker.sweeps.local_store import LocalStore
+from roamcheck.checker.sweeps.parquet import DAMAGE_HINT, reporting_damage
+from roamcheck.checker.sweeps.schema import JOBS, PRECEDENCE_SQL
+
+BATCH_ROWS = 4096
+# By column: the fields to read of the structs in its list, or none to read the whole column.
+Columns = Mapping[str, Sequence[str]]
+Filter = Callable[[pa.Table], Any]  # returns a mask
+
+
+class JobBatches:
+    """A retried job has several rows. `database` notes the superseded ones, on disk if need be."""
+
+    def __init__(self, store: LocalStore, database: sqlite3.Connection) -> None:
+        self.files = store.files()
+        self.database = database
+        names = ("job", "attempt", "seconds", "error")
+        database.execute(f"CREATE TABLE stored (file, position, {', '.join(names)})")
+        for file, path in enumerate(self.files):
+            for start, rows in read_file(path, dict.fromkeys(names, ())):
+                if any(rows[name].null_count for name in names[:-1]):
+                    raise FileError(f"{path}: not a result file of this sweep; {DAMAGE_HINT}")
+                values = zip(repeat(file), count(start), *rows.to_pydict().values())
+                database.executemany("INSERT INTO stored VALUES (?, ?, ?, ?, ?, ?)", values)
+        database.executescript(
+            f"""CREATE TABLE superseded (file, position, PRIMARY KEY (file, position));
+                INSERT INTO superseded SELECT file, position FROM (
+                    SELECT file, position, row_number() OVER (
+                        PARTITION BY job ORDER BY {PRECEDENCE_SQL}, file, position) AS ranking
+                    FROM stored WHERE job IN (SELECT job FROM stored GROUP BY job
+                                              HAVING count(*) > 1)
+                ) WHERE ranking > 1;
+                DROP TABLE stored"""
+        )
+
+    def read(self, columns: Columns, where: Filter | None = None) -> Iterator[pa.Table]:
+        """Yield at least one table. `where` selects rows by their "number" and "seed"."""
+        pending = [schema_of(columns).empty_table()]
+        size = 0
+        for file, path in enumerate(self.files):
+            keys = read_file(path, {"number": (), "seed": ()})
+            if where and not any(pc.any(where(rows)).as_py() for _, rows in keys):
+                continue
+            for start, stored in read_file(path, columns):
+                rows = self.current(stored, file, start)
+                pending.append(rows.filter(where(rows)) if where else rows)
+                # Small files are joined, because each table costs its reader a fixed time.
+                size += len(rows)
+                if size >= BATCH_ROWS:
+                    yield pa.concat_tables(pending)
+                    del pending[1:]
+                    size = 0
+        yield pa.concat_tables(pending)
+
+    def current(self, rows: pa.Table, file: int, start: int) -> pa.Table:
+        """Drop the superseded ones of the rows that begin at the position `start` of a file."""
+        query = "SELECT position FROM superseded WHERE file = ? AND position >= ? AND position < ?"
+        end = start + len(rows)
+        dropped = {position for (position,) in self.database.execute(query, (file, start, end))}
+        return rows.filter([n not in dropped for n in range(start, end)]) if dropped else rows
+
+
+def schema_of(columns: Columns) -> pa.Schema:
+    types = {name: JOBS.field(name).type for name in columns}
+    for name, fields in columns.items():
+        if fields:
+            types[name] = pa.list_(pa.struct(f for f in types[name].value_type if f.name in fields))
+    return pa.schema(types)
+
+
+def read_file(path: Path, columns: Columns) -> Iterator[tuple[int, pa.Table]]:
+    """Yield a file's rows in batches, each with its position. A column that it lacks is null."""
+    schema = schema_of(columns)
+    with reporting_damage(path), path.open("rb") as file:
+        parquet = pq.ParquetFile(file, pre_buffer=False, buffer_size=1 << 16)
+        # The path of a field is like "traces.list.element.cause".
+        leaves = [
+            ".".join([name, *rest])
+            for name, *rest in parquet.reader.column_paths
+            if name in columns and (not columns[name] or {*rest} & {*columns[name]})
+        ]
+        start = 0
+        for batch in parquet.iter_batches(BATCH_ROWS, columns=leaves, use_threads=False):
+            present = set(batch.schema.names)
+            arrays = [batch[n] if n in present else pa.nulls(len(batch)) for n in schema.names]
+            yield start, pa.table(arrays, schema.names).cast(schema)
+            start += len(batch)
+            check_interrupt()

@@ -1,0 +1,113 @@
+"""Reads a sweep in a local folder for its report, without Java."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Iterator
+from dataclasses import dataclass
+from typing import Any
+
+import pyarrow as pa
+import pyarrow.compute as pc
+
+from roamcheck.checker.sweeps.schema import Row
+
+from .batches import JobBatches
+from .tables import (
+    JOB_COLUMNS,
+    MAX_ERRORS,
+    MAX_SLOWEST_JOBS,
+    TALLIES,
+    TRACE_FIELDS,
+    Tally,
+    TraceKey,
+)
+
+MAX_TALLY_ROWS = 500_000  # in memory; a larger tally continues in the database
+
+
+@dataclass
+class ArrowReader:
+    batches: JobBatches
+    on_progress: Callable[[str], None]
+
+    def tables(self) -> Iterator[tuple[str, pa.Table]]:
+        lists = {t.items: t.fields for t in TALLIES.values() if t.items is not None}
+        pending: dict[str, list[pa.Table]] = {name: [] for name in TALLIES}
+        done = 0
+        for jobs in self.batches.read(dict.fromkeys(JOB_COLUMNS, ()) | lists):
+            yield "jobs", notable(jobs.select(JOB_COLUMNS))
+            derived = with_derived_columns(jobs)
+            for name, tally in TALLIES.items():
+                parts = pending[name]
+                parts.append(added_up(expanded(derived, tally), tally))
+                # Merging only when the rows have doubled keeps the total work linear.
+                if sum(map(len, parts)) >= 2 * len(parts[0]):
+                    parts[:] = [added_up(pa.concat_tables(parts), tally)]
+                if len(parts[0]) > MAX_TALLY_ROWS:
+                    yield name, parts.pop()
+            done += len(jobs)
+            self.on_progress(f"reading the files: {done:,} jobs")
+        for name, parts in pending.items():
+            for part in parts:
+                yield name, part
+
+    def traces(self, wanted: Collection[TraceKey]) -> dict[TraceKey, Row]:
+        numbers = pa.array({key.number for key in wanted}, pa.int64())
+        seeds = pa.array({key.seed for key in wanted}, pa.int64())
+
+        def may_be_wanted(jobs: pa.Table) -> Any:
+            return pc.and_(pc.is_in(jobs["number"], numbers), pc.is_in(jobs["seed"], seeds))
+
+        columns = {"job": (), "number": (), "seed": (), "traces": ("property", *TRACE_FIELDS)}
+        found = {}
+        for jobs in self.batches.read(columns, may_be_wanted):
+            for job in jobs.to_pylist():
+                for violation in job.pop("traces") or ():
+                    if (key := TraceKey.of(job | violation)) in wanted:
+                        found[key] = job | violation
+        return found
+
+
+def notable(jobs: pa.Table) -> pa.Table:
+    """Return the explorations, and the searches that may be among the slowest or first errors."""
+    searches = jobs.filter(jobs["seed"].is_valid())
+    failed = searches.filter(searches["error"].is_valid())
+    slowest = pc.sort_indices(searches, [("seconds", "descending"), ("job", "ascending")])
+    first = pc.sort_indices(failed, [("number", "ascending"), ("seed", "ascending")])
+    keys = [
+        *searches["job"].take(slowest[:MAX_SLOWEST_JOBS]).to_pylist(),
+        *failed["job"].take(first[:MAX_ERRORS]).to_pylist(),
+    ]
+    return jobs.filter(
+        pc.or_(jobs["seed"].is_null(), pc.is_in(jobs["job"], pa.array(keys, pa.string())))
+    )
+
+
+def with_derived_columns(jobs: pa.Table) -> pa.Table:
+    derived = {
+        "searched": jobs["seed"].is_valid(),
+        "has_runs": jobs["runs"].is_valid(),
+        "microseconds": pc.multiply(jobs["seconds"], 1e6).cast(pa.int64(), safe=False),
+        "jobs": pa.repeat(1, len(jobs)),
+    }
+    return pa.table(dict(zip(jobs.schema.names, jobs.columns, strict=True)) | derived)
+
+
+def expanded(jobs: pa.Table, tally: Tally) -> pa.Table:
+    """Return the columns that a tally needs, with a row for each item that it counts."""
+    rows = jobs.select([*tally.keys, *tally.sums, "jobs", "seed"])
+    if tally.items is None:
+        return rows
+    lists = jobs[tally.items].combine_chunks()
+    items = lists.flatten()
+    rows = rows.take(lists.value_parent_indices())
+    for name in tally.fields:
+        rows = rows.append_column(name, items.field(name))
+    return rows if tally.fields else rows.append_column("item", items)
+
+
+def added_up(rows: pa.Table, tally: Tally) -> pa.Table:
+    totals = {"seed": "min", **dict.fromkeys(("jobs", *tally.sums), "sum")}
+    keys = [name for name in rows.schema.names if name not in totals]
+    groups = rows.group_by(keys, use_threads=False).aggregate([*totals.items()])
+    return groups.rename_columns({f"{name}_{how}": name for name, how in totals.items()})

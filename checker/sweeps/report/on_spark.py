@@ -1,0 +1,117 @@
+"""Reads a sweep for its report on Spark. Only tallies and chosen rows reach the driver."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Collection, Iterator
+from dataclasses import dataclass
+from functools import partial
+from typing import TYPE_CHECKING
+
+import pyarrow as pa
+
+from roamcheck.checker.cluster.actions import run_with_progress
+from roamcheck.checker.cluster.failures import SparkJobError
+from roamcheck.checker.core.storage.files import FileError
+from roamcheck.checker.sweeps.parquet import DAMAGE_HINT
+from roamcheck.checker.sweeps.schema import Row
+
+from .tables import (
+    JOB_COLUMNS,
+    MAX_ERRORS,
+    MAX_SLOWEST_JOBS,
+    TALLIES,
+    TRACE_FIELDS,
+    Tally,
+    TraceKey,
+)
+
+if TYPE_CHECKING:
+    from pyspark.sql import DataFrame, SparkSession
+
+DERIVED = (
+    "seed IS NOT NULL AS searched",
+    "runs IS NOT NULL AS has_runs",
+    "CAST(seconds * 1e6 AS BIGINT) AS microseconds",
+)
+WANTED = pa.schema([("of_number", pa.int64()), ("of_seed", pa.int64()), ("of", pa.string())])
+
+
+@dataclass
+class SparkReader:
+    """It leaves no view or cached table in the session."""
+
+    session: SparkSession
+    jobs: DataFrame
+    on_progress: Callable[[str], None]
+
+    def tables(self) -> Iterator[tuple[str, pa.Table]]:
+        selections = {name: partial(tallied, self.jobs, tally) for name, tally in TALLIES.items()}
+        selections["jobs"] = partial(notable, self.jobs)
+        for number, (name, select) in enumerate(selections.items(), 1):
+            yield name, self.collect(f"table {number} of {len(selections)}", select)
+
+    def traces(self, wanted: Collection[TraceKey]) -> dict[TraceKey, Row]:
+        from pyspark.sql.functions import broadcast, expr
+
+        def select() -> DataFrame:
+            table = pa.table([*zip(*wanted, strict=True)], schema=WANTED)
+            keys = broadcast(self.session.createDataFrame(table))
+            is_job = expr("number = of_number AND seed <=> of_seed")
+            jobs = self.jobs
+            # Only a filter on "job" passes the removal of duplicates, which would otherwise
+            # shuffle every trace of the sweep.
+            chosen = jobs.join(keys, is_job, "semi").select("job")
+            violations = jobs.join(broadcast(chosen), "job", "semi").selectExpr(
+                "job", "number", "seed", "inline(traces)"
+            )
+            found = violations.join(keys, is_job & expr("property = `of`"), "semi")
+            return found.select(*TraceKey._fields, "job", *TRACE_FIELDS)
+
+        rows = self.collect("the shortest traces", select).to_pylist()
+        return {TraceKey.of(row): row for row in rows}
+
+    def collect(self, what: str, select: Callable[[], DataFrame]) -> pa.Table:
+        try:
+            return run_with_progress(
+                self.session,
+                lambda: select().toArrow(),
+                lambda tasks: self.on_progress(f"reading {what}: {tasks}"),
+            )
+        except SparkJobError as error:
+            if damaged := re.search(r"(\S+\.parquet) is not a Parquet file", str(error)):
+                raise FileError(f"{damaged[1]}: not a valid Parquet file; {DAMAGE_HINT}") from None
+            raise
+
+
+def notable(jobs: DataFrame) -> DataFrame:
+    """Return the explorations, and the slowest searches and those that failed first."""
+    from pyspark.sql.functions import desc
+
+    jobs = jobs.select(*JOB_COLUMNS)
+    searches = jobs.where("seed IS NOT NULL")
+    slowest = searches.orderBy(desc("seconds"), "job").limit(MAX_SLOWEST_JOBS)
+    failed = searches.where("error IS NOT NULL").orderBy("number", "seed").limit(MAX_ERRORS)
+    return jobs.where("seed IS NULL").union(slowest.union(failed).dropDuplicates(["job"]))
+
+
+def tallied(jobs: DataFrame, tally: Tally) -> DataFrame:
+    """Group the jobs by their whole lists, which often agree, and only then expand those."""
+    from pyspark.sql.functions import expr
+
+    keys = [*tally.keys]
+    if tally.fields:
+        # Naming the fields lets Spark skip the others in the files, such as the text of a trace.
+        fields = ", ".join(f"{tally.items}.{name}" for name in tally.fields)
+        keys.append(f"arrays_zip({fields}) AS items")
+    elif tally.items:
+        keys.append(f"{tally.items} AS items")
+    totals = ["count(*) AS jobs", "min(seed) AS seed", *(f"sum({n}) AS {n}" for n in tally.sums)]
+    groups = jobs.selectExpr("*", *DERIVED).groupBy(*map(expr, keys)).agg(*map(expr, totals))
+    if tally.items is None:
+        return groups
+    expand = "inline(items)" if tally.fields else "explode(items) AS item"
+    items = groups.selectExpr(*tally.keys, "jobs", "seed", expand)
+    return items.groupBy(*tally.keys, *tally.fields or ["item"]).agg(
+        expr("sum(jobs) AS jobs"), expr("min(seed) AS seed")
+    )

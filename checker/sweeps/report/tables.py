@@ -1,0 +1,85 @@
+"""The tables that a report queries, which do not grow with the number of seeds.
+
+A million seeds have some ten million verdicts, but few distinct ones. So a reader first tallies
+them: equal rows become one, with the number of "jobs" that it stands for and their lowest "seed".
+A tally may still have several rows with the same keys, so a query adds them up.
+
+Besides the tallies, there are:
+
+    jobs           the explorations, and at least the slowest searches and those that failed first
+    explorations   one row per job without a seed
+    parameters     one row per exploration and parameter
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterator
+from typing import NamedTuple, Protocol
+
+import pyarrow as pa
+
+from roamcheck.checker.sweeps.schema import Row
+
+MAX_SLOWEST_JOBS = 10
+MAX_ERRORS = 100
+# The columns in which all jobs of a configuration agree.
+CONFIGURATION = (
+    *("number", "place", "network", "label", "scenario", "protocol", "readings", "world"),
+    *("in_flight", "bounce", "client_links", "radio"),
+)
+JOB_COLUMNS = (
+    *CONFIGURATION,
+    *("job", "engine", "seed", "outcome", "params", "complete", "bounded", "states", "runs"),
+    *("error", "seconds", "fault_model", "loss", "passes_strict"),
+)
+# What `Reader.traces` returns of a violation, besides its "job".
+TRACE_FIELDS = ("conjunct", "cause_lines", "trace")
+
+
+class Tally(NamedTuple):
+    """A count of jobs, or of the items in one of their lists."""
+
+    keys: tuple[str, ...]  # columns of a job; "searched" says that it has a seed
+    items: str | None = None  # the column with the list
+    fields: tuple[str, ...] = ()  # the keys in an item; none if the items are plain values
+    sums: tuple[str, ...] = ()  # columns that are added up; null if no job has a value
+
+
+TALLIES = {
+    # The time is summed as an integer, so that it does not depend on the order of the jobs.
+    "work": Tally(
+        (*CONFIGURATION, "searched", "outcome", "bounded", "passes_strict", "has_runs"),
+        sums=("states", "runs", "microseconds"),
+    ),
+    "verdicts": Tally(
+        ("number", "searched", "engine", "outcome"),
+        items="verdicts",
+        fields=("property", "verdict", "length", "why"),
+    ),
+    "violations": Tally(
+        ("number", "searched"), items="traces", fields=("property", "promised", "length", "cause")
+    ),
+    "passed": Tally(("protocol",), items="lines"),
+}
+
+
+class TraceKey(NamedTuple):
+    """Names a stored trace. A job has at most one for each property."""
+
+    number: int
+    seed: int | None
+    property: str
+
+    @classmethod
+    def of(cls, row: Row) -> TraceKey:
+        return cls(row["number"], row["seed"], row["property"])
+
+
+class Reader(Protocol):
+    """Reads a sweep. Raises FileError, EngineSetupError, SparkJobError, KeyboardInterrupt."""
+
+    def tables(self) -> Iterator[tuple[str, pa.Table]]:
+        """Yield `jobs` and each tally by name, in one or more parts."""
+
+    def traces(self, wanted: Collection[TraceKey]) -> dict[TraceKey, Row]:
+        """Return these violations with the text of their traces, and fetch no others."""

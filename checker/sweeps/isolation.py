@@ -3,9 +3,9 @@
 Spark cannot do this: it repeats the whole task, and then aborts every other task too. The driver
 never learns which job was running.
 
-One process runs job after job, and keeps its caches. It has one job at a time, so a death has one
-suspect. That job may be innocent, since the system kills a process for the memory that others
-use too, so it gets a second chance in a new process.
+One process runs job after job, and keeps its caches. After a death, the jobs that it had are run
+singly, so that the next death has one suspect. That job may be innocent, since the system kills a
+process for the memory that others use too, so it gets a second chance in a new process.
 """
 
 from __future__ import annotations
@@ -14,9 +14,9 @@ import os
 import signal
 import sys
 import warnings
-from collections.abc import Callable
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import closing, suppress
-from dataclasses import replace
+from itertools import islice
 from multiprocessing.connection import Connection, Pipe
 from pathlib import Path
 from time import monotonic
@@ -33,6 +33,7 @@ Reply = TypeVar("Reply")
 
 CAN_FORK = hasattr(os, "fork")  # Windows cannot
 POLL_SECONDS = 0.1
+SECONDS_PER_CALL = 0.05  # for which a call to the child goes on to further jobs
 IDLE_SECONDS = 10  # nothing tells a Spark worker that a sweep has ended
 PR_SET_PDEATHSIG = 1  # from <linux/prctl.h>
 
@@ -175,33 +176,49 @@ class JobProcess:
     def __init__(self, execute: JobFunction) -> None:
         self.execute = execute
         self.child = ForkedFunction(self.run_in_child)
-        self.payload: object = None  # of the latest job, in both processes
 
-    def run_in_child(self, request: tuple[Job, bool]) -> Row:
-        job, has_same_payload = request
-        if has_same_payload:
-            job = replace(job, payload=self.payload)
-        self.payload = job.payload
+    def run_in_child(self, jobs: Sequence[Job]) -> list[Row]:
+        """Return the rows of the first jobs: at least one, and those that begin in time."""
         if isinstance(self.execute, JobChecker):
             self.execute.kept.owns_process = CAN_FORK
-        return run_job(self.execute, job)
-
-    def send(self, job: Job) -> Row:
-        """Run the job in the child. A payload is sent only once, as it may hold a user's code."""
-        if job.payload is self.payload:  # a new child inherits it
-            return self.child((replace(job, payload=None), True))
-        self.payload = job.payload
-        return self.child((job, False))
+        deadline = monotonic() + SECONDS_PER_CALL
+        rows: list[Row] = []
+        for job in jobs:
+            rows.append(run_job(self.execute, job))
+            if monotonic() > deadline:
+                break
+        return rows
 
     def run(self, job: Job) -> Row:
         """Return the job's row. Raises what `run_job` raises."""
         with suppress(ProcessDiedError):
-            return self.send(job)
+            return self.child([job])[0]
         start_time = monotonic()
         try:
-            return self.send(job)
+            return self.child([job])[0]
         except ProcessDiedError as death:
             return self.death_row(job, death) | bookkeeping(job, start_time)
+
+    def run_all(self, jobs: Iterable[Job]) -> Iterator[Row]:
+        """Yield each job's row, as `run` does. Quick jobs share a call, which costs as much as one.
+
+        Rows that wait for the rest of their call are lost if it is interrupted, so the jobs should
+        take similar times.
+        """
+        remaining = iter(jobs)
+        waiting: list[Job] = []
+        size = 1
+        while waiting := [*waiting, *islice(remaining, max(0, size - len(waiting)))]:
+            try:
+                rows = self.child(waiting) if len(waiting) > 1 else [self.run(waiting[0])]
+            except ProcessDiedError:  # any of them may be at fault
+                yield from map(self.run, waiting)
+                waiting = []
+                size = 1
+                continue
+            yield from rows
+            del waiting[: len(rows)]
+            size = 2 * len(rows)
 
     def death_row(self, job: Job, death: ProcessDiedError) -> Row:
         if isinstance(self.execute, JobChecker):

@@ -69,6 +69,16 @@ def test_job_that_dies_once_gets_a_second_chance(tmp_path):
     assert run_alone(execute)["text"] == "done"
 
 
+@pytest.mark.parametrize("seconds", [0, 60])
+@pytest.mark.sample(fast=None)
+def test_deadly_job_in_a_shared_call_costs_only_its_own_row(monkeypatch, seconds):
+    monkeypatch.setattr(isolation, "SECONDS_PER_CALL", seconds)
+    jobs = (Job("a", 0, None, seed) for seed in range(20))
+    with closing(JobProcess(lambda job: os._exit(1) if job.seed == 9 else {})) as process:
+        rows = [*process.run_all(jobs)]
+    assert [(row["seed"], "error" in row) for row in rows] == [(n, n == 9) for n in range(20)]
+
+
 def test_jobs_share_a_process_which_is_replaced_after_it_has_idled(monkeypatch):
     with closing(JobProcess(lambda _: {"pid": os.getpid()})) as process:
         assert process.run(JOB)["pid"] == process.run(JOB)["pid"] != os.getpid()
@@ -78,7 +88,7 @@ def test_jobs_share_a_process_which_is_replaced_after_it_has_idled(monkeypatch):
             process.child.start()
         idle = process.child.pid
         assert process.child.connection.poll(60)
-        assert process.send(JOB)["pid"] != idle
+        assert process.child([JOB])[0]["pid"] != idle
     assert not [pid for pid, parent, _ in processes() if pid == idle and parent == os.getpid()]
 
 

@@ -163,7 +163,5 @@ def test_job_process_alternates_between_configurations(tmp_path):
     expected = [cold_rows(plan, job) for job in jobs]
     with closing(JobProcess(plan.execute)) as process:
         for job in (*jobs, jobs[0]):
-            for seed in SEEDS:
-                row = process.run(replace(job, seed=seed))
-                assert row.items() >= expected[job.number][seed].items()
-            process.close()  # the next process must still get the payload
+            for row in process.run_all(replace(job, seed=seed) for seed in SEEDS):
+                assert row.items() >= expected[job.number][row["seed"]].items()

@@ -20,7 +20,7 @@ from roamcheck.checker.core.verdicts.verdict import Violated
 from roamcheck.checker.explorer.sampling.search import import_hypothesis_guide, search_system
 from roamcheck.checker.probability.analysis import probability_of
 from roamcheck.checker.probability.rates import Loss, format_loss
-from roamcheck.nodes.errors import RoamcheckError, UsageError
+from roamcheck.nodes.errors import ModelError, RoamcheckError, UsageError
 
 from .jobs import Job, describe_job_error, signature
 from .schema import Row
@@ -81,11 +81,16 @@ class Kept:
         self.clear()
 
     def clear(self) -> None:
-        self.imports.close()
+        self.leave_imports()
         self.number: int | None = None  # of the configuration
         self.blank_row: Row = {}
         self.search: WarmSearch | None = None  # None if each seed starts from scratch
         self.descriptions: dict[int, Row] = {}  # by the address of a system of `search`
+
+    def leave_imports(self) -> None:
+        # Each search reports its own refusals. This one is of a finalizer, and belongs to no job.
+        with suppress(ModelError):
+            self.imports.close()
 
 
 @dataclass(frozen=True)
@@ -191,7 +196,7 @@ class JobChecker(ABC):
         if search is not None and (result := search.search(options)) is not None:
             kept.search = None if result.stats.interrupted else search
             return result
-        kept.imports.close()
+        kept.leave_imports()
         return search_system(self.load(job), options)
 
 

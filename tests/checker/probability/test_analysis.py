@@ -26,6 +26,7 @@ from roamcheck import (
 )
 from roamcheck.checker.core.audit.lockstep import Lockstep
 from roamcheck.checker.core.networks.builder import NetworkBuilder
+from roamcheck.checker.core.networks.review import NetworkReview
 from roamcheck.checker.core.support.options import EngineOptions
 from roamcheck.checker.core.verdicts.audit_report import Disagreement
 from roamcheck.checker.probability import search
@@ -565,7 +566,7 @@ def test_an_interrupt_leaves_bounds(monkeypatch):
         (LossGraph, "decision_process"),
         (Bounds, "iterate"),
         (Lockstep, "execute"),
-        (NetworkBuilder, "warnings"),
+        (NetworkReview, "warnings"),
         (NetworkBuilder, "verify"),
         (NetworkBuilder, "discard_model"),
     ],

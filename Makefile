@@ -51,6 +51,8 @@ demo: $(VENV)/installed-for-use
 
 # What the published protocol is compared with: a name, or the file of a variant.
 PROTOCOL := mft-pubsub-r
+# A report runs a variant's code to draw its traces, and only if it is named.
+DRAW_VARIANT = $(if $(findstring .py,$(PROTOCOL)),--model '$(PROTOCOL)')
 
 # The enumerated scenarios stay below --max-states and are decided. The drawn ones exceed it, so the seeds search them.
 # The published protocol has violations, so the sweep exits with 1. That can hide a job that failed, which the totals list.
@@ -73,7 +75,7 @@ sweep: $(VENV)/installed-for-sweep
 	  || test $$? = 1  # violations were found
 	@grep -q '"failed": \[\]' build/sweep/totals.json || { echo 'Some jobs failed; see the errors above.' >&2; exit 2; }
 	@echo; echo '# 3 of 3: the report'
-	$(BIN)/roamcheck report build/sweep/results --master none \
+	$(BIN)/roamcheck report build/sweep/results --master none $(DRAW_VARIANT) \
 	  --html build/sweep/report.html > build/sweep/report.txt
 	@echo; sed '/^$$/q' build/sweep/report.txt
 	@echo 'The report as text:   build/sweep/report.txt'

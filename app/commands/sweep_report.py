@@ -55,7 +55,8 @@ SESSION_DEFAULTS = {
 @click.option(
     "--traces",
     metavar="DIR",
-    help="Write the shortest trace of each cause to DIR (default: traces in the sweep's folder,"
+    help="Write the shortest trace of each cause, and of each fixed or broken configuration, to"
+    " DIR (default: traces in the sweep's folder,"
     f" or {REMOTE_TRACES} if that is on a cluster).",
 )
 @click.option("--figures", metavar="DIR", help="Draw figures into DIR, as SVG and PNG.")
@@ -103,8 +104,7 @@ def sweep_report(
         if "probabilities" in summary:
             why = "does not apply to a sweep of probabilities, which has only tables"
             reject_options(["traces", "figures", "model"], why)
-        texts = {cause["cause"]: cause["trace"] for cause in summary["causes"]}
-        save_traces(summary["causes"], trace_folder)
+        texts = save_traces([*summary["causes"], *summary["changes"]], trace_folder)
         if html is not None:
             write_page(Path(html), folder, summary, texts, model)
         paths = [] if figure_folder is None else draw_sweep_figures(figure_folder, summary)
@@ -175,10 +175,10 @@ def known_lines(protocol: str) -> Collection[str]:
 def write_page(
     path: Path, folder: str, summary: dict[str, Any], texts: dict[str, str], model: str | None
 ) -> None:
-    """Write the page of the sweep in `folder`. `texts` has the shortest trace of each cause."""
+    """Write the page of the sweep in `folder`. `texts` has each trace by its name."""
     from roamcheck.app.pages.sweep_page import render_sweep
 
-    has_variant = any("+" in cause.get("protocol", "") for cause in summary["causes"])
+    has_variant = any("+" in (row.get("protocol") or "") for row in summary.get("outcomes", ()))
     if "combinations" not in summary and not has_variant:
         warn_unused(["model"], "on a sweep of scenarios")
         model = None
@@ -186,18 +186,19 @@ def write_page(
         write_text(path, render_sweep(folder, summary, texts, model))
 
 
-def save_traces(causes: list[dict[str, Any]], folder: Path | None) -> None:
-    """Replace the text of each cause's trace by the path that it is written to, if any.
+def save_traces(rows: list[dict[str, Any]], folder: Path | None) -> dict[str, str]:
+    """Replace the text under each row's "trace" by the path that it is written to, or by None.
 
-    Each of `causes` is a distinct cause of violations in a sweep, with the text of its shortest
-    counterexample under "trace". Without a `folder`, that entry becomes None.
+    Return the texts by the names of their files.
     """
     from roamcheck.checker.sweeps.report.summary import trace_name
 
-    for cause in causes:
-        text = cause["trace"]
-        cause["trace"] = None
+    texts = {}
+    for row in rows:
+        name = trace_name(row)
+        texts[name] = row["trace"]
+        row["trace"] = None
         if folder is not None:
-            path = folder / trace_name(cause)
-            write_text(path, text)
-            cause["trace"] = str(path)
+            write_text(folder / name, texts[name])
+            row["trace"] = str(folder / name)
+    return texts

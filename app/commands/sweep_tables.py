@@ -17,12 +17,13 @@ from roamcheck.checker.core.support.text import (
     wrap_words,
 )
 from roamcheck.checker.pubsub.coverage.line_tags import describe, parse_citations
-from roamcheck.checker.sweeps.report import overview, probabilities
+from roamcheck.checker.sweeps.report import changes, overview, probabilities
 from roamcheck.checker.sweeps.report.overview import Counts, Row
 
 MAX_PRINTED_ROWS = 20  # the JSON output and the trace files are complete
 MAX_PRINTED_CAUSES = 10
 MAX_WIDTH = 80
+DETAIL = " " * 6  # deeper than the continuation of the line above
 
 
 def print_report(location: str, summary: Row) -> None:
@@ -294,14 +295,20 @@ def print_scenario_report(summary: Row) -> None:
 
 def print_comparison(summary: Row) -> None:
     """Print the configurations in which the second protocol differs from the first."""
-    for change, title in overview.change_titles(summary["comparison"]).items():
-        changes = overview.changes_by_configuration(summary, change)
-        if changes:
-            print_title(title)
-        for scenario, setting, properties in changes[:MAX_PRINTED_ROWS]:
-            name = f"{scenario} ({setting})" if setting else scenario
-            print_text(f"{name}: {', '.join(properties)}", "  ")
-        print_omitted(len(changes))
+    for change, _, title, entries in changes.change_lists(summary):
+        if not entries or change == "both_violate":
+            continue
+        print_title(f"{title}, in {plural(len(entries), 'configuration')}")
+        explained = changes.explanations(summary, change)
+        for entry in entries[:MAX_PRINTED_ROWS]:
+            print_text(f"{entry.name}: {entry.properties}", "  ")
+            if row := explained.get(entry.key):
+                if row["description"]:
+                    print_text(row["description"], DETAIL)
+                steps = plural(row["length"], "step")
+                print_text(f"Fails in {steps}: {row['conjunct']}", DETAIL)
+                report.say(DETAIL + escape_controls(overview.replay_command(row)))
+        print_omitted(len(entries))
 
 
 def print_causes(causes: list[Row]) -> None:
@@ -326,5 +333,5 @@ def print_causes(causes: list[Row]) -> None:
             print_text(f"runs {describe(parse_citations(row['cause_lines']))}", INDENT)
         report.say(INDENT + escape_controls(row["trace"]))
         if "+" in row["protocol"]:
-            print_text("to replay it, name the variant's file with --protocol", INDENT)
+            print_text(f"to replay it, add --protocol {row['variant'] or 'FILE.py'}", INDENT)
     print_omitted(len(causes), MAX_PRINTED_CAUSES)

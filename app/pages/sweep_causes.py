@@ -44,7 +44,7 @@ MAX_LISTED_CAUSES = 1_000
 def render_causes(causes: Sequence[Row], texts: Mapping[str, str], model: str | None) -> str:
     """Return the causes, grouped by protocol and property.
 
-    `texts` has the shortest trace of each. That of a network is drawn only with its `model`.
+    `texts` has each trace by its name. That of a network is drawn only with its `model`.
     """
     groups: dict[tuple[str, str], list[str]] = {}
     size = 0
@@ -52,7 +52,7 @@ def render_causes(causes: Sequence[Row], texts: Mapping[str, str], model: str | 
     for number, cause in enumerate(ranked[:MAX_LISTED_CAUSES]):
         items = groups.setdefault((cause.get("protocol", ""), cause["property"]), [])
         if not items or (number < MAX_DRAWN_CAUSES and size < MAX_DRAWN_CHARACTERS):
-            items.append(drawn_cause(cause, texts[cause["cause"]], model, is_open=number == 0))
+            items.append(drawn_cause(cause, texts[trace_name(dict(cause))], model, number == 0))
         else:
             items.append(listed_cause(cause))
         size += len(items[-1])
@@ -100,20 +100,24 @@ def listed_cause(cause: Row) -> str:
 
 
 def drawn_cause(cause: Row, text: str, model: str | None, is_open: bool) -> str:
-    view = replayed(cause, text, model)
-    if isinstance(view, str):
-        sentence = f"Fails: {cause['conjunct']}"
-        detail = ""
-        trace = f'<p class="over">{escape(view)}</p>{recorded_steps(cause, text)}'
-    else:
-        sentence = view.sentence or cause["conjunct"]
-        detail = f"<p>{escape(view.detail)} {escape(critical_step(view))}</p>"
-        trace = chart(view)
+    sentence, body = drawing(cause, text, model)
     heading = f"<b>{escape(sentence)}</b><small>{escape(extent(cause))}</small>"
     return (
         f'<details class="cause"{" open" if is_open else ""}><summary>{heading}</summary>'
-        f"{detail}{trace}{pseudocode(cause)}{replay_hint(cause)}</details>"
+        f"{body}</details>"
     )
+
+
+def drawing(cause: Row, text: str, model: str | None) -> tuple[str, str]:
+    """Return a violation in one sentence, and as HTML its trace, pseudocode and command."""
+    view = replayed(cause, text, model)
+    if isinstance(view, str):
+        sentence = f"Fails: {cause['conjunct']}"
+        trace = f'<p class="over">{escape(view)}</p>{recorded_steps(cause, text)}'
+    else:
+        sentence = view.sentence or cause["conjunct"]
+        trace = f"<p>{escape(view.detail)} {escape(critical_step(view))}</p>{chart(view)}"
+    return sentence, f"{trace}{pseudocode(cause)}{replay_hint(cause)}"
 
 
 # ---- the trace -----------------------------------------------------------------------------------
@@ -129,7 +133,7 @@ def replayed(cause: Row, text: str, model: str | None) -> TraceView | str:
     if ("network" in cause or is_variant) and model is None:
         return "These are the recorded steps. To draw them, pass --model FILE.py to the report."
     with TemporaryDirectory(prefix="roamcheck-report-") as folder:
-        path = Path(folder, trace_name(dict(cause)))
+        path = Path(folder, "trace.jsonl")
         write_text(path, text)
         try:
             target = model if "network" in cause else None
@@ -154,12 +158,12 @@ def critical_step(view: TraceView) -> str:
 
 def chart(view: TraceView) -> str:
     """Return the sequence chart of a trace's own page, without its controls."""
-    drawing = fit_chart(view)
-    sizes = f"--lanes:{len(view.lifelines)};--pitch:{drawing.pitch}px;--row:{drawing.row_height}px"
+    fitted = fit_chart(view)
+    sizes = f"--lanes:{len(view.lifelines)};--pitch:{fitted.pitch}px;--row:{fitted.row_height}px"
     heads = "".join(page.lifeline_headers(view))
     steps = "".join(page.step_items(view))
     end = f'<p class="end bad">{escape(view.end)}</p>'
-    rows = f'<div class="rows">{drawing.svg()}<ol>{steps}</ol>{end}</div>'
+    rows = f'<div class="rows">{fitted.svg()}<ol>{steps}</ol>{end}</div>'
     markup = f'<div class="heads">{heads}</div>{rows}'
     # User text is escaped, so this finds only tags.
     markup = markup.replace("<button ", "<button disabled ")
@@ -193,9 +197,10 @@ def pseudocode(cause: Row) -> str:
     cited = parse_citations(cause["cause_lines"] or ())
     if not cited:
         return ""
-    parts = [f"<summary>Pseudocode that the trace runs: {escape(describe(cited))}</summary>"]
+    title = f"Pseudocode that the trace runs: {describe(cited)}"
     if cause["protocol"] not in KNOWN_PROTOCOLS:
-        parts.append('<p class="over">These are the original lines; the variant replaces some.</p>')
+        title += " (the variant's own functions are not listed)"
+    parts = [f"<summary>{escape(title)}</summary>"]
     for lines in cited:
         listing = "\n".join(transcription(lines))
         parts.append(

@@ -2,14 +2,15 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from itertools import groupby
+from typing import TypeVar
 
 from roamcheck.checker.core.networks.assumptions import in_words
 from roamcheck.checker.core.support.html import escape
 from roamcheck.checker.core.support.text import plural
 from roamcheck.checker.pubsub.coverage.line_tags import describe, parse_citations
-from roamcheck.checker.sweeps.report import overview, probabilities
+from roamcheck.checker.sweeps.report import changes, overview, probabilities
 from roamcheck.checker.sweeps.report.overview import Counts, Row
 from roamcheck.checker.sweeps.report.tables import MAX_ERRORS
 from roamcheck.spec.properties import PROPERTIES
@@ -17,7 +18,9 @@ from roamcheck.spec.properties import PROPERTIES
 from .chart import MARKERS
 from .page import ASSETS, stylesheet
 from .sweep_causes import render_causes
+from .sweep_changes import ChangeRows
 
+T = TypeVar("T")
 MAX_COLUMNS = 100
 MAX_ROWS = 500
 VISIBLE_ROWS = 8  # the others of a long table are folded
@@ -26,15 +29,15 @@ OUTCOMES = {"violated": "violated", "errors": "error", "undecided": "undecided",
 
 
 def render_sweep(location: str, summary: Row, texts: Mapping[str, str], model: str | None) -> str:
-    """Return the page. `texts` has the shortest trace by cause. `model` is a network's file."""
+    """Return the page. `texts` has each trace by its name. `model` is the user's file."""
     if "probabilities" in summary:
         bars = ""
         sections = {"Probabilities": probability_tables(summary), "Errors": errors(summary)}
     else:
         bars = outcome_bars(summary)
         sections = {
+            "Fixed and broken": comparison(summary, texts, model),
             "Verdicts": heat_map(summary),
-            "Fixed and broken": comparison(summary),
             "Combinations": combinations(summary),
             "Errors": errors(summary),
             "Causes": causes(summary, texts, model),
@@ -81,13 +84,18 @@ def table(columns: Sequence[str], rows: Sequence[Sequence[str]]) -> str:
         body = "".join(f"<tr>{''.join(f'<td>{cell}</td>' for cell in row)}</tr>" for row in some)
         return f'<div class="scroll"><table class="list"><tr>{head}</tr>{body}</table></div>'
 
-    if len(rows) <= VISIBLE_ROWS + 2:
-        return part(rows)
-    rest = part(rows[VISIBLE_ROWS:MAX_ROWS])
-    if len(rows) > MAX_ROWS:
-        rest += note(f"And {len(rows) - MAX_ROWS:,} more; --json has all.")
-    label = f"{len(rows) - VISIBLE_ROWS:,} more"
-    return f"{part(rows[:VISIBLE_ROWS])}<details><summary>{label}</summary>{rest}</details>"
+    return folded(rows[:MAX_ROWS], len(rows), part)
+
+
+def folded(rows: Sequence[T], total: int, render: Callable[[Sequence[T]], str]) -> str:
+    """Render the first `rows` of `total`, all but a few of them behind a fold."""
+    if total <= VISIBLE_ROWS + 2:
+        return render(rows)
+    rest = render(rows[VISIBLE_ROWS:])
+    if total > len(rows):
+        rest += note(f"And {total - len(rows):,} more; --json has all.")
+    label = f"{total - VISIBLE_ROWS:,} more"
+    return f"{render(rows[:VISIBLE_ROWS])}<details><summary>{label}</summary>{rest}</details>"
 
 
 def text_table(columns: Sequence[str], rows: Iterable[Sequence[str]]) -> str:
@@ -126,7 +134,7 @@ def heat_map(summary: Row) -> str:
         rows.append(f"<tr><td></td>{''.join(f'<th>{text}</th>' for text in settings)}</tr>")
 
     def is_required(name: str) -> bool:
-        return is_network or name not in PROPERTIES or PROPERTIES[name].required
+        return is_network or overview.is_required(summary["asked"], name)
 
     def urgency(name: str) -> tuple[bool, bool]:
         is_violated = any(cells[name].violated for cells in groups.values())
@@ -160,25 +168,31 @@ def heat_cell(counts: Counts) -> str:
     return f'<td class="{counts.status.replace(" ", "-")}"{style}>{first}{rest}</td>'
 
 
-def comparison(summary: Row) -> str:
-    compared = summary["comparison"]
-    if not compared:
+def comparison(summary: Row, texts: Mapping[str, str], model: str | None) -> str:
+    if not summary["comparison"]:
         return ""
-    titles = overview.change_titles(compared) | {"both_violate": "violated by both"}
-    parts = [note("Only configurations that differ in nothing but the protocol are compared.")]
-    for change, title in titles.items():
-        changes = overview.changes_by_configuration(summary, change)
-        count = plural(len(changes), "configuration") if changes else "nothing"
+    parts = [
+        note(
+            "Only configurations that differ in nothing but the protocol are compared. Open a fixed"
+            " or broken one to see its shortest trace."
+        )
+    ]
+    rows = ChangeRows(summary["changes"], texts, model)
+    for change, is_required, title, entries in changes.change_lists(summary):
+        count = plural(len(entries), "configuration") if entries else "nothing"
         heading = escape(f"{title[0].upper()}{title[1:]}: {count}")
-        rows = [(scenario, setting, ", ".join(names)) for scenario, setting, names in changes]
-        if any(setting for _, setting, _ in rows):
-            listing = text_table(["scenario", "settings", "properties"], rows)
+        if change in changes.VIOLATORS:
+            explained = changes.explanations(summary, change)
+            items = [rows.render(entry, explained.get(entry.key)) for entry in entries[:MAX_ROWS]]
+            listing = folded(items, len(entries), "".join)
         else:
-            listing = text_table(["scenario", "properties"], [row[::2] for row in rows])
-        if change in ("broken", "fixed"):
-            parts.append(f'<h3 class="{change if changes else ""}">{heading}</h3>')
-            parts.append(listing if changes else "")
-        elif changes:
+            cells = ((entry.name, entry.properties) for entry in entries)
+            listing = text_table(["configuration", "properties"], cells)
+        if is_required and change == "both_violate":
+            heading += f". {changes.overlap_sentence(summary['comparison'])}".removesuffix(". ")
+        if is_required and change in changes.VIOLATORS:
+            parts.append(f'<h3 class="{change if entries else ""}">{heading}</h3>{listing}')
+        elif entries:
             parts.append(f'<details class="other"><summary>{heading}</summary>{listing}</details>')
     return "".join(parts)
 

@@ -44,9 +44,10 @@ def test_errors_fail_the_target_but_violations_do_not(tmp_path, code, failed, su
 
 
 def test_a_variant_takes_the_place_of_the_repair(tmp_path):
-    _, (_, sweep, _) = make_sweep(tmp_path, "PROTOCOL=my variant.py")
+    _, (_, sweep, report) = make_sweep(tmp_path, "PROTOCOL=my variant.py")
     protocols = [sweep[k + 1] for k, word in enumerate(sweep) if word == "--protocol"]
     assert protocols == ["mft-pubsub", "my variant.py"]
+    assert report[report.index("--model") + 1] == "my variant.py"
 
 
 @pytest.mark.integration

@@ -33,6 +33,7 @@ from roamcheck.spec.readings import SINCE_TIMESTAMP
 from roamcheck.spec.state import Broker, Publisher, Subscriber
 
 from .changes import diff_states, format_slot
+from .scenario import MOVES
 
 RECURRING_STATE = {
     properties.RECURRING_QUIESCENT: "this state",
@@ -214,16 +215,8 @@ def headline(step: TraceStep) -> str:
             if action == "delay":
                 return f"{beat} from {source} to {target} is delayed"
             return f"the radio loses {beat} from {source} to {target}"
-        case "link-up":
-            return f"the link {arguments['link']} comes up"
         case "turn":
             return f"the heartbeat of the new leader reaches {actor}, which reverses its next hop"
-        case "publish":
-            return f"{actor} publishes {arguments['event']}"
-        case "subscribe":
-            return f"{actor} subscribes to {arguments['filter']}"
-        case "unsubscribe":
-            return f"{actor} unsubscribes from {arguments['filter']}"
         case "attach":
             # A detached subscriber's `broker` is the one that it was last attached to.
             was_there = any(
@@ -231,17 +224,10 @@ def headline(step: TraceStep) -> str:
                 and (value.me, value.broker) == (actor, arguments["to"])
                 for value in step.before
             )
-            return f"{actor} {'resumes at' if was_there else 'attaches to'} {target}"
-        case "detach":
-            return f"{actor} detaches"
-        case "link-down":
-            return f"the link {arguments['link']} goes down"
-        case "migrate":
-            return f"{actor} migrates to {target}"
-        case "merge":
-            return f"{actor} joins {target}, and two components merge"
-        case "crash":
-            return f"{actor} crashes ({arguments['state']})"
+            if was_there:
+                return f"{actor} resumes at {target}"
+    if step.step.action in MOVES:
+        return MOVES[step.step.action].format_map(arguments | {"actor": actor})
     return str(step.step)
 
 

@@ -8,7 +8,9 @@ from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
 from roamcheck.checker.sweeps.schema import Row
 
 from . import queries
+from .overview import configuration_key, is_required
 from .sql import select
+from .tables import TraceKey
 
 # By the status under the first and under the second protocol.
 CHANGES = {
@@ -23,30 +25,34 @@ CHANGES = {
 ALIKE_COLUMNS = queries.ALIKE.split(", ")
 
 
-def compare_protocols(database: Connection) -> Row | None:
-    """Return the violations of either protocol by kind of change, or None if nothing is alike."""
+def compare_protocols(
+    database: Connection, asked: Row
+) -> tuple[Row | None, dict[tuple[str, ...], TraceKey]]:
+    """Return the violations of either protocol by kind of change, or None if nothing is alike.
+
+    The second result has the trace of each violation, by configuration and property.
+    """
     sides = select(database, queries.SIDES)
     if len(sides) != 2:
-        return None
+        return None, {}
     rows = select(database, queries.PAIRED_VIOLATIONS)
-    exceptions = {configuration(row): row for row in rows if row["property"] == NO_EXCEPTION}
+    exceptions = {configuration_key(row): row for row in rows if row["property"] == NO_EXCEPTION}
     changes: dict[str, list[Row]] = {change: [] for change in CHANGES.values()}
     for row in rows:
-        exception = exceptions.get(configuration(row))
+        exception = exceptions.get(configuration_key(row))
         change = CHANGES[status(row, "first", exception), status(row, "second", exception)]
-        changes[change].append({name: row[name] for name in (*ALIKE_COLUMNS, "property", "length")})
+        entry = {name: row[name] for name in (*ALIKE_COLUMNS, "property", "length")}
+        changes[change].append(entry | {"required": is_required(asked, row["property"])})
     first, second = sides
-    return {
+    comparison = {
         "first": first["protocol"],
         "second": second["protocol"],
         "pairs": first["pairs"],
         "incomplete": first["incomplete"],
         **changes,
     }
-
-
-def configuration(row: Row) -> tuple[str, ...]:
-    return tuple(row[name] for name in ALIKE_COLUMNS)
+    traces = {(*configuration_key(row), row["property"]): TraceKey.of(row) for row in rows}
+    return comparison, traces
 
 
 def status(row: Row, side: str, exception: Row | None) -> str:

@@ -159,52 +159,31 @@ def outcome_sentence(name: str, counts: Counter[str]) -> str:
 
 
 def comparison_sentence(comparison: Row) -> str:
-    def count(change: str) -> str:
-        configurations = {configuration_key(row) for row in comparison[change]}
-        return f"{len(configurations):,}"
-
+    fixed = required_configurations(comparison, "fixed")
+    broken = required_configurations(comparison, "broken")
     sentence = (
-        f"Compared with {comparison['first']}, {comparison['second']} fixes a property in"
-        f" {count('fixed')} of {plural(comparison['pairs'], 'configuration')} and breaks one in"
-        f" {count('broken')}"
+        f"Compared with {comparison['first']}, {comparison['second']} fixes a required property in"
+        f" {len(fixed):,} of {plural(comparison['pairs'], 'configuration')} and breaks one in"
+        f" {len(broken):,}"
     )
     if incomplete := comparison["incomplete"]:
         return f"{sentence}; {incomplete:,} could not be compared in full."
     return f"{sentence}."
 
 
+def required_configurations(comparison: Row, change: str) -> set[tuple[str, ...]]:
+    """Return the configurations in which a required property has this change."""
+    return {configuration_key(row) for row in comparison[change] if row["required"]}
+
+
 def configuration_key(row: Row) -> tuple[str, ...]:
     return tuple(row[name] for name in ("scenario", "place", *SETTINGS))
 
 
-def change_titles(comparison: Row) -> dict[str, str]:
-    """Return the title of each list of differences, the most urgent first."""
-    first = comparison["first"]
-    second = comparison["second"]
-    return {
-        "broken": f"broken by {second}",
-        "fixed": f"fixed by {second}",
-        "first_undecided": f"violated by {second}, undecided for {first}",
-        "second_undecided": f"violated by {first}, undecided for {second}",
-        "first_not_applicable": f"violated by {second}, not applicable to {first}",
-    }
-
-
-def changes_by_configuration(summary: Row, change: str) -> list[tuple[str, str, list[str]]]:
-    """Return the scenario, the settings and the properties of each configuration with `change`."""
-    names = varied_settings(summary)
-    rows: dict[tuple[str, ...], list[Row]] = {}
-    for row in summary["comparison"][change]:
-        rows.setdefault(configuration_key(row), []).append(row)
-    changes = [
-        (
-            alike[0]["scenario"],
-            ", ".join(setting_text(name, alike[0][name]) for name in names),
-            ordered_properties(alike),
-        )
-        for alike in rows.values()
-    ]
-    return sorted(changes, key=lambda item: natural_order(item[0]))
+def is_required(asked: Row, name: str) -> bool:
+    """Return whether a scenario's property decides its outcome. One that was asked for does."""
+    is_selected = name in (asked.get("properties") or ())
+    return is_selected or name not in PROPERTIES or PROPERTIES[name].required
 
 
 # ---- the heat map --------------------------------------------------------------------------------
@@ -454,5 +433,6 @@ def replay_command(cause: Row) -> str:
         # "place" is where the model is defined. For one from a notebook, it is just its name.
         command += ["--model", "FILE.py" if cause["place"] == cause["network"] else cause["place"]]
     elif "+" in cause["protocol"]:  # a variant, by default named after its file
-        command += ["--protocol", cause["protocol"].partition("+")[2] + ".py"]
+        file = cause["variant"] or cause["protocol"].partition("+")[2] + ".py"
+        command += ["--protocol", file]
     return shlex.join(command)

@@ -90,14 +90,17 @@ SIDES = f"""
                                OR second_ending IN ('incomplete', 'error')) AS incomplete
     FROM ({PAIRED}) AS sides
     GROUP BY side, side_protocol ORDER BY side, side_protocol"""
-# Both verdicts, for each pair and each property that at least one of the two violates.
+# Both verdicts, for each pair and each property that at least one of the two violates. If only
+# one does, "number" and "seed" name the job with its shortest trace.
 PAIRED_VIOLATIONS = f"""
     SELECT {ALIKE}, property, first_ending, second_ending,
            max(CASE WHEN side = 1 THEN verdict END) AS first_verdict,
            max(CASE WHEN side = 2 THEN verdict END) AS second_verdict,
-           min(length) AS length
+           min(length) AS length,
+           min(number) FILTER (WHERE verdict = 'violated') AS number,
+           min(seed) FILTER (WHERE verdict = 'violated') AS seed
     FROM ({PAIRED}) AS sides
-    JOIN (SELECT number, property, verdict, length FROM ({BEST_VERDICTS}) AS best) AS found
+    JOIN (SELECT number, seed, property, verdict, length FROM ({BEST_VERDICTS})) AS found
       ON number = paired
     GROUP BY {ALIKE}, property, first_ending, second_ending
     HAVING count(*) FILTER (WHERE verdict = 'violated') > 0 ORDER BY {ALIKE}, property"""

@@ -7,11 +7,12 @@ from sqlite3 import Connection
 from typing import Any
 
 from roamcheck.checker.core.storage.filenames import safe_stem
+from roamcheck.checker.pubsub.variants.variant import is_variant_file
 from roamcheck.checker.sweeps.schema import Row
 from roamcheck.checker.sweeps.storage import LocalStore, Store
 from roamcheck.checker.sweeps.sweep import NETWORK, PROBABILITY, SCENARIOS
 
-from . import probabilities, queries
+from . import changes, probabilities, queries
 from .batches import JobBatches
 from .comparison import compare_protocols
 from .migration import sweep_manifest
@@ -43,14 +44,14 @@ def summarize(
     printed_lines: Callable[[str], Collection[str]],
     on_progress: Callable[[str], None] = lambda _: None,
 ) -> dict[str, Any]:
-    """Return every section of the report. A cause holds the text of its shortest trace.
+    """Return every section of the report. A cause or change holds the text of its trace.
 
     `printed_lines` returns the pseudocode lines of a protocol, or none if they are unknown.
     Raises FileError, EngineSetupError, SparkJobError, KeyboardInterrupt.
     """
     manifest = sweep_manifest(store)
     sections = section_queries(manifest["kind"])
-    results: dict[str, list[Row]] = {"rates": [], "causes": []}  # probabilities have neither
+    results: dict[str, list[Row]] = {"rates": [], "causes": [], "changes": []}  # if they apply
     with temporary_database() as database:
         reader = open_reader(store, database, on_progress)
         load(database, reader.tables())
@@ -60,13 +61,12 @@ def summarize(
         comparison = None
         if len({row.get("protocol") for row in results.get("outcomes", ())} - {None}) == 2:
             on_progress("comparing the protocols")
-            comparison = compare_protocols(database)
+            comparison, keys = compare_protocols(database, manifest["asked"])
+        if comparison is not None:
+            known = {**results, "asked": manifest["asked"], "comparison": comparison}
+            results["changes"] = changes.choose_traces(known, keys)
         on_progress("reading the shortest traces")
-        wanted = {*map(TraceKey.of, results["causes"])}
-        violations = reader.traces(wanted) if wanted else {}
-    for cause in results["causes"]:
-        violation = violations[TraceKey.of(cause)]
-        cause |= {name: violation[name] for name in ("job", *TRACE_FIELDS)}
+        add_traces(results, reader, variant_file(manifest["asked"]))
     if manifest["kind"] == PROBABILITY:
         results["probabilities"] = probabilities.configurations(store)
     results["rates"] = [*map(with_rate, results["rates"])]
@@ -86,6 +86,28 @@ def summarize(
         "comparison": comparison,
     }
     return {**summary, "result": result_sentences(summary)}
+
+
+def add_traces(results: dict[str, list[Row]], reader: Reader, variant: str | None) -> None:
+    """Complete each cause and change with its trace. Drop a change for which none was stored."""
+    rows = [*results["causes"], *results["changes"]]
+    violations = reader.traces({*map(TraceKey.of, rows)}) if rows else {}
+    for row in rows:
+        if violation := violations.get(TraceKey.of(row)):
+            row |= {name: violation[name] for name in ("job", *TRACE_FIELDS)}
+        if "+" in row.get("protocol", ""):
+            row["variant"] = variant
+    results["changes"] = [
+        row | {"description": changes.description(row["trace"])}
+        for row in results["changes"]
+        if "trace" in row
+    ]
+
+
+def variant_file(asked: Row) -> str | None:
+    """Return the file of the sweep's variant as the user named it, if there is exactly one."""
+    files = [name for name in map(str, asked.get("protocols") or ()) if is_variant_file(name)]
+    return files[0] if len(files) == 1 else None
 
 
 def open_reader(store: Store, database: Connection, on_progress: Callable[[str], None]) -> Reader:
@@ -133,6 +155,9 @@ def coverage(covered: list[Row], printed_lines: Callable[[str], Collection[str]]
 
 
 def trace_name(cause: Row) -> str:
-    """Return the file name for the shortest trace of a cause."""
+    """Return the path of the trace of a cause or change, within the folder of traces."""
+    if "change" in cause:
+        stem = safe_stem(f"{cause['number']}.{cause['scenario']}.{cause['property']}")
+        return f"{cause['change']}/{stem}.jsonl"
     model = cause.get("protocol") or cause.get("network")
     return safe_stem(f"{model}.{cause['property']}.{cause['cause']}") + ".jsonl"

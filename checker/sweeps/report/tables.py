@@ -33,7 +33,7 @@ JOB_COLUMNS = (
     *("error", "seconds", "fault_model", "loss", "passes_strict"),
 )
 # What `Reader.traces` returns of a violation, besides its "job".
-TRACE_FIELDS = ("conjunct", "cause_lines", "trace")
+TRACE_FIELDS = ("cause", "conjunct", "cause_lines", "trace")
 
 
 class Tally(NamedTuple):

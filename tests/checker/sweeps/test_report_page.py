@@ -3,16 +3,18 @@
 from __future__ import annotations
 
 import re
+import shlex
 import shutil
 import sys
 
 import pytest
 
 from roamcheck.app.figures import plot_verdicts
-from roamcheck.app.pages import sweep_causes
+from roamcheck.app.pages import sweep_causes, sweep_changes
 from roamcheck.checker.core.verdicts.exit_code import ExitCode
 from roamcheck.checker.sweeps.parquet import to_table
 from roamcheck.checker.sweeps.report.overview import Counts, heat_map
+from roamcheck.checker.sweeps.report.summary import trace_name
 from roamcheck.checker.sweeps.rows import error_columns
 from roamcheck.checker.sweeps.storage import LocalStore
 from support.commands import roamcheck
@@ -100,10 +102,15 @@ def test_page_is_self_contained_and_quotes_the_pseudocode(pair, tmp_path, monkey
     for name in ("matplotlib", "pyspark"):
         monkeypatch.setitem(sys.modules, name, None)
     stdout, page = page_of(pair, tmp_path)
-    assert stdout.startswith(f"Compared with {PUBLISHED}, {REPAIRED} fixes a property in 1 of 1")
+    assert stdout.startswith(
+        f"Compared with {PUBLISHED}, {REPAIRED} fixes a required property in 1 of"
+    )
     assert f"Fixed by {REPAIRED}: 1 configuration" in page
     assert re.search(r"23–24 +elif is_closer\(i, s, h, h_j, rules\):", page)
-    assert page.count('class="chart"') == len(report_json(pair)["causes"])
+    assert page.count('class="chart"') == len(report_json(pair)["causes"]) + 1
+    moves = "Moves: b3 migrates to b5, then p1 publishes e1 once the network is quiet."
+    assert moves in page
+    assert moves in " ".join(stdout.split())
     assert not re.search(r'<script|src=|href="(?!#|data:)|url\((?!#)', page)
 
 
@@ -111,9 +118,32 @@ def test_page_lists_the_causes_that_it_has_no_room_to_draw(pair, monkeypatch):
     monkeypatch.setattr(sweep_causes, "MAX_DRAWN_CAUSES", 2)
     monkeypatch.setattr(sweep_causes, "MAX_LISTED_CAUSES", 5)
     cause = report_json(pair)["causes"][0]
-    markup = sweep_causes.render_causes([cause] * 9, {cause["cause"]: "damaged"}, None)
+    markup = sweep_causes.render_causes([cause] * 9, {trace_name(cause): "damaged"}, None)
     assert (markup.count("could not be replayed"), markup.count("cause listed")) == (2, 3)
     assert "And 4 more" in markup
+
+
+def test_change_without_room_links_to_a_trace_with_its_cause(pair, tmp_path, monkeypatch):
+    monkeypatch.setattr(sweep_changes, "MAX_DRAWN_CHARACTERS", 1)
+    store = LocalStore(edited(pair, tmp_path, lambda row: row))
+    copies = [
+        row | {"job": f"{row['job']}2", "number": row["number"] + 2, "scenario": "copy"}
+        for row in store.rows()
+    ]
+    store.append(to_table(copies, store.schema))
+    _, page = page_of(store.path, tmp_path)
+    (target,) = re.findall(r'href="#(c\d+)"', page)
+    assert re.findall(r'id="(c\d+)"', page) == [target]
+
+
+def test_property_that_is_not_required_is_counted_apart(pair, tmp_path):
+    def violate(row):
+        verdict = {"property": "hop-count-exact", "verdict": "violated", "length": 1}
+        return row | {"outcome": "holds", "verdicts": [verdict], "traces": []}
+
+    _, page = page_of(edited(pair, tmp_path, violate), tmp_path)
+    assert "Violated by both:" not in page
+    assert "Violated by both, only in properties that are not required: 1 conf" in page
 
 
 @pytest.mark.parametrize("has_verdicts", [False, True])
@@ -189,7 +219,9 @@ def test_page_of_a_variant_draws_its_traces_only_if_it_is_named(tmp_path):
     assert f"broken by {PUBLISHED}+" in stdout
     assert "pass --model" in page
     _, page = page_of(folder, tmp_path, "--model", mine)
-    assert page.count('class="chart"') == len(report_json(folder)["causes"])
+    assert page.count('class="chart"') == len(report_json(folder)["causes"]) + 1
+    command = shlex.split(re.search("roamcheck (replay traces/broken/.*)", stdout)[1])
+    assert roamcheck(*command, cwd=tmp_path).returncode == 0
 
 
 def test_cell_names_everything_that_does_not_hold():

@@ -51,6 +51,8 @@ def render_sweep(location: str, summary: Row, texts: Mapping[str, str], model: s
         for n, (title, markup) in enumerate(shown)
     )
     headline, *others = summary["result"]
+    sentences = "".join(f"<p>{escape(text)}</p>" for text in others)
+    sentences = sentences.replace("--strict", '<span class="flag">--strict</span>')
     style = stylesheet() + (ASSETS / "sweep_page.css").read_text(encoding="utf-8")
     return (
         '<!doctype html>\n<html lang="en"><meta charset="utf-8">'
@@ -59,7 +61,7 @@ def render_sweep(location: str, summary: Row, texts: Mapping[str, str], model: s
         f"<style>{style}</style>"
         f'<svg width="0" height="0" style="position:absolute"><defs>{MARKERS}</defs></svg>'
         f'<article><p class="over">{escape(effort(location, summary))}</p>'
-        f"<h1>{escape(headline)}</h1>{''.join(f'<p>{escape(text)}</p>' for text in others)}"
+        f"<h1>{escape(headline)}</h1>{sentences}"
         f"{bars}<nav>{links}</nav>{body}</article></html>\n"
     )
 

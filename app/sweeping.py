@@ -6,6 +6,7 @@ import os
 from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import asdict, replace
+from itertools import islice
 from typing import TYPE_CHECKING, Any
 
 from roamcheck.checker import loader
@@ -17,11 +18,13 @@ from roamcheck.checker.core.system.system import System
 from roamcheck.checker.pubsub.variants.variant import Variant, resolve
 from roamcheck.checker.sweeps.cluster_stores import CachedStore
 from roamcheck.checker.sweeps.grid import as_axis, expand_values, from_numpy
+from roamcheck.checker.sweeps.jobs import signature
 from roamcheck.checker.sweeps.networks import plan_network
 from roamcheck.checker.sweeps.pipeline import ProgressCallback
 from roamcheck.checker.sweeps.rows import JobLimits
 from roamcheck.checker.sweeps.scenarios.jobs import Axes, Source, parse_radio, plan_scenarios
 from roamcheck.checker.sweeps.scenarios.sources import load_sources
+from roamcheck.checker.sweeps.seeds import MAX_LISTED_SEEDS, Seeds, seed_ranges, validate_seeds
 from roamcheck.checker.sweeps.storage import open_store
 from roamcheck.checker.sweeps.sweep import Plan, run_sweep
 from roamcheck.model.scenario import ASSUMPTIONS, WORLDS, Scenario
@@ -32,6 +35,7 @@ if TYPE_CHECKING:
     from roamcheck.checker.sweeps.frames import DataFrame, SparkSession
 
 DEFAULT_SEEDS = range(3)  # of `roamcheck.sweep`
+MAX_RECORDED_SEEDS = 1_000
 # By parameter of a scenario: its field of Axes, and its values.
 SCENARIO_AXES: dict[str, tuple[str, Iterable[str]]] = {
     "readings": ("readings", NAMED_SETS),
@@ -41,14 +45,27 @@ SCENARIO_AXES: dict[str, tuple[str, Iterable[str]]] = {
 }
 
 
-def as_seeds(seeds: int | Iterable[int]) -> range | tuple[int, ...]:
+def as_seeds(seeds: int | Iterable[int]) -> Seeds:
     """Return the seeds that a collection lists, or the first `seeds` if it is a number."""
     if isinstance(seeds, range):
         return seeds
     if isinstance(seeds, Iterable):
-        return tuple(map(from_numpy, seeds))
+        # One too many is enough to be refused.
+        return tuple(map(from_numpy, islice(seeds, MAX_LISTED_SEEDS + 1)))
     require_integer("seeds", seeds, 0)
     return range(seeds or 0)
+
+
+def describe_seeds(seeds: Seeds) -> dict[str, object]:
+    """Return the manifest's entries for the seeds: a list, or for many what the command records."""
+    validate_seeds(seeds)
+    if len(seeds) <= MAX_RECORDED_SEEDS:
+        return {"seeds": [*seeds]}
+    ranges = seed_ranges(seeds)
+    entries: dict[str, object] = {"seeds": sum(map(len, ranges)), "seed": ranges[0].start}
+    if len(ranges) > 1:
+        entries["checksum of the seeds"] = signature(*map(str, ranges))
+    return entries
 
 
 def make_plan(
@@ -89,7 +106,8 @@ def make_plan(
     sources = (source for item in targets for source in scenario_sources(item))
     # Recorded with the results.
     names = tuple(p.name if isinstance(p, Variant) else p for p in axes.protocols)
-    asked = {**asdict(replace(axes, protocols=names)), **asdict(limits), "seeds": [*limits.seeds]}
+    asked = asdict(replace(axes, protocols=names)) | asdict(replace(limits, seeds=()))
+    asked |= describe_seeds(limits.seeds)
     return plan_scenarios(sources, axes, limits, asked).at_losses(losses)
 
 
@@ -152,4 +170,4 @@ def sweep_to_frame(
             return cache.merge()
         finally:
             with suppress(FileError):  # the session may have failed
-                cache.release()  # drops the cached parts, but not the merged result
+                cache.release()  # drops the cached waves, but not the merged result

@@ -9,8 +9,9 @@ from roamcheck.app import report
 from roamcheck.checker.core.results.result import NOT_STRICT, display_status
 from roamcheck.checker.core.verdicts.exit_code import ExitCode, worst
 from roamcheck.checker.sweeps.report import probabilities
+from roamcheck.checker.sweeps.results import json_results
 from roamcheck.checker.sweeps.store import Store
-from roamcheck.checker.sweeps.sweep import Plan, json_results
+from roamcheck.checker.sweeps.sweep import Plan
 
 from .sweep_tables import print_fault_models, print_probabilities, print_text
 
@@ -34,7 +35,7 @@ def print_grid(target: str, plan: Plan, store: Store, lines: report.JsonLines) -
     for record in json_results(store, plan.jobs):
         lines.add(record)
         codes.add(ExitCode(record["exit_code"]))
-        searches += len(record["searches"])
+        searches += len(record["searches"]) + sum(record.get("searches_omitted", {}).values())
         values = [record["set"][name] for name in first_point]
         if world:
             values.append(record["world"])

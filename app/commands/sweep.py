@@ -52,10 +52,11 @@ from .papers.options import (
 )
 
 if TYPE_CHECKING:
+    from roamcheck.checker.sweeps.results import Outcomes
     from roamcheck.checker.sweeps.rows import JobLimits
     from roamcheck.checker.sweeps.scenarios.jobs import Axes, Source
     from roamcheck.checker.sweeps.store import Store
-    from roamcheck.checker.sweeps.sweep import Outcomes, Plan
+    from roamcheck.checker.sweeps.sweep import Plan
 
 ENUMERATION_BOUNDS = (*SIZES, "kinds", "leaders", "unordered", "where", "at_most")
 GENERATION_BOUNDS = (*SIZES, "overlay", "kinds", "unordered")
@@ -354,7 +355,7 @@ def print_totals(
     `total` has the first keys of the JSON record: "out" (the output folder), "questions" (the
     number of configurations) and "complete".
     """
-    from roamcheck.checker.sweeps.sweep import count_outcomes
+    from roamcheck.checker.sweeps.results import count_outcomes
 
     counts = count_outcomes(store)
     lines.add({**total, **counts.to_json(), "seconds": round(seconds, 3)})
@@ -387,4 +388,6 @@ def print_outcomes(out: str, counts: Outcomes, configurations: int, seconds: flo
     # Put the origin before each error, unless the message already starts with it.
     for origin, error in [*counts.rejected, *counts.failed]:
         report.warn(f"error: {error if error.startswith(origin) else f'{origin}: {error}'}")
+    if counts.failed_omitted:
+        report.warn(f"error: {counts.failed_omitted:,} more random searches failed")
     report.say(f"results are in {out}; summarize them with: roamcheck report {out}")

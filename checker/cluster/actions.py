@@ -1,18 +1,21 @@
 """Run Spark actions with progress and cancellation, on classic and Spark Connect sessions.
 
 An action blocks its thread until the job ends. So it runs in a thread of its own, while the caller
-polls for progress and Ctrl-C. Its jobs carry a unique group or tag, so cancelling them spares any
-other work on the same session.
+polls for progress and Ctrl-C. Its jobs carry a unique tag, so cancelling them spares any other work
+on the same session. They also inherit the caller's job group, description and tags, so the caller
+can cancel them like any others.
 """
 
 from __future__ import annotations
 
 import threading
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Collection, Iterator
+from concurrent.futures import Future
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass
+from functools import partial
 from time import monotonic, sleep
-from typing import Any, TypeVar
+from typing import Any, Generic, TypeVar
 from uuid import uuid4
 
 from roamcheck.checker.core.support.interrupts import check_interrupt, defer_interrupts
@@ -28,6 +31,8 @@ CANCEL_TIMEOUT = 15  # seconds
 EXECUTOR_TIMEOUT = 300  # seconds until the first executor must have registered
 SETTLE_SECONDS = 1.5  # without a new executor, after which the cluster counts as complete
 PROBE_ROWS = 100_000  # more than any cluster has cores
+# The local properties of an action's thread, unless the caller has set them.
+DEFAULT_PROPERTIES = {"spark.job.description": "roamcheck", "spark.job.interruptOnCancel": "true"}
 
 
 @dataclass(frozen=True)
@@ -47,7 +52,7 @@ class ClassicJobs:
 
     def __init__(self, session: Any) -> None:
         self.session = session
-        self.group = f"roamcheck-{uuid4().hex}"
+        self.tag = f"roamcheck-{uuid4().hex}"
 
     def new_thread(self, target: Callable[[], None]) -> threading.Thread:
         """Return an unstarted thread that inherits the caller's Spark local properties."""
@@ -57,15 +62,21 @@ class ClassicJobs:
 
     @contextmanager
     def track(self) -> Iterator[None]:
-        """Put the current thread's jobs into this group."""
-        self.session.sparkContext.setJobGroup(self.group, "roamcheck", interruptOnCancel=True)
+        """Tag the current thread's jobs."""
+        context = self.session.sparkContext
+        context.addJobTag(self.tag)
+        for name, value in DEFAULT_PROPERTIES.items():
+            if context.getLocalProperty(name) is None:
+                context.setLocalProperty(name, value)
         yield
 
     def progress(self) -> TaskProgress:
-        """Return the task counts, summed over the stages of this group's jobs."""
-        tracker = self.session.sparkContext.statusTracker()
+        """Return the task counts, summed over the stages of the tagged jobs."""
+        context = self.session.sparkContext
+        tracker = context.statusTracker()
+        job_ids = context._jsc.sc().statusTracker().getJobIdsForTag(self.tag)  # not in PySpark
         # The tracker returns None for a job or stage that it has no record of.
-        jobs = filter(None, map(tracker.getJobInfo, tracker.getJobIdsForGroup(self.group)))
+        jobs = filter(None, map(tracker.getJobInfo, job_ids))
         stage_ids = {stage_id for job in jobs for stage_id in job.stageIds}
         stages = list(filter(None, map(tracker.getStageInfo, stage_ids)))
         return TaskProgress(
@@ -76,7 +87,7 @@ class ClassicJobs:
         )
 
     def cancel(self) -> None:
-        self.session.sparkContext.cancelJobGroup(self.group)
+        self.session.sparkContext.cancelJobsWithTag(self.tag)
 
 
 class ConnectJobs:
@@ -88,6 +99,8 @@ class ConnectJobs:
         self.latest = TaskProgress()
 
     def new_thread(self, target: Callable[[], None]) -> threading.Thread:
+        """Return an unstarted thread, and note the caller's tags for it."""
+        self.inherited_tags = {*self.session.getTags()}
         return threading.Thread(target=target, daemon=True)
 
     @contextmanager
@@ -102,7 +115,8 @@ class ConnectJobs:
                 total = sum(stage.num_tasks for stage in stages)
                 self.latest = TaskProgress(done=done, total=total, running=inflight_tasks)
 
-        self.session.addTag(self.tag)  # tags are thread-local
+        for tag in {self.tag, *self.inherited_tags}:
+            self.session.addTag(tag)  # tags are thread-local
         self.session.registerProgressHandler(record)
         try:
             yield
@@ -116,6 +130,55 @@ class ConnectJobs:
         self.session.interruptTag(self.tag)
 
 
+class Action(Generic[T]):
+    """A Spark action that runs in a thread of its own. Start it while interrupts are deferred."""
+
+    def __init__(
+        self, session: Any, action: Callable[[], T], on_end: Callable[[], None] = lambda: None
+    ) -> None:
+        self.jobs = ConnectJobs(session) if is_connect(session) else ClassicJobs(session)
+        self.future: Future[T] = Future()
+        self.future.add_done_callback(lambda _: on_end())
+        self.latest = TaskProgress()
+        with spark_errors():
+            self.thread = self.jobs.new_thread(partial(self.run, action))
+            self.thread.start()
+
+    def run(self, action: Callable[[], T]) -> None:
+        try:
+            with self.jobs.track():
+                result = action()
+        except BaseException as error:  # raised by `result`, in the calling thread
+            self.future.set_exception(error)
+        else:
+            self.future.set_result(result)
+
+    @property
+    def has_ended(self) -> bool:
+        return self.future.done()
+
+    def progress(self) -> TaskProgress:
+        with suppress(Exception):  # if the JVM has exited, the thread reports it
+            self.latest = self.jobs.progress()
+        return self.latest
+
+    def result(self) -> T:
+        """Wait for the action's result. Raises EngineSetupError, SparkJobError."""
+        with spark_errors():
+            return self.future.result()
+
+
+def cancel_all(actions: Collection[Action[Any]]) -> None:
+    """Cancel the actions that have not ended, and wait a while until they have."""
+    deadline = monotonic() + CANCEL_TIMEOUT
+    # Cancel again and again, since an action's Spark job may not have started yet.
+    while (running := [a for a in actions if not a.has_ended]) and monotonic() < deadline:
+        for action in running:
+            with suppress(Exception):
+                action.jobs.cancel()
+        running[0].thread.join(POLL_SECONDS)
+
+
 def run_with_progress(
     session: Any,
     action: Callable[[], T],
@@ -125,51 +188,17 @@ def run_with_progress(
 
     Raises EngineSetupError, SparkJobError, KeyboardInterrupt.
     """
-    jobs = ConnectJobs(session) if is_connect(session) else ClassicJobs(session)
-    results: list[T] = []
-    errors: list[BaseException] = []
-
-    def run_action() -> None:
-        try:
-            with jobs.track():
-                results.append(action())
-        except BaseException as error:  # re-raised in the calling thread
-            errors.append(error)
-
     with defer_interrupts():  # Py4J prints a long traceback if interrupted
-        with spark_errors():
-            thread = jobs.new_thread(run_action)
-            thread.start()
+        running = Action(session, action)
         try:
-            wait_for(thread, jobs, on_progress)
+            while running.thread.is_alive():
+                running.thread.join(POLL_SECONDS)
+                if on_progress is not None:
+                    on_progress(running.progress())
+                check_interrupt()
         finally:
-            # The thread is still alive only if the wait was cut short, as by Ctrl-C.
-            deadline = monotonic() + CANCEL_TIMEOUT
-            while thread.is_alive() and monotonic() < deadline:  # its job may not have started yet
-                with suppress(Exception):
-                    jobs.cancel()
-                thread.join(POLL_SECONDS)
-    if errors:
-        # Raise it inside this context, which reduces Spark's stack trace to one line.
-        with spark_errors():
-            raise errors[0]
-    return results[0]
-
-
-def wait_for(
-    thread: threading.Thread,
-    jobs: ClassicJobs | ConnectJobs,
-    on_progress: Callable[[TaskProgress], object] | None,
-) -> None:
-    """Report progress until the thread ends. Raises KeyboardInterrupt on Ctrl-C."""
-    progress = TaskProgress()
-    while thread.is_alive():
-        thread.join(POLL_SECONDS)
-        if on_progress is not None:
-            with suppress(Exception):  # if the JVM has exited, the thread reports it
-                progress = jobs.progress()
-            on_progress(progress)
-        check_interrupt()
+            cancel_all([running])
+    return running.result()
 
 
 @contextmanager

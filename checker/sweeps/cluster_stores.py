@@ -6,27 +6,29 @@ They use nothing but the DataFrame API, because a Spark Connect client has no ot
 from __future__ import annotations
 
 import json
+from abc import abstractmethod
 from collections.abc import Iterator, Mapping, Sequence
-from contextlib import contextmanager
+from contextlib import suppress
 from dataclasses import dataclass, field
-from functools import reduce
-from typing import TYPE_CHECKING, Any
-from uuid import uuid4
+from threading import Lock
+from typing import TYPE_CHECKING, Any, TypeVar
 
 import pyarrow as pa
 
 from roamcheck.checker.cluster.actions import run_with_progress
-from roamcheck.checker.cluster.failures import summarize_error
 from roamcheck.checker.core.storage.files import FileError
-from roamcheck.nodes.errors import RoamcheckError
-from roamcheck.nodes.quoting import printable
 
 from . import frames, store
+from .parquet import table_rows
 from .schema import IDENTITY, JOBS, VIOLATIONS, Row
+from .spans import Span
 from .store import MANIFEST, Store
 
 if TYPE_CHECKING:
     from pyspark.sql import DataFrame, SparkSession
+
+
+T = TypeVar("T")
 
 
 class ClusterStore(Store):
@@ -34,29 +36,35 @@ class ClusterStore(Store):
 
     session: SparkSession
 
+    def __post_init__(self) -> None:
+        self.waves: list[DataFrame] = []  # those in Spark's cache, in the order of their jobs
+
     def rows(self, columns: Sequence[str] | None = None) -> Iterator[Row]:
         with self.translating_errors():
             frame = self.frame().select(*columns or ["*"])
             table = run_with_progress(self.session, frame.toArrow)
-        # Convert a few rows at a time, since Python objects take more memory than Arrow data.
-        for batch in table.to_batches(256):
-            yield from batch.to_pylist(maps_as_pydicts="strict")
+        yield from table_rows(table)
 
-    @contextmanager
-    def translating_errors(self) -> Iterator[None]:
-        """Turn the exceptions of Py4J, gRPC and PySpark into a FileError of one line."""
-        try:
-            yield
-        except RoamcheckError:
-            raise
-        except Exception as error:
-            reason = summarize_error(error)
-            if "No FileSystem for scheme" in reason or "ClassNotFoundException" in reason:
-                reason = (
-                    f"the scheme {self.location.partition(':')[0]} is not supported by this Spark"
-                    " installation; add its Hadoop connector, or name another folder"
-                )
-            raise FileError(f"{printable(self.location)}: {reason}") from None
+    def scan(self, summary: frames.Summary[T], columns: Sequence[str]) -> list[T]:
+        with self.translating_errors():
+            return self.scan_frame(self.frame(), summary, columns)
+
+    def hold(self, wave: DataFrame) -> None:
+        """Have Spark cache a wave of tasks when it runs. It has a store's columns, and others."""
+        self.waves.append(wave.persist())
+
+    @abstractmethod
+    def keep(self, wave: DataFrame) -> None:
+        """Add the rows of a wave that has run. Several threads may call this at once."""
+
+    def rows_of(self, waves: Sequence[DataFrame]) -> DataFrame:
+        return frames.union(waves).select(*self.schema.names)
+
+    def release(self) -> None:
+        """Drop the waves from the cache."""
+        with self.translating_errors():
+            while self.waves:
+                self.waves.pop().unpersist()
 
 
 @dataclass
@@ -66,6 +74,9 @@ class RemoteStore(ClusterStore):
     location: str
     session: SparkSession
     schema: pa.Schema = JOBS
+    unwritten: list[DataFrame] = field(default_factory=list)  # waves that have run
+    writes: int = 0
+    lock: Lock = field(default_factory=Lock)
 
     def open_text(self, name: str) -> DataFrame | None:
         """Return the contents of a file, or of a folder's files; None if there is no such entry."""
@@ -133,8 +144,28 @@ class RemoteStore(ClusterStore):
     def frame(self) -> DataFrame:
         return frames.deduplicate(self.table("jobs", self.schema))
 
-    def write(self, frame: DataFrame) -> None:
-        frames.append_parquet(frame, f"{self.location}/jobs")
+    def spans(self) -> list[Span]:
+        with self.translating_errors():
+            return self.frame_spans(self.table("jobs", self.schema))
+
+    def revision(self) -> object:
+        return self.writes
+
+    def keep(self, wave: DataFrame) -> None:
+        """Write a wave with the cluster's own committer, together with any others that wait."""
+        self.unwritten.append(wave)
+        # Two Spark jobs that write to one folder would delete each other's temporary files.
+        with self.lock:
+            if waves := [self.unwritten.pop() for _ in range(len(self.unwritten))]:
+                self.writes += 1
+                frames.append_parquet(self.rows_of(waves), f"{self.location}/jobs")
+                for written in waves:
+                    self.waves.remove(written.unpersist())
+
+    def tidy(self) -> None:
+        self.unwritten.clear()
+        with suppress(FileError):  # the session may have failed
+            self.release()
 
     def export_violations(self) -> None:
         """Append a row to the table `violations` for each trace of a job that it lacks."""
@@ -154,31 +185,26 @@ class CachedStore(ClusterStore):
     session: SparkSession
     schema: pa.Schema = JOBS
     location: str = "Spark's cache"
-    parts: list[DataFrame] = field(default_factory=list)
 
     def rows(self, columns: Sequence[str] | None = None) -> Iterator[Row]:
-        return super().rows(columns) if self.parts else iter(())
+        return super().rows(columns) if self.waves else iter(())
 
     def frame(self) -> DataFrame:
-        parts = self.parts or [frames.empty_frame(self.session, self.schema)]
-        return reduce(lambda left, right: left.union(right), parts)
+        return self.rows_of(self.waves or [frames.empty_frame(self.session, self.schema)])
 
-    def write(self, frame: DataFrame) -> None:
-        """Compute `frame`, and keep it in the executors' cache as one more of `parts`."""
-        # Spark caches by query plan, so an equal sweep would otherwise share these rows.
-        frame = frame.where(f"job != '{uuid4()}'")
-        self.parts.append(frame.persist())
-        frame.count()  # `persist` is lazy
+    def spans(self) -> list[Span]:
+        return self.frame_spans(self.frame()) if self.waves else []
+
+    def revision(self) -> object:
+        return len(self.waves)
+
+    def keep(self, wave: DataFrame) -> None:
+        """Leave the wave in the cache."""
 
     def merge(self) -> DataFrame:
-        """Return all rows as one cached DataFrame, which its `unpersist()` releases."""
-        # Cache the union as a new last part. The others stay until `release`.
-        if len(self.parts) != 1:
-            run_with_progress(self.session, lambda: self.write(self.frame()))
-        return self.parts.pop()
-
-    def release(self) -> None:
-        """Drop everything from the cache but the result of `merge`."""
+        """Return all rows as one cached DataFrame, which outlasts `release`."""
         with self.translating_errors():
-            while self.parts:
-                self.parts.pop().unpersist()
+            merged = self.frame().persist()
+            self.waves.append(merged)  # to be released if it is not completed
+            run_with_progress(self.session, merged.count)  # `persist` is lazy
+        return self.waves.pop()

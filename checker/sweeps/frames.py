@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
+import pickle
 import re
-from collections.abc import Iterable
-from typing import TYPE_CHECKING
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from typing import TYPE_CHECKING, TypeVar
 
 import pyarrow as pa
+
+from roamcheck.checker.cluster.failures import package_versions, require_same_versions
 
 from .schema import PRECEDENCE_SQL
 
@@ -15,10 +18,10 @@ if TYPE_CHECKING:
     from pyspark.sql import SparkSession as SparkSession
     from pyspark.sql.types import StructType
 
+T = TypeVar("T")
+Summary = Callable[[Iterable[pa.Table]], T]
 # These apply to one write, so the session's configuration is untouched.
 WRITE_OPTIONS = {
-    # Publish each task's file when the task ends. The default waits for the end of the Spark job.
-    "mapreduce.fileoutputcommitter.algorithm.version": "2",
     "mapreduce.fileoutputcommitter.marksuccessfuljobs": "false",
     "compression": "zstd",
 }
@@ -53,3 +56,21 @@ def deduplicate(frame: DataFrame) -> DataFrame:
     """Keep one row for each job."""
     rank = f"row_number() OVER (PARTITION BY job ORDER BY {PRECEDENCE_SQL}) AS row_rank"
     return frame.selectExpr("*", rank).where("row_rank = 1").drop("row_rank")
+
+
+def union(parts: Sequence[DataFrame]) -> DataFrame:
+    """Return the rows of all parts. The plan is balanced, since Spark Connect limits its depth."""
+    half = len(parts) // 2
+    return union(parts[:half]).union(union(parts[half:])) if half else parts[0]
+
+
+def summarize_partitions(frame: DataFrame, summary: Summary[T]) -> list[T]:
+    """Return the result of `summary` for each partition, computed by the executors."""
+    versions = dict(package_versions())
+
+    def run(batches: Iterable[pa.RecordBatch]) -> Iterator[pa.RecordBatch]:
+        require_same_versions(versions)
+        result = summary(pa.Table.from_batches([batch]) for batch in batches)
+        yield pa.RecordBatch.from_pydict({"result": [pickle.dumps(result)]})
+
+    return [pickle.loads(row.result) for row in frame.mapInArrow(run, "result binary").collect()]

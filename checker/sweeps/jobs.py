@@ -1,4 +1,4 @@
-"""Jobs, the function that turns them into rows, and their grouping into Spark tasks."""
+"""Jobs, batches of them, and the function that turns a job into a row."""
 
 from __future__ import annotations
 
@@ -6,11 +6,11 @@ import json
 import pickle
 import zlib
 from collections.abc import Callable, Iterable, Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from hashlib import sha256
 from itertools import islice
 from time import monotonic
-from typing import Any
+from typing import Any, Generic, TypeVar
 
 from roamcheck.checker.probability.rates import Loss
 from roamcheck.nodes.errors import EngineSetupError, RoamcheckError
@@ -18,11 +18,8 @@ from roamcheck.nodes.errors import EngineSetupError, RoamcheckError
 from .schema import Row
 
 DEFAULT_COST = 0.1  # seconds
-MIN_CHUNK_SECONDS, MAX_CHUNK_SECONDS = 1.0, 8.0
-MAX_CHUNK_JOBS = 256
-CHUNKS_PER_SLOT = 4  # of the remaining work
 BLOCK_JOBS = 256
-GOLDEN_RATIO = (1 + 5**0.5) / 2
+T = TypeVar("T")
 
 
 @dataclass(frozen=True, slots=True)
@@ -41,10 +38,39 @@ class Job:
 JobFunction = Callable[[Job], Row]
 
 
-class JobList:
-    """Jobs in compressed blocks, so that a long plan takes little of the driver's memory."""
+@dataclass(frozen=True, slots=True)
+class Batch:
+    """One job, or the random searches of one configuration for a range of seeds.
 
-    def __init__(self, jobs: Iterable[Job]) -> None:
+    Only the process that runs the searches makes a job of each.
+    """
+
+    job: Job  # with `seeds`, the pattern for the searches, which has their exploration's key
+    seeds: range | None = None  # not empty
+    settings: tuple[object, ...] = ()  # what else the key of a search depends on
+
+    def __len__(self) -> int:
+        return 1 if self.seeds is None else len(self.seeds)
+
+    def __iter__(self) -> Iterator[Job]:
+        if self.seeds is None:
+            yield self.job
+        for seed in self.seeds or ():
+            yield replace(self.job, key=signature(self.job.key, *self.settings, seed), seed=seed)
+
+    @property
+    def cost(self) -> float:
+        return len(self) * self.job.cost
+
+    def part(self, start: int, stop: int | None) -> Batch:
+        """Return a slice of at least one job."""
+        return self if self.seeds is None else replace(self, seeds=self.seeds[start:stop])
+
+
+class JobList(Generic[T]):
+    """Jobs or batches, compressed so that a long plan takes little of the driver's memory."""
+
+    def __init__(self, jobs: Iterable[T]) -> None:
         # Each is a pickled list of up to BLOCK_JOBS jobs, compressed at zlib's fastest level.
         self.blocks: list[bytes] = []
         self.length = 0
@@ -53,18 +79,19 @@ class JobList:
             self.length += len(block)
 
     def __repr__(self) -> str:
-        return f"<{len(self)} jobs, {signature(*(job.key for job in self))}>"
+        keys = (job.key for job in self if isinstance(job, Job))
+        return f"<{len(self)} jobs, {signature(*keys)}>"
 
     def __len__(self) -> int:
         return self.length
 
-    def __iter__(self) -> Iterator[Job]:
+    def __iter__(self) -> Iterator[T]:
         for block in self.blocks:
             yield from pickle.loads(zlib.decompress(block))
 
 
-def batched(jobs: Iterable[Job], size: int) -> Iterator[list[Job]]:
-    remaining = iter(jobs)
+def batched(items: Iterable[T], size: int) -> Iterator[list[T]]:
+    remaining = iter(items)
     while batch := list(islice(remaining, size)):
         yield batch
 
@@ -102,46 +129,3 @@ def describe_job_error(error: Exception) -> str:
     if isinstance(error, RoamcheckError):
         return str(error)
     return f"roamcheck failed: {type(error).__name__}: {error}"
-
-
-def longest_first(jobs: Iterable[Job]) -> list[Job]:
-    """Sort jobs by cost, and scatter those whose cost says nothing about their configuration.
-
-    Neighbours in a grid take similar times, so the slow ones would end up in one task. Taking every
-    n-th job only moves the problem to a parameter with n values. The fractional parts of the
-    multiples of the golden ratio have no period, and spread any run of neighbours evenly.
-    """
-
-    def rank(entry: tuple[int, Job]) -> tuple[float, float]:
-        index, job = entry
-        # The explorations of a scenario have estimates, and stay together to share caches.
-        is_estimated = job.cost != DEFAULT_COST and job.seed is None
-        return -job.cost, index if is_estimated else index * GOLDEN_RATIO % 1
-
-    return [job for _, job in sorted(enumerate(jobs), key=rank)]
-
-
-def make_chunks(jobs: Iterable[Job], slots: int) -> list[list[Job]]:
-    """Group jobs into chunks of one Spark task each, the longest jobs first.
-
-    Chunks shrink with the remaining work (guided self-scheduling), so the slots finish together.
-
-    `slots` is the number of tasks that can run at once, and a job's `cost` is its estimated
-    seconds.
-    """
-    ordered = longest_first(jobs)
-    remaining = sum(job.cost for job in ordered)
-    # A chunk gets 1/`shares` of the remaining seconds. The lower limit keeps Spark's cost per task
-    # small, but gives way in a short sweep, so that every slot still gets work.
-    shares = slots * CHUNKS_PER_SLOT
-    smallest = min(MIN_CHUNK_SECONDS, remaining / shares)
-    chunks: list[list[Job]] = []
-    budget = 0.0  # the seconds that still fit into the last chunk
-    for job in ordered:
-        if not chunks or job.cost > budget or len(chunks[-1]) == MAX_CHUNK_JOBS:
-            chunks.append([])
-            budget = min(MAX_CHUNK_SECONDS, max(smallest, remaining / shares))
-        chunks[-1].append(job)
-        budget -= job.cost
-        remaining -= job.cost
-    return chunks

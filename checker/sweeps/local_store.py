@@ -1,8 +1,8 @@
 """`LocalStore`: results in a folder of this machine, whether or not the executors can see it.
 
-Executors that see the folder write their rows into it. Otherwise the driver fetches the rows and
-appends them. Either way new rows go to new files, so a job may have several rows: readers skip the
-superseded ones, and `tidy` removes them.
+Executors that see the folder write their files into it. The others send them to the driver. Either
+way new rows go to new files, so a job may have several rows: readers skip the superseded ones, and
+`tidy` removes them.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ from dataclasses import dataclass
 from functools import cached_property
 from pathlib import Path
 from shutil import rmtree
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, TypeVar
 from uuid import uuid4
 
 import pyarrow as pa
@@ -32,16 +32,33 @@ from roamcheck.checker.core.storage.jsonlines import encode_line, parse_object
 from roamcheck.checker.core.storage.manifests import reject_newer, write_manifest
 from roamcheck.checker.core.storage.resume import reuse_or_archive
 from roamcheck.checker.core.storage.scratch import exclusive
+from roamcheck.checker.core.support.interrupts import check_interrupt
+from roamcheck.model import formats
 
 from . import frames, store
-from .parquet import DAMAGE_HINT, atomic_file, read_rows, to_table, write_table
-from .schema import BOOKKEEPING, IDENTITY, JOBS, VIOLATIONS, Row, precedence, violation_rows
+from .parquet import (
+    DAMAGE_HINT,
+    atomic_file,
+    count_rows,
+    encode_table,
+    read_rows,
+    read_table,
+    reporting_damage,
+    table_rows,
+    to_table,
+    write_table,
+)
+from .schema import BOOKKEEPING, IDENTITY, JOBS, VIOLATIONS, Row, violation_table
+from .seeds import RangeSet
 from .sharing import FolderMark, is_seen_by_executors
+from .spans import Span, StoredJobs
 from .store import MANIFEST, Store
 
 if TYPE_CHECKING:
     from pyspark.sql import DataFrame, SparkSession
 
+T = TypeVar("T")
+MAX_DRIVER_ROWS = 20_000  # this process reads so many in less time than a Spark job takes to start
 LINES = "grid.jsonl"
 LEGACY_MANIFEST = "grid.json"
 TABLES = ("jobs", "violations")
@@ -97,11 +114,15 @@ class LocalStore(Store):
         # Without stored rows there is nothing to lose, so the inputs may differ.
         elif self.files():
             store.require_same_inputs(self.location, stored, current, resume)
-            self.superseded()  # reports a damaged file before any work
+            current["format"] = stored["format"]  # see `export_lines`
+            self.stored()  # reports a damaged file before any work
         if current != stored:
-            path = self.manifest_path()
-            write_manifest(path, current)
-            path.with_name(f".{path.name}.crc").unlink(missing_ok=True)  # Hadoop's, now outdated
+            self.replace_manifest(current)
+
+    def replace_manifest(self, manifest: Mapping[str, Any]) -> None:
+        path = self.manifest_path()
+        write_manifest(path, manifest)
+        path.with_name(f".{path.name}.crc").unlink(missing_ok=True)  # Hadoop's, now outdated
 
     def claim(self, manifest: Mapping[str, Any], resume: bool) -> None:
         """Make room in a folder without a manifest, which may hold an earlier release's grid.
@@ -136,38 +157,76 @@ class LocalStore(Store):
         """Return a table's Parquet files, without hidden and temporary ones."""
         return sorted((self.path / table).glob("[!._]*.parquet"))
 
-    def superseded(self, files: Sequence[Path] | None = None) -> dict[Path, set[int]]:
-        """Return, by file, the indices of the rows that lose to another row of the same job.
+    def revision(self) -> object:
+        return self.files()
+
+    def is_read_by_spark(self) -> bool:
+        """Return whether the rows are worth a Spark job. Raises FileError for a damaged file."""
+        if self.session is None:
+            return False
+        rows = self.remember(count_rows, lambda: sum(map(count_rows, self.files())))
+        return rows > MAX_DRIVER_ROWS and self.is_shared
+
+    def spans(self) -> list[Span]:
+        if not self.is_read_by_spark():
+            return self.file_spans()
+        with self.translating_errors():
+            return self.frame_spans(self.read_frame(self.files(), self.schema))
+
+    def file_spans(self) -> list[Span]:
+        """Find the spans in this process, each with its file. Raises FileError."""
+        find, columns = self.span_finder()
+        spans = []
+        for path in self.files():
+            table = read_table(path, columns)
+            if {*BOOKKEEPING.names} - {*table.column_names} or any(
+                table[name].null_count for name in ("job", "attempt", "seconds")
+            ):
+                raise FileError(f"{path}: not a result file of this sweep; {DAMAGE_HINT}")
+            with reporting_damage(path):
+                spans += [span._replace(file=path) for span in find([table])]
+            check_interrupt()
+        return spans
+
+    def superseded(self) -> dict[Path, RangeSet]:
+        """Return, by file, the positions of the rows that lose to another row of the same job.
 
         A retried job has several rows. A result wins over an error, and then the latest attempt
         wins. Raises FileError for a damaged file.
         """
-        # By job: the (sort key, file, row index) of its best row so far.
-        best: dict[str, tuple[tuple[bool, int, float], Path, int]] = {}
-        indices: dict[Path, set[int]] = {}
-        for path in self.files() if files is None else files:
-            for index, row in enumerate(read_rows(path, BOOKKEEPING.names)):
-                if any(row.get(name) is None for name in ("job", "attempt", "seconds")):
-                    raise FileError(f"{path}: not a result file of this sweep; {DAMAGE_HINT}")
-                entry = (precedence(row), path, index)
-                if row["job"] in best:
-                    entry, loser = sorted([entry, best[row["job"]]])
-                    _, loser_path, loser_index = loser
-                    indices.setdefault(loser_path, set()).add(loser_index)
-                best[row["job"]] = entry
-        return indices
+        stored = self.stored()
+        if stored.superseded and self.is_read_by_spark():
+            stored = StoredJobs(self.file_spans())
+        positions: dict[Path, RangeSet] = {}
+        for span, seeds in stored.superseded:
+            assert span.file is not None
+            positions.setdefault(span.file, RangeSet()).add(span.positions(seeds))
+        return positions
+
+    def tables(self, columns: Sequence[str] | None) -> Iterator[tuple[Path, pa.Table]]:
+        """Yield each file with its rows, except the superseded ones."""
+        files = self.files()
+        superseded = self.superseded()
+        for path in files:
+            yield path, without(read_table(path, columns), superseded.get(path))
 
     def rows(self, columns: Sequence[str] | None = None) -> Iterator[Row]:
-        files = self.files()
-        superseded = self.superseded(files)
-        for path in files:
-            yield from without(read_rows(path, columns), superseded.get(path, set()))
+        for path, table in self.tables(columns):
+            with reporting_damage(path):
+                yield from table_rows(table)
+
+    def scan(self, summary: frames.Summary[T], columns: Sequence[str]) -> list[T]:
+        if not self.is_read_by_spark():
+            return [summary(table for _, table in self.tables(columns))]
+        with self.translating_errors():
+            return self.scan_frame(self.frame(), summary, columns)
 
     def frame(self) -> DataFrame:
         """Return a DataFrame with one row for each job, even if a retry has stored several."""
         files = self.files()
+        has_retries = bool(self.stored().superseded)
         frame = self.read_frame(files, self.schema)
-        return frames.deduplicate(frame) if self.superseded(files) else frame
+        return frames.deduplicate(frame) if has_retries else frame
 
     def read_frame(self, files: Sequence[Path], schema: pa.Schema) -> DataFrame:
         """Return the rows of `files`, which are uploaded unless the executors see the folder."""
@@ -200,12 +259,15 @@ class LocalStore(Store):
 
     # ---- writing ---------------------------------------------------------------------------------
 
-    def write(self, frame: DataFrame) -> None:
-        frames.append_parquet(frame, file_uri(self.path / "jobs"))
+    def append(self, table: pa.Table) -> Path:
+        """Add rows from this process, atomically. Return their file."""
+        return self.add_file(encode_table(table.cast(self.schema)))
 
-    def append(self, table: pa.Table) -> None:
-        """Add rows from this process, atomically."""
-        write_table(self.path / "jobs" / f"part-{uuid4()}.parquet", table.cast(self.schema))
+    def add_file(self, content: bytes) -> Path:
+        path = self.path / "jobs" / f"part-{uuid4()}.parquet"
+        with atomic_file(path) as file:
+            file.write(content)
+        return path
 
     def tidy(self) -> None:
         """Remove temporary files and superseded rows, so that any Parquet reader counts right."""
@@ -214,15 +276,15 @@ class LocalStore(Store):
             if LEFTOVER.fullmatch(path.name):
                 path.unlink(missing_ok=True)
         with suppress(FileError):  # on a full disk, the rows stay and `rows` skips them
-            for path, indices in self.superseded().items():
+            for path, positions in self.superseded().items():
                 # Replace the file by one with its other rows, if a sweep has written it.
                 if PART.fullmatch(path.name):
-                    if kept := without(read_rows(path), indices):
-                        self.append(to_table(kept, self.schema))
+                    if kept := without(read_table(path), positions):
+                        self.append(kept)
                     path.unlink(missing_ok=True)
 
     def export_violations(self) -> None:
-        """Give each file of `jobs/` a file of the same name in `violations/`, with a row per trace.
+        """Give each file of `jobs/` that has traces a file of the same name in `violations/`.
 
         Exported files whose counterpart in `jobs/` is gone are deleted.
         """
@@ -231,11 +293,22 @@ class LocalStore(Store):
         for name in filter(PART.fullmatch, exported - names):
             (self.path / "violations" / name).unlink(missing_ok=True)
         for name in names - exported:
-            rows = read_rows(self.path / "jobs" / name, [*IDENTITY.names, "traces"])
-            violations = [violation for row in rows for violation in violation_rows(row)]
-            write_table(self.path / "violations" / name, to_table(violations, VIOLATIONS))
+            path = self.path / "jobs" / name
+            if has_traces(read_table(path, ["traces"])):
+                self.export_file(name, read_table(path, [*IDENTITY.names, "traces"]))
+        # A reader needs one file to learn the columns from.
+        if names and not self.files("violations"):
+            write_table(self.path / "violations" / min(names), VIOLATIONS.empty_table())
 
-    def export_lines(self, records: Iterable[Row]) -> None:
+    def export_file(self, name: str, rows: pa.Table) -> None:
+        """Write a row for each trace in the `rows` of a file of `jobs/`, if there is any."""
+        if has_traces(rows):
+            write_table(self.path / "violations" / name, violation_table(rows))
+
+    def export_lines(self, records: Iterable[Row], is_abridged: bool = False) -> None:
+        # In version 2 of the format, `grid.jsonl` lists every random search.
+        if is_abridged and (manifest := self.manifest()) and manifest["format"] != formats.SWEEP:
+            self.replace_manifest(manifest | {"format": formats.SWEEP})
         with atomic_file(self.path / LINES) as file:
             for record in records:
                 file.write(f"{encode_line(record)}\n".encode(errors="backslashreplace"))
@@ -246,5 +319,12 @@ def file_uri(path: Path) -> str:
     return f"file://{path.resolve().as_posix()}"
 
 
-def without(rows: Iterable[Row], indices: set[int]) -> list[Row]:
-    return [row for index, row in enumerate(rows) if index not in indices]
+def has_traces(rows: pa.Table) -> bool:
+    return "traces" in rows.column_names and any(part.flatten() for part in rows["traces"].chunks)
+
+
+def without(table: pa.Table, positions: RangeSet | None) -> pa.Table:
+    if positions is None:
+        return table
+    kept = (table[part.start : part.stop] for part in positions.missing(range(len(table))))
+    return pa.concat_tables([table[:0], *kept])

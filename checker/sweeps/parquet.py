@@ -52,12 +52,18 @@ def atomic_file(path: Path) -> Iterator[BinaryIO]:
         raise FileError(f"{path}: cannot be written: {error.strerror or error}") from None
 
 
-def write_table(path: Path, table: pa.Table) -> None:
-    """Write a file atomically. Raises FileError."""
+def encode_table(table: pa.Table) -> bytes:
+    """Return the contents of a Parquet file."""
     content = pa.BufferOutputStream()
     pq.write_table(table, content, compression="zstd")
+    return bytes(content.getvalue())
+
+
+def write_table(path: Path, table: pa.Table) -> None:
+    """Write a file atomically. Raises FileError."""
+    content = encode_table(table)
     with atomic_file(path) as file:
-        file.write(content.getvalue())
+        file.write(content)
 
 
 @contextmanager
@@ -72,9 +78,25 @@ def reporting_damage(path: Path) -> Iterator[None]:
         raise FileError(f"{path}: not a valid Parquet file: {reason}; {DAMAGE_HINT}") from None
 
 
+def count_rows(path: Path) -> int:
+    """Return the number of rows of a file, without reading them. Raises FileError."""
+    with reporting_damage(path), path.open("rb") as file:
+        return int(pq.ParquetFile(file, pre_buffer=False).metadata.num_rows)
+
+
+def read_table(path: Path, columns: Sequence[str] | None = None) -> pa.Table:
+    """Return the table of a file, without the columns that it lacks. Raises FileError."""
+    with reporting_damage(path), path.open("rb") as file:
+        return pq.ParquetFile(file, pre_buffer=False).read(columns, use_threads=False)
+
+
 def read_rows(path: Path, columns: Sequence[str] | None = None) -> list[Row]:
     """Return the rows of a file, without the columns that it lacks. Raises FileError."""
-    with reporting_damage(path), path.open("rb") as file:
-        table = pq.ParquetFile(file, pre_buffer=False).read(columns, use_threads=False)
-        rows: list[Row] = table.to_pylist(maps_as_pydicts="strict")
-    return rows
+    with reporting_damage(path):
+        return [*table_rows(read_table(path, columns))]
+
+
+def table_rows(table: pa.Table) -> Iterator[Row]:
+    """Yield the rows, converted a few at a time, since they take more memory than Arrow data."""
+    for batch in table.to_batches(256):
+        yield from batch.to_pylist(maps_as_pydicts="strict")

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping
 from contextlib import AbstractContextManager, closing, nullcontext
-from dataclasses import replace
+from itertools import chain
 from time import monotonic
 from typing import TYPE_CHECKING
 
@@ -13,23 +13,24 @@ from roamcheck.checker.cluster.failures import SparkJobError
 from roamcheck.checker.core.support.interrupts import check_interrupt, defer_interrupts
 
 from .isolation import JobProcess
-from .jobs import MAX_CHUNK_JOBS, Job, JobFunction, JobList
+from .jobs import Batch, Job, JobFunction, JobList
 from .local_store import LocalStore
-from .parquet import to_table
-from .schema import Row
 from .spark_runner import require_picklable, run_on_spark
 from .store import Store
+from .tasks import MAX_TASK_SECONDS, RowBuffer
 
 if TYPE_CHECKING:
     from pyspark.sql import SparkSession
 
 ProgressCallback = Callable[[str], None]
 NO_SPARK = "none"
-FLUSH_SECONDS = 0.5
-# Python does the work, so compiling the queries would cost more than running them.
+FIRST_FILE_SECONDS = 0.5
 SESSION_DEFAULTS = {
+    # Python does the work, so compiling the queries would cost more than running them.
     "spark.sql.codegen.wholeStage": "false",
     "spark.sql.codegen.factoryMode": "NO_CODEGEN",
+    # Given more than 32 files, Spark would run a task for each just to find its size.
+    "spark.sql.sources.parallelPartitionDiscovery.threshold": "1000000",
 }
 
 
@@ -55,7 +56,14 @@ def run_jobs(
     Raises FileError, OSError, MemoryError, EngineSetupError, SparkJobError and KeyboardInterrupt;
     the finished rows are kept.
     """
-    pending = pending_jobs(store, jobs)
+    run_batches(store, map(Batch, jobs), execute, on_progress)
+
+
+def run_batches(
+    store: Store, batches: Iterable[Batch], execute: JobFunction, on_progress: ProgressCallback
+) -> None:
+    """Do what `run_jobs` does, for the jobs of the batches."""
+    pending = JobList(chain.from_iterable(map(store.stored().pending, batches)))
     try:
         if store.session is None:
             assert isinstance(store, LocalStore)
@@ -63,51 +71,49 @@ def run_jobs(
         elif pending:
             # Fail here with a clear message, which PySpark's own pickling would garble.
             require_picklable(execute)
-            run_on_spark(store.session, store, pending, execute, on_progress)
-            require_rows(store, pending)
+            run_until_stored(store, pending, execute, on_progress)
     finally:
         # Remove temporary files and the rows that a retry has superseded.
         store.tidy()
 
 
-def pending_jobs(store: Store, jobs: Iterable[Job]) -> JobList:
-    """Return the jobs that have no row or only an error, each with its next attempt number."""
-    next_attempts = {  # None for a finished job
-        row["job"]: None if row["error"] is None else row["attempt"] + 1
-        for row in store.rows(["job", "attempt", "error"])
-    }
-    # A job without a row is on its first attempt.
-    return JobList(
-        replace(job, attempt=attempt) for job in jobs if (attempt := next_attempts.get(job.key, 1))
-    )
+def run_until_stored(
+    store: Store, batches: JobList[Batch], execute: JobFunction, on_progress: ProgressCallback
+) -> None:
+    """Run the jobs on Spark until each has a row, so that a lost violation cannot pass for `holds`.
 
-
-def require_rows(store: Store, jobs: JobList) -> None:
-    """Raise SparkJobError if a job has no row, so that a lost violation cannot pass for `holds`."""
-    stored = {row["job"] for row in store.rows(["job"])}
-    if missing := sum(job.key not in stored for job in jobs):
-        raise SparkJobError(
-            f"{store.location}: the results of {missing:,} jobs did not arrive; check that no other"
-            " sweep writes to this folder"
-        )
+    If an executor is lost before its rows reach a URI, Spark repeats their task, which may then
+    stop at an earlier job than its receipt says. Raises SparkJobError if no more rows arrive.
+    """
+    while count := sum(map(len, batches)):
+        run_on_spark(store, batches, execute, on_progress)
+        batches = JobList(chain.from_iterable(map(store.stored().missing, batches)))
+        if sum(map(len, batches)) == count:
+            raise SparkJobError(
+                f"{store.location}: the results of {count:,} jobs did not arrive; check that no"
+                " other sweep writes to this folder"
+            )
 
 
 def run_in_process(
-    store: LocalStore, jobs: JobList, execute: JobFunction, on_progress: ProgressCallback
+    store: LocalStore, batches: JobList[Batch], execute: JobFunction, on_progress: ProgressCallback
 ) -> None:
-    """Run the jobs in order. A kill loses the running job and less than FLUSH_SECONDS of others."""
-    rows: list[Row] = []
-    flush_time = monotonic()
+    """Run the jobs in order. A kill loses the running job, and MAX_TASK_SECONDS of others."""
+    if not (total := sum(map(len, batches))):
+        return
+    start_time = monotonic()
+    rows = RowBuffer(store.schema, FIRST_FILE_SECONDS)
     with defer_interrupts(), closing(JobProcess(execute)) as process:
         try:
-            for done, job in enumerate(jobs):
-                on_progress(f"{done:,} of {len(jobs):,} jobs")
-                rows.append(process.run(job))
-                if monotonic() - flush_time > FLUSH_SECONDS or len(rows) == MAX_CHUNK_JOBS:
-                    store.append(to_table(rows, store.schema))
-                    rows = []
-                    flush_time = monotonic()
+            on_progress(f"0 of {total:,} jobs")
+            for done, row in enumerate(chain.from_iterable(map(process.run_all, batches)), 1):
+                rows.add(row)
+                on_progress(f"{done:,} of {total:,} jobs")
+                if rows.is_due():
+                    store.append(rows.table())
+                    # Each file covers as much time as all before it, so that there are few.
+                    rows = RowBuffer(store.schema, min(MAX_TASK_SECONDS, monotonic() - start_time))
                 check_interrupt()
         finally:
-            if rows:
-                store.append(to_table(rows, store.schema))
+            if table := rows.table():
+                store.append(table)

@@ -20,13 +20,13 @@ from roamcheck.checker.core.verdicts.verdict import Violated
 from roamcheck.checker.explorer.sampling.search import import_hypothesis_guide, search_system
 from roamcheck.checker.probability.analysis import probability_of
 from roamcheck.checker.probability.rates import Loss, format_loss
-from roamcheck.nodes.errors import ModelError, RoamcheckError, UsageError
+from roamcheck.nodes.errors import ModelError, RoamcheckError
 
 from .jobs import Job, describe_job_error, signature
 from .schema import Row
+from .seeds import validate_seeds
 from .warm import MemoryLimit, WarmSearch
 
-MAX_SEEDS = 1_000_000
 OUTCOMES = {ExitCode.HOLDS: "holds", ExitCode.VIOLATED: "violated", ExitCode.UNDECIDED: "undecided"}
 NAMING_COLUMNS = ("protocol", "readings", "world", "radio", "loss")
 DEFAULTS: Row = {
@@ -60,11 +60,7 @@ class JobLimits:
         """Raise UsageError for an invalid value, and EngineSetupError for a missing extra."""
         require_integer("max_states", self.max_states or 0, 1)
         self.sampling(0).validate()
-        if self.seeds[MAX_SEEDS:]:
-            raise UsageError(f"at most {MAX_SEEDS:,} seeds are allowed")
-        for seed in self.seeds:
-            if type(seed) is not int or not 0 <= seed < 2**63:
-                raise UsageError(f"a seed must be an integer from 0 to 2**63 - 1, got {seed!r}")
+        validate_seeds(self.seeds)
         if self.seeds and self.strategy == "hypothesis":
             import_hypothesis_guide()
 

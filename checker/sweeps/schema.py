@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Mapping
 from typing import Any
 
 import pyarrow as pa
@@ -20,7 +20,7 @@ BOOKKEEPING = pa.schema(
         ("seconds", pa.float64()),
     ]
 )
-# If a job has several rows, the first in this SQL order counts. `precedence` is the same order.
+# If a job has several rows, the first in this SQL order counts. `StoredJobs` uses it too.
 PRECEDENCE_SQL = "error IS NOT NULL, attempt DESC, seconds"
 
 _TEXTS = pa.list_(pa.string())
@@ -105,17 +105,15 @@ JOBS = pa.schema(
 VIOLATIONS = pa.schema([*IDENTITY, *_VIOLATION])
 
 
-def precedence(row: Row) -> tuple[bool, int, float]:
-    """Return a sort key by which a job's result precedes its errors, the latest error first."""
-    return row["error"] is not None, -row["attempt"], row["seconds"]
-
-
 def fails_only_strict(row: Mapping[str, Any]) -> bool:
     """Return whether a job holds, but not in strict mode. Older rows do not record that."""
     return row["outcome"] == "holds" and row.get("passes_strict") is False
 
 
-def violation_rows(row: Row) -> Iterator[Row]:
-    """Yield the rows of the table `violations` that derive from a job's row."""
-    for violation in row["traces"] or ():
-        yield {name: row[name] for name in IDENTITY.names} | violation
+def violation_table(jobs: pa.Table) -> pa.Table:
+    """Return the rows of the table `violations` that derive from rows of `jobs`."""
+    import pyarrow.compute as pc
+
+    owners = jobs.select(IDENTITY.names).take(pc.list_parent_indices(jobs["traces"]))
+    fields = pc.list_flatten(jobs["traces"]).flatten()
+    return pa.table([*owners.columns, *fields], names=VIOLATIONS.names).cast(VIOLATIONS)

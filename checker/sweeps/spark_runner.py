@@ -1,43 +1,49 @@
-"""Runs jobs on Spark: a DataFrame of jobs, `mapInArrow`, and one Parquet file for each task."""
+"""Runs jobs on Spark, as a stream of small Spark jobs that overlap.
+
+One large Spark job would fix the size of every task before any time is known, and would deliver
+nothing until its slowest task had ended. So the driver submits a few tasks at a time, called a
+*wave*, and a new wave whenever the queue at the cluster runs short. Each task returns a receipt:
+how many jobs it has run, and how long they took.
+"""
 
 from __future__ import annotations
 
-import pickle
+import json
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from concurrent.futures import FIRST_EXCEPTION, ThreadPoolExecutor, wait
 from functools import partial
+from itertools import islice
+from math import ceil
+from pathlib import Path
+from threading import Event
 from typing import TYPE_CHECKING
 from uuid import uuid4
 
 import pyarrow as pa
 
-from roamcheck.checker.cluster.actions import run_with_progress
+from roamcheck.checker.cluster.actions import Action, cancel_all, spark_errors
 from roamcheck.checker.cluster.daemon import warm_up_worker
-from roamcheck.checker.cluster.failures import (
-    SparkJobError,
-    package_versions,
-    require_same_versions,
-)
+from roamcheck.checker.cluster.failures import package_versions, require_same_versions
 from roamcheck.checker.core.support.interrupts import check_interrupt, defer_interrupts
 
+from .cluster_stores import CachedStore, ClusterStore
 from .frames import spark_schema
 from .isolation import kept_process
-from .jobs import Job, JobFunction, JobList, batched, make_chunks
+from .jobs import Batch, JobFunction, JobList
 from .local_store import LocalStore
-from .parquet import to_table
+from .parquet import encode_table
 from .sharing import FolderMark
 from .store import Store
+from .tasks import TASKS_PER_SLOT, Task, TaskQueue, Timings, run_task
 
 if TYPE_CHECKING:
-    from pyspark.sql import DataFrame, SparkSession
+    from pyspark.sql import DataFrame
 
-Chunks = Sequence[Sequence[Job]]
-# Jobs are submitted in waves, so the driver's memory depends on the cluster and not on the sweep.
-MIN_WAVE_JOBS = 4096
-WAVE_JOBS_PER_SLOT = 256
-MIN_FETCH_THREADS, MAX_FETCH_THREADS = 16, 256
-POLL_SECONDS = 0.2
-NOT_SHARED = "an executor cannot see the output folder"
+WAVES_PER_CLUSTER = 16  # fill its slots; more and smaller ones would keep the driver busy
+MAX_WAVES = 256  # at a time; each has a thread
+BACKLOG = 1.5  # tasks per slot: one waits when a slot is free, or makes Spark add an executor
+POLL_SECONDS = 0.5
+RECEIPT = pa.field("receipt", pa.string())  # JSON: the task's index in its wave, and its timings
+FILE = pa.schema([("file", pa.binary())])
 
 
 def require_picklable(execute: JobFunction) -> None:
@@ -48,133 +54,107 @@ def require_picklable(execute: JobFunction) -> None:
 
 
 def run_on_spark(
-    session: SparkSession,
     store: Store,
-    jobs: JobList,
+    batches: JobList[Batch],
     execute: JobFunction,
     on_progress: Callable[[str], None],
 ) -> None:
-    """Add the rows of `jobs` to the store, each task's rows as soon as the task ends.
-
-    `execute` computes a job's row. The jobs are submitted in batches, called waves, to limit the
-    driver's memory.
-    """
+    """Add the rows of the batches' jobs to the store, as their tasks end."""
+    # Spark computes a lost part of its cache again, so a task must always yield the same rows.
+    # Nothing there survives a kill, and each wave lengthens the plan of the resulting DataFrame.
+    is_cached = isinstance(store, CachedStore)
+    queue = TaskQueue(batches, may_stop_early=not is_cached)
+    waves: dict[Action[dict[int, Timings]], list[Task]] = {}
+    has_ended = Event()
+    run_id = uuid4().hex
+    total = sum(map(len, batches))
     done = 0
-
-    def show(tasks: object) -> None:
-        on_progress(f"jobs {done + 1:,} to {done + len(wave):,} of {len(jobs):,}: {tasks}")
-
-    slots = store.slots
-    for wave in batched(jobs, max(MIN_WAVE_JOBS, WAVE_JOBS_PER_SLOT * slots)):
-        run_wave(session, store, wave, execute, show)
-        done += len(wave)
-
-
-def run_wave(
-    session: SparkSession,
-    store: Store,
-    jobs: Sequence[Job],
-    execute: JobFunction,
-    on_progress: Callable[[object], None],
-) -> None:
-    """Let the executors write the rows, or fetch them if only this machine has the folder.
-
-    A wave is one batch of `jobs`, and `execute` computes the row of each. `store.slots` tasks can
-    run at once. A `FolderMark` makes a task fail if its executor does not see the driver's folder.
-    """
-    slots = store.slots
-    compute = partial(result_frame, session, execute, uuid4().hex, store.schema)
-
-    def write(mark: FolderMark | None) -> None:
-        chunks = make_chunks(jobs, slots)
-        run_with_progress(session, lambda: store.write(compute(chunks, mark)), on_progress)
-
-    # A URI or Spark's cache is within reach of every executor.
-    if not isinstance(store, LocalStore):
-        return write(mark=None)
-    if store.is_shared:
+    least_slots = store.slots
+    with defer_interrupts():
         try:
-            return write(store.mark())
-        except SparkJobError as error:
-            if NOT_SHARED not in str(error):
-                raise
-        # An executor that the probe missed lacks the folder. Fetch the remaining rows instead.
-        store.is_shared = False
-        finished = {(row["job"], row["attempt"]) for row in store.rows(["job", "attempt"])}
-        jobs = [job for job in jobs if (job.key, job.attempt) not in finished]
-
-    def fetch(chunk: Sequence[Job]) -> None:
-        store.append(run_with_progress(session, lambda: compute([chunk]).toArrow()))
-
-    return run_concurrently(fetch, make_chunks(jobs, slots), slots, on_progress)
-
-
-def run_concurrently(
-    action: Callable[[Sequence[Job]], None],
-    chunks: Chunks,
-    slots: int,
-    on_progress: Callable[[object], None],
-) -> None:
-    """Run a Spark action for each chunk, enough of them at a time to keep every slot busy.
-
-    A single action would not do: `collect` delivers nothing before the last task has ended, and
-    `toLocalIterator` runs only two tasks at a time.
-    """
-    # More threads than slots, so that a task is already waiting when a slot becomes free.
-    pool = ThreadPoolExecutor(min(MAX_FETCH_THREADS, max(MIN_FETCH_THREADS, 2 * slots)))
-    with defer_interrupts():  # each thread sees the interrupt, and cancels its own action
-        try:
-            running = {pool.submit(action, chunk) for chunk in chunks}
-            while running:
-                on_progress(f"{len(chunks) - len(running):,} of {len(chunks):,} tasks")
-                finished, running = wait(running, POLL_SECONDS, FIRST_EXCEPTION)
+            while waves or queue.peek():
+                progress = {wave: wave.progress() for wave in waves}
+                running = sum(tasks.running for tasks in progress.values())
+                failed = sum(tasks.failed for tasks in progress.values())
+                retried = f", {failed:,} failed and retried" if failed else ""
+                on_progress(f"{done:,} of {total:,} jobs, {running:,} running{retried}")
+                slots = max(least_slots, running)  # executors may have joined
+                size = slots * TASKS_PER_SLOT if is_cached else ceil(slots / WAVES_PER_CLUSTER)
+                submitted = sum(max(1, len(waves[w]) - progress[w].done) for w in waves)
+                while queue.peek() and submitted < BACKLOG * slots and len(waves) < MAX_WAVES:
+                    tasks = [*islice(iter(partial(queue.take, slots), None), size)]
+                    with spark_errors():
+                        action = prepare_wave(store, tasks, execute, run_id)
+                    waves[Action(store.session, action, on_end=has_ended.set)] = tasks
+                    submitted += len(tasks)
+                has_ended.wait(POLL_SECONDS)
+                has_ended.clear()
                 check_interrupt()
-                for future in finished:
-                    # Raises the action's exception, if any.
-                    future.result()
+                for wave in [wave for wave in waves if wave.has_ended]:
+                    tasks = waves.pop(wave)
+                    for index, timings in wave.result().items():
+                        queue.finish(tasks[index], timings)
+                        done += sum(count for count, _ in timings)
         finally:
-            pool.shutdown(cancel_futures=True)
+            cancel_all(waves)
 
 
-def job_frame(session: SparkSession, chunks: Chunks) -> DataFrame:
-    """Return a DataFrame with one row for each job and one partition for each chunk, in order."""
-    rows = [
-        {"id": index, "job": pickle.dumps(job)}
-        for index, chunk in enumerate(chunks)
-        for job in chunk
-    ]
-    jobs = session.createDataFrame(pa.Table.from_pylist(rows))
-    # One partition needs no join.
-    if len(chunks) == 1:
-        return jobs.coalesce(1)
-    # Unlike `repartition`, a broadcast join needs no shuffle and never merges two chunks.
-    return session.range(0, len(chunks), 1, len(chunks)).join(jobs.hint("broadcast"), "id")
+def prepare_wave(
+    store: Store, tasks: Sequence[Task], execute: JobFunction, run_id: str
+) -> Callable[[], dict[int, Timings]]:
+    """Return the Spark action that runs the tasks, stores their rows and returns their timings.
 
-
-def result_frame(
-    session: SparkSession,
-    execute: JobFunction,
-    run_id: str,
-    schema: pa.Schema,
-    chunks: Chunks,
-    mark: FolderMark | None = None,
-) -> DataFrame:
-    """Return the lazy DataFrame of the jobs' rows. A task fails unless it can see `mark`.
-
-    Each of `chunks` is the jobs of one task, and `execute` computes a job's row. `mark` identifies
-    a file in the driver's output folder; None skips that test. Tasks with the same `run_id` may
-    share the process that runs their jobs.
+    Tasks with the same `run_id` may share the process that runs their jobs.
     """
+    assert store.session is not None
     versions = dict(package_versions())
+    schema = store.schema
+    # No closure may capture the store, whose session cannot be pickled.
+    folder = (store.path.resolve(), store.mark()) if isinstance(store, LocalStore) else None
 
-    def run_chunk(batches: Iterable[pa.RecordBatch]) -> Iterator[pa.RecordBatch]:
+    def run(indices: Iterable[pa.RecordBatch]) -> Iterator[pa.RecordBatch]:
         require_same_versions(versions)
-        if mark is not None and not mark.is_visible():
-            raise OSError(NOT_SHARED)
         warm_up_worker()
-        process = kept_process(run_id, execute)
-        for batch in batches:
-            jobs = map(pickle.loads, batch.column("job").to_pylist())
-            yield from to_table([process.run(job) for job in jobs], schema).to_batches()
+        for index in (index for batch in indices for index in batch["id"].to_pylist()):
+            rows, timings = run_task(tasks[index], kept_process(run_id, execute), schema)
+            output = rows if folder is None else write_or_send(rows, *folder)
+            receipts = [json.dumps([index, timings])] + [None] * (len(output) - 1)
+            yield from output.append_column(RECEIPT, pa.array(receipts)).to_batches()
 
-    return job_frame(session, chunks).mapInArrow(run_chunk, spark_schema(schema))
+    output_schema = spark_schema((schema if folder is None else FILE).append(RECEIPT))
+    frame = store.session.range(0, len(tasks), 1, len(tasks)).mapInArrow(run, output_schema)
+    if isinstance(store, LocalStore):
+        return partial(receive_files, store, frame)
+    assert isinstance(store, ClusterStore)
+    store.hold(frame)
+    return partial(store_rows, store, frame)
+
+
+def write_or_send(rows: pa.Table, folder: Path, mark: FolderMark) -> pa.Table:
+    """Write a task's file if this executor sees the driver's folder, and otherwise return it.
+
+    Spark's writer would not do: it publishes no file before the whole Spark job has ended, and two
+    Spark jobs cannot write to one folder at once.
+    """
+    if not mark.is_visible():
+        return pa.table([[encode_table(rows)]], schema=FILE)
+    store = LocalStore(folder, schema=rows.schema)
+    store.export_file(store.append(rows).name, rows)
+    return pa.table([[None]], schema=FILE)
+
+
+def receive_files(store: LocalStore, frame: DataFrame) -> dict[int, Timings]:
+    """Run a wave, and write the files that its executors could not."""
+    outputs = frame.collect()
+    for output in outputs:
+        if output.file is not None:
+            store.is_shared = False
+            store.add_file(output.file)
+    return dict(json.loads(output.receipt) for output in outputs)
+
+
+def store_rows(store: ClusterStore, frame: DataFrame) -> dict[int, Timings]:
+    """Run a wave into Spark's cache, and hand it to the store. No row passes the driver."""
+    outputs = frame.select(RECEIPT.name).dropna().collect()
+    store.keep(frame)
+    return dict(json.loads(output.receipt) for output in outputs)

@@ -6,7 +6,7 @@
     grid.jsonl    derived from `jobs/`: the JSON results of a Python model or an evaluation
 
 A job is finished once `jobs/` has a row without an error for its key. A retried job or a
-repeated Spark task adds another row; `schema.precedence` picks one.
+repeated Spark task adds another row; `schema.PRECEDENCE_SQL` picks one.
 """
 
 # ruff: noqa: B027 (a store without files has nothing to prepare, export or tidy)
@@ -15,31 +15,37 @@ from __future__ import annotations
 
 import logging
 from abc import ABC, abstractmethod
-from collections.abc import Iterable, Iterator, Mapping, Sequence
-from contextlib import AbstractContextManager, nullcontext
-from functools import cached_property
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from contextlib import AbstractContextManager, contextmanager, nullcontext
+from functools import cached_property, partial
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, TypeVar, cast
 
 import pyarrow as pa
 
-from roamcheck.checker.cluster.actions import task_slots
+from roamcheck.checker.cluster.actions import run_with_progress, task_slots
+from roamcheck.checker.cluster.failures import summarize_error
 from roamcheck.checker.core.storage.files import FileError
 from roamcheck.checker.core.storage.jsonlines import parse_object
 from roamcheck.checker.core.storage.manifests import reject_newer
 from roamcheck.checker.core.storage.resume import require_resumable
 from roamcheck.checker.core.storage.sources import version
 from roamcheck.model import formats
-from roamcheck.nodes.quoting import show
+from roamcheck.nodes.errors import RoamcheckError
+from roamcheck.nodes.quoting import printable, show
 
-from .schema import Row
+from .frames import Summary, summarize_partitions
+from .schema import JOBS, Row
+from .spans import SPAN_COLUMNS, Span, StoredJobs, find_spans
 
 if TYPE_CHECKING:
     from pyspark.sql import DataFrame, SparkSession
 
 LOG = logging.getLogger("roamcheck")
 MANIFEST = "sweep.json"
-FORMATS = (formats.SWEEP, "roamcheck-sweep/1")
+CURRENT_FORMATS = (formats.SWEEP, formats.SWEEP_2)
+FORMATS = (*CURRENT_FORMATS, "roamcheck-sweep/1")
+T = TypeVar("T")
 
 
 class Store(ABC):
@@ -48,6 +54,7 @@ class Store(ABC):
     location: str
     session: SparkSession | None
     schema: pa.Schema
+    memo: tuple[object, dict[object, Any]] | None = None  # a revision, and results for it
 
     @cached_property
     def slots(self) -> int:
@@ -63,8 +70,63 @@ class Store(ABC):
         """Return a DataFrame with one row for each job."""
 
     @abstractmethod
-    def write(self, frame: DataFrame) -> None:
-        """Compute the rows of `frame` and add them. This is a Spark action."""
+    def revision(self) -> object:
+        """Return a value that changes when rows are added or removed."""
+
+    @abstractmethod
+    def scan(self, summary: Summary[T], columns: Sequence[str]) -> list[T]:
+        """Split the rows, one for each job, into parts. Return the result of `summary` for each."""
+
+    @abstractmethod
+    def spans(self) -> list[Span]:
+        """Return the spans of all rows, including the superseded ones."""
+
+    def stored(self) -> StoredJobs:
+        return self.remember(StoredJobs, lambda: StoredJobs(self.spans()))
+
+    def summarize(self, summary: Summary[T], columns: tuple[str, ...]) -> list[T]:
+        """Return what `scan` does, without repeating it for the same rows."""
+        return self.remember((summary, columns), lambda: self.scan(summary, columns))
+
+    def remember(self, key: object, compute: Callable[[], T]) -> T:
+        """Return the result of `compute`, which is kept under `key` until the rows change."""
+        revision = self.revision()
+        if self.memo is None or self.memo[0] != revision:
+            self.memo = revision, {}
+        _, results = self.memo
+        if key not in results:
+            results[key] = compute()
+        return cast("T", results[key])
+
+    def span_finder(self) -> tuple[Summary[list[Span]], list[str]]:
+        """Return the function that finds the spans of this store's tables, and what it reads."""
+        columns = [name for name in SPAN_COLUMNS if name in self.schema.names]
+        return partial(find_spans, has_searches=self.schema == JOBS), columns
+
+    def scan_frame(self, frame: DataFrame, summary: Summary[T], columns: Sequence[str]) -> list[T]:
+        """Have the executors compute `summary` for each partition of `frame`."""
+        with self.translating_errors():
+            action = partial(summarize_partitions, frame.select(*columns), summary)
+            return run_with_progress(self.session, action)
+
+    def frame_spans(self, frame: DataFrame) -> list[Span]:
+        return [span for part in self.scan_frame(frame, *self.span_finder()) for span in part]
+
+    @contextmanager
+    def translating_errors(self) -> Iterator[None]:
+        """Turn the exceptions of Py4J, gRPC and PySpark into a FileError of one line."""
+        try:
+            yield
+        except RoamcheckError:
+            raise
+        except Exception as error:
+            reason = summarize_error(error)
+            if "No FileSystem for scheme" in reason or "ClassNotFoundException" in reason:
+                reason = (
+                    f"the scheme {self.location.partition(':')[0]} is not supported by this Spark"
+                    " installation; add its Hadoop connector, or name another folder"
+                )
+            raise FileError(f"{printable(self.location)}: {reason}") from None
 
     def manifest(self) -> dict[str, Any] | None:
         """Return the contents of the manifest, or None if there is none."""
@@ -83,8 +145,11 @@ class Store(ABC):
     def export_violations(self) -> None:
         """Bring the table `violations` up to date."""
 
-    def export_lines(self, records: Iterable[Row]) -> None:
-        """Replace `grid.jsonl`. Only local folders have one."""
+    def export_lines(self, records: Iterable[Row], is_abridged: bool = False) -> None:
+        """Replace `grid.jsonl`. Only local folders have one.
+
+        `is_abridged` says that the records omit some random searches.
+        """
 
     def tidy(self) -> None:
         """Release what only a running sweep needs."""
@@ -97,7 +162,7 @@ def make_manifest(kind: str, asked: Mapping[str, Any], questions: int) -> dict[s
     the number of configurations.
     """
     inputs = {"version": version(), **asked}
-    return {"format": formats.SWEEP, "kind": kind, "asked": inputs, "questions": questions}
+    return {"format": formats.SWEEP_2, "kind": kind, "asked": inputs, "questions": questions}
 
 
 def parse_manifest(text: str, where: str) -> dict[str, Any]:
@@ -120,7 +185,7 @@ def parse_manifest(text: str, where: str) -> dict[str, Any]:
 
 def is_same_release(manifest: Mapping[str, Any]) -> bool:
     return bool(
-        manifest["format"] == formats.SWEEP and manifest["asked"].get("version") == version()
+        manifest["format"] in CURRENT_FORMATS and manifest["asked"].get("version") == version()
     )
 
 

@@ -2,15 +2,18 @@
 
 from __future__ import annotations
 
+import json
 from pathlib import Path
 from typing import Any
 
+from roamcheck.checker.sweeps.jobs import Batch, Job, JobList
 from roamcheck.checker.sweeps.parquet import read_rows
 from roamcheck.checker.sweeps.rows import JobLimits
 from roamcheck.checker.sweeps.scenarios.jobs import Axes, Radio, Source, plan_scenarios
 from roamcheck.checker.sweeps.scenarios.sources import load_sources
 from roamcheck.checker.sweeps.storage import LocalStore
-from roamcheck.checker.sweeps.sweep import Plan, run_sweep
+from roamcheck.checker.sweeps.sweep import NETWORK, Plan, run_sweep
+from roamcheck.checker.sweeps.tasks import TaskQueue
 
 LIMITS = JobLimits(max_states=150, seeds=(0, 1), examples=20, max_steps=60)
 AXES = Axes(
@@ -61,11 +64,35 @@ def small_plan(scenarios: tuple[str, ...] = SCENARIOS, limits: JobLimits = LIMIT
     return plan_scenarios([*load_sources(scenarios), invalid], AXES, limits, {"test": 1})
 
 
+def seeded_plan(seeds: range) -> Plan:
+    """Return a plan of one configuration, whose searches are made up and take no time.
+
+    Every 25th fails. Two in three of the others find one of two causes, the later the shorter.
+    """
+
+    def execute(job: Job) -> dict[str, Any]:  # nested, so that it is pickled by value
+        row = {"place": "made up", "result": json.dumps({"seed": job.seed})}
+        if job.seed is not None and job.seed % 25 == 10:
+            return row | {"outcome": "error", "exit_code": 3, "error": "failed"}
+        if job.seed is None or job.seed % 3 == 0:
+            return row | {"outcome": "undecided", "exit_code": 3}
+        trace = {"property": "p", "cause": str(job.seed % 3), "length": 10**6 - job.seed}
+        return row | {"outcome": "violated", "exit_code": 1, "traces": [trace]}
+
+    return Plan(NETWORK, {}, JobList([Job("a", 0, None)]), JobLimits(seeds=seeds), execute)
+
+
 def sweep_into(path: Path, plan: Plan, session: Any = None, resume: bool = False) -> LocalStore:
     """Run a sweep into `path` and return its store."""
     store = LocalStore(path, session)
     run_sweep(plan, store, resume)
     return store
+
+
+def make_chunks(jobs: list[Job], slots: int) -> list[list[Job]]:
+    """Return the jobs of each task, as they are planned before any has been timed."""
+    queue = TaskQueue(JobList(map(Batch, jobs)))
+    return [[batch.job for batch in task.batches] for task in iter(lambda: queue.take(slots), None)]
 
 
 def outcomes(rows: Any) -> list[str]:

@@ -26,7 +26,7 @@ from roamcheck.checker.sweeps.local_store import LEGACY_MANIFEST, LINES
 from roamcheck.checker.sweeps.parquet import read_rows, to_table
 from roamcheck.checker.sweeps.schema import JOBS, VIOLATIONS, Row
 from roamcheck.checker.sweeps.storage import LocalStore, RemoteStore, Store, open_store
-from roamcheck.checker.sweeps.store import LOG, MANIFEST
+from roamcheck.checker.sweeps.store import CURRENT_FORMATS, LOG, MANIFEST
 from roamcheck.checker.sweeps.sweep import NETWORK, PROBABILITY, SCENARIOS
 from roamcheck.model import formats
 from roamcheck.model.scenario import WORLDS, Assumptions
@@ -48,7 +48,7 @@ def open_sweep(location: str, session: SparkSession | None) -> Iterator[Store]:
     """
     store = open_store(location, session)
     manifest = sweep_manifest(store)
-    if manifest["format"] == formats.SWEEP:
+    if manifest["format"] in CURRENT_FORMATS:
         yield store
         return
     with TemporaryDirectory(prefix="roamcheck-report-") as folder:

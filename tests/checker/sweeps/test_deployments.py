@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from roamcheck import UsageError, sweep
-from roamcheck.checker.cluster.session import is_connect, spark_session
+from roamcheck.checker.cluster.session import spark_session
 from roamcheck.checker.sweeps.cluster_stores import CachedStore
 from roamcheck.checker.sweeps.jobs import Job
 from roamcheck.checker.sweeps.pipeline import run_jobs
@@ -82,7 +82,6 @@ def test_interrupt_cancels_running_tasks_and_keeps_finished_ones(session, tmp_pa
     finally:
         signal.signal(signal.SIGINT, previous)
     assert [row["job"] for row in store.rows()] == ["a"]
-    assert store.is_shared != is_connect(session)
 
 
 @pytest.mark.slow

@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import os
+import shutil
+import time
 from collections.abc import Iterator
 from dataclasses import replace
 from pathlib import Path
@@ -12,16 +14,18 @@ import pytest
 
 from roamcheck import EngineSetupError, sweep
 from roamcheck.checker.cluster.failures import SparkJobError
-from roamcheck.checker.sweeps import spark_runner
+from roamcheck.checker.sweeps import local_store, results
 from roamcheck.checker.sweeps.pipeline import sweep_session
 from roamcheck.checker.sweeps.sharing import FolderMark
 from roamcheck.checker.sweeps.storage import LocalStore
+from roamcheck.checker.sweeps.sweep import run_sweep
 from support import programs
 from support.commands import roamcheck
 from support.sweeps import (
     DEADLY,
     DEADLY_OUTCOMES,
     outcomes,
+    seeded_plan,
     small_plan,
     stable,
     stable_rows,
@@ -134,18 +138,61 @@ def test_rows_are_fetched_if_an_executor_has_another_folder(
 
 
 @pytest.mark.integration
+def test_spark_resumes_and_summarizes_a_large_sweep(session, tmp_path, monkeypatch) -> None:
+    monkeypatch.setattr(local_store, "MAX_DRIVER_ROWS", 0)
+    monkeypatch.setattr(results, "MAX_LISTED", 0)
+    plan = seeded_plan(range(60))
+    plain = sweep_into(tmp_path / "plain", plan)
+    store = sweep_into(tmp_path / "out", seeded_plan(range(20, 40)))
+    for number, path in enumerate(store.files()):  # as repeated tasks would
+        shutil.copy(path, path.with_name(f"part-{number:036}.parquet"))
+    store = sweep_into(store.path, plan, session, resume=True)
+    assert store.is_read_by_spark()
+    assert stable_rows(store) == stable_rows(plain)
+    assert results.count_outcomes(store) == results.count_outcomes(plain)
+
+
+@pytest.mark.integration
+def test_slow_job_stalls_no_other_and_the_callers_group_cancels_it(session, tmp_path) -> None:
+    context = session.sparkContext
+    plan = seeded_plan(range(8))
+    # Estimate a search at more than the longest task, so that each is a task of its own.
+    plan = replace(plan, limits=replace(plan.limits, examples=10**6))
+
+    def execute(job):
+        while job.seed == 0:
+            time.sleep(0.1)
+        return plan.execute(job)
+
+    def cancel_the_last_task(text):
+        if text.startswith("search: 7 of 8 jobs, 1 running"):
+            context.cancelJobGroup("mine")
+
+    context.setJobGroup("mine", "my description")
+    try:
+        with pytest.raises(SparkJobError, match="cancelled"):
+            run_sweep(
+                replace(plan, execute=execute),
+                LocalStore(tmp_path, session),
+                on_progress=cancel_the_last_task,
+            )
+        job_id = max(context.statusTracker().getJobIdsForGroup("mine"))
+        assert context._jsc.sc().statusStore().job(job_id).description().get() == "my description"
+    finally:
+        context._jsc.clearJobGroup()
+    assert [row["seed"] for row in stable_rows(tmp_path)["jobs"]] == [None, *range(1, 8)]
+
+
+@pytest.mark.integration
 def test_rows_that_spark_loses_are_an_error(session, tmp_path, monkeypatch) -> None:
-    monkeypatch.setattr(LocalStore, "write", lambda *_: None)
+    monkeypatch.setattr(LocalStore, "mark", lambda _: FolderMark(str(tmp_path), (0,)))
+    monkeypatch.setattr(LocalStore, "add_file", lambda *_: None)
     with pytest.raises(SparkJobError, match="the results of 9 jobs did not arrive"):
         sweep_into(tmp_path, small_plan(SCENARIO), session)
 
 
 @pytest.mark.integration
-def test_plain_path_is_local_whatever_the_default_file_system(
-    session, tmp_path, monkeypatch
-) -> None:
-    monkeypatch.setattr(spark_runner, "MIN_WAVE_JOBS", 1)
-    monkeypatch.setattr(spark_runner, "WAVE_JOBS_PER_SLOT", 0)
+def test_plain_path_is_local_whatever_the_default_file_system(session, tmp_path) -> None:
     out = tmp_path / "a [1] {b} 100%20#?"
     session.conf.set("fs.defaultFS", "madeup:///")
     try:

@@ -10,13 +10,13 @@ import pytest
 
 from roamcheck import UsageError, replay, sweep
 from roamcheck.checker.sweeps.grid import expand_values
-from roamcheck.checker.sweeps.jobs import Job, make_chunks
+from roamcheck.checker.sweeps.jobs import Job
 from roamcheck.checker.sweeps.pipeline import run_jobs
 from roamcheck.checker.sweeps.schema import BOOKKEEPING, JOBS, VIOLATIONS
 from roamcheck.checker.sweeps.storage import LocalStore, parse_location
 from support.commands import roamcheck
 from support.stored import snapshot
-from support.sweeps import stable_rows
+from support.sweeps import make_chunks, stable_rows
 
 ROOT = Path(__file__).parents[3]
 CAFE = ROOT / "examples" / "cafe.py"

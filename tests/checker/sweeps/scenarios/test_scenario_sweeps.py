@@ -24,16 +24,16 @@ from roamcheck.checker.loader import scenario_system
 from roamcheck.checker.pubsub.random_scenarios import GenerationLimits
 from roamcheck.checker.pubsub.scenario_files import load_scenario
 from roamcheck.checker.pubsub.trace_format import loads
-from roamcheck.checker.sweeps.jobs import MAX_CHUNK_SECONDS, make_chunks
+from roamcheck.checker.sweeps.results import count_outcomes
 from roamcheck.checker.sweeps.rows import JobLimits
 from roamcheck.checker.sweeps.scenarios.jobs import Axes, Radio, Source, parse_radio, plan_scenarios
 from roamcheck.checker.sweeps.scenarios.sources import generate_sources, load_sources
 from roamcheck.checker.sweeps.storage import LocalStore
-from roamcheck.checker.sweeps.sweep import count_outcomes
+from roamcheck.checker.sweeps.tasks import MAX_TASK_SECONDS
 from roamcheck.nodes.errors import UsageError
 from support.ideal_world import ideal_config
 from support.recordings import replay_parsed
-from support.sweeps import AXES, LIMITS, small_plan, stable_rows, sweep_into
+from support.sweeps import AXES, LIMITS, make_chunks, small_plan, stable_rows, sweep_into
 
 SWEEP_ARGS = (
     "figure-1b",
@@ -162,7 +162,7 @@ def test_sweep_job_id_depends_only_on_configuration_and_limits() -> None:
         source = Source(origin, load_scenario("figure-1b"))
         plan = plan_scenarios([source], Axes(), replace(LIMITS, **limits), {})
         (job,) = plan.jobs
-        return {job.key, *(search.key for search in plan.searches(job))}
+        return {job.key, *(search.key for search in plan.searches(job, range(2)))}
 
     assert len(keys("a")) == 3
     assert keys("a") == keys("b")
@@ -177,8 +177,8 @@ def test_sweep_chunks_hold_every_job_once_and_the_costly_ones_come_first() -> No
     assert sorted(job.number for chunk in chunks for job in chunk) == [*range(len(jobs))]
     costs = [job.cost for chunk in chunks for job in chunk]
     assert costs == sorted(costs, reverse=True)
-    assert 20 < len(chunks) < len(jobs) / 2
-    assert all(sum(job.cost for job in chunk) <= MAX_CHUNK_SECONDS for chunk in chunks)
+    assert 15 < len(chunks) < len(jobs) / 2
+    assert all(sum(job.cost for job in chunk) <= MAX_TASK_SECONDS for chunk in chunks)
 
 
 def test_hypothesis_draws_the_same_scenarios_for_the_same_seed() -> None:

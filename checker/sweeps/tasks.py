@@ -26,6 +26,7 @@ OVERRUN = 1.5  # a task stops after this multiple of its planned time
 MAX_TASK_BATCHES = 1024
 MAX_TASK_BYTES = 32 << 20  # of rows, which stay in memory until their file is written
 TASKS_PER_SLOT = 3  # of the remaining work
+DECAY = 0.8  # of the weight of earlier times, with each finished task
 SORTED_BATCHES = 4096  # at a time, to bound the driver's memory
 ROWS_PER_TABLE = 256
 GOLDEN_RATIO = (1 + 5**0.5) / 2
@@ -62,11 +63,7 @@ class TaskQueue:
         """Return the next task for a cluster that runs `slots` at once, unless no job is left."""
         if (first := self.peek()) is None:
             return None
-        # Tasks shrink with the remaining work (guided self-scheduling), so the slots end together.
-        share = self.slowdown() / (slots * TASKS_PER_SLOT)
-        # Explorations differ too much in time to leave slots idle because they look short.
-        shortest = min(MIN_TASK_SECONDS, inf if first.seeds else self.total_cost * share)
-        planned = min(MAX_TASK_SECONDS, max(shortest, self.remaining_cost * share))
+        planned = self.task_seconds(first, slots)
         batches: list[Batch] = []
         free = planned
         while (batch := self.peek()) and len(batches) < MAX_TASK_BATCHES:
@@ -83,9 +80,21 @@ class TaskQueue:
         limit = OVERRUN * max(planned, MIN_TASK_SECONDS)
         return Task(batches, limit if self.may_stop_early else inf)
 
+    def task_seconds(self, first: Batch, slots: int) -> float:
+        """Return how long the task that begins with the batch `first` should take."""
+        shares = slots * TASKS_PER_SLOT
+        others = (self.remaining_cost - first.cost) * self.slowdown()
+        remaining = len(first) * self.seconds_per_job(first) + others
+        # Explorations differ too much in time to leave slots idle because they look short.
+        even_share = inf if first.seeds else self.total_cost * self.slowdown() / shares
+        # Tasks shrink with the remaining work (guided self-scheduling), so the slots end together.
+        return min(MAX_TASK_SECONDS, max(remaining / shares, min(MIN_TASK_SECONDS, even_share)))
+
     def finish(self, task: Task, timings: Timings) -> None:
         """Learn from the times of a task, and take back the jobs that it has not run."""
         unfinished = [*task.batches[len(timings) :]]
+        self.finished_cost *= DECAY
+        self.finished_seconds *= DECAY
         for batch, (count, seconds) in zip(task.batches, timings, strict=False):
             self.finished_cost += count * batch.job.cost
             self.finished_seconds += seconds
@@ -98,7 +107,7 @@ class TaskQueue:
         self.front.extendleft(reversed(unfinished))
 
     def slowdown(self) -> float:
-        """Return how many times longer than estimated the finished jobs took."""
+        """Return how many times longer than estimated the latest jobs took."""
         return self.finished_seconds / self.finished_cost if self.finished_seconds else 1.0
 
     def seconds_per_job(self, batch: Batch) -> float:

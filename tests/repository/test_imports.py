@@ -45,7 +45,11 @@ IMPORTED_IN = {  # the only places that may import each library
         "checker/explorer/enumeration/",
         "checker/pubsub/solver.py",
     ),
-    "hypothesis": ("checker/explorer/sampling/hypothesis_guide.py",),
+    "hypothesis": (
+        "checker/explorer/sampling/hypothesis_",
+        "checker/explorer/sampling/old_examples.py",
+        "checker/explorer/sampling/stored_runs.py",
+    ),
     "pyspark": (
         "checker/spark/",
         "checker/sweeps/",

@@ -14,7 +14,7 @@ from roamcheck.nodes.records import record
 
 ENGINES = ("tabled", "reference", "spark")
 STRATEGIES = ("hypothesis", "random", "swarm")
-MAX_RUN_LENGTH = 500  # Hypothesis cannot hold longer examples
+MAX_RUN_LENGTH = 500  # of the commands' `--steps`
 
 # The options that only some engines have.
 ENGINES_BY_OPTION = {
@@ -120,8 +120,6 @@ class SamplingOptions:
         require_integer("compare", self.compare, 0)
         if not isinstance(self.seed, int):
             raise UsageError(f"seed must be an integer, got {self.seed!r}")
-        if self.strategy == "hypothesis" and self.max_steps > MAX_RUN_LENGTH:
-            raise UsageError(f"steps must be at most {MAX_RUN_LENGTH}, got {self.max_steps}")
         if self.seconds is not None and not (
             isinstance(self.seconds, int | float) and self.seconds > 0
         ):

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Sequence
+from collections.abc import Callable, Collection
 from dataclasses import dataclass
 from random import Random
 from time import monotonic
@@ -303,20 +303,6 @@ class Sampler:
         self.steps += length
         self.max_depth = max(self.max_depth, length)
 
-    def execute(
-        self, choose: Callable[[Choices], int], property_indices: Collection[int], initial: int = 0
-    ) -> Run:
-        """Execute a run that checks the given properties, without counting it against the budget.
-
-        Raises StopSampling or KeyboardInterrupt.
-        """
-        self.pause()
-        # `catching` calls its first argument, and turns any error into StopSampling.
-        run = self.catching(Run, self.graph, property_indices, initial)
-        while len(run.steps) < self.max_steps and (choices := self.catching(run.choices)):
-            self.catching(run.take, *choices[choose(choices)])
-        return run
-
     def pause(self) -> None:
         """Before a run, heed Ctrl-C and the time limit, and report violations and progress."""
         check_interrupt()
@@ -380,8 +366,3 @@ class Sampler:
         if prop.kind in LIVENESS_KINDS:
             return Unknown(f"not violated in {bound}; liveness is never claimed from single runs")
         return HoldsWithin(bound)
-
-
-def peak_measures(sampler: Sampler, nodes: Sequence[StateNode]) -> list[float]:
-    """Return the maximum of each measure over `nodes`."""
-    return [max(values) for values in zip(*map(sampler.graph.measure_values, nodes), strict=True)]

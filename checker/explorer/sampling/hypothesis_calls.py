@@ -1,0 +1,58 @@
+"""What every use of Hypothesis as a generator needs: settings, draws, and no cache folder."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
+from functools import cache
+from pathlib import Path
+from typing import TypeVar
+
+from hypothesis import HealthCheck, Phase, Verbosity, settings
+from hypothesis import strategies as st
+from hypothesis.configuration import set_hypothesis_home_dir, storage_directory
+from hypothesis.database import ExampleDatabase
+
+# Hypothesis biases draws towards built-in constants and those in loaded modules. None is near this
+# offset.
+DRAW_OFFSET = 1_700_000_000_000
+T = TypeVar("T")
+
+
+def quiet_settings(
+    examples: int, phases: Sequence[Phase], database: ExampleDatabase | None = None
+) -> settings:
+    """Return settings under which Hypothesis prints nothing and never gives up."""
+    return settings(
+        max_examples=examples,
+        database=database,
+        deadline=None,
+        phases=phases,
+        verbosity=Verbosity.quiet,
+        suppress_health_check=list(HealthCheck),
+        report_multiple_bugs=False,
+        print_blob=False,
+    )
+
+
+@contextmanager
+def without_cache_folder() -> Iterator[None]:
+    """Keep Hypothesis from making `.hypothesis`. The caller's own tests still need that folder."""
+    home = storage_directory(intent_to_write=False)
+    set_hypothesis_home_dir(os.devnull)
+    try:
+        yield
+    finally:
+        set_hypothesis_home_dir(home if isinstance(home, Path) else home.path)  # by version
+
+
+def draw_item(draw: st.DrawFn, items: Sequence[T]) -> T:
+    """Draw one of `items`, shrinking towards the first. A single item needs no draw."""
+    return items[draw(offset_integers(len(items))) - DRAW_OFFSET] if len(items) > 1 else items[0]
+
+
+@cache
+def offset_integers(n: int) -> st.SearchStrategy[int]:
+    """Return a strategy for the `n` integers that start at `DRAW_OFFSET`."""
+    return st.integers(DRAW_OFFSET, DRAW_OFFSET + n - 1)

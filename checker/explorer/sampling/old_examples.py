@@ -1,0 +1,132 @@
+"""Try the examples that releases up to 0.3 stored with `search --database`.
+
+Such an example means a run only through the order of the draws below, so they must not change.
+Each round of a search ended at a new violation, and has a folder of its own.
+"""
+
+from __future__ import annotations
+
+from bisect import bisect
+from collections.abc import Iterable, Iterator
+from contextlib import suppress
+from functools import partial
+from itertools import accumulate, count, cycle, takewhile
+from pathlib import Path
+from random import Random
+from typing import TYPE_CHECKING
+from unittest import SkipTest
+
+from hypothesis import Phase, given
+from hypothesis import strategies as st
+from hypothesis.database import DirectoryBasedExampleDatabase, ExampleDatabase
+from hypothesis.errors import Unsatisfiable
+
+from .hypothesis_calls import draw_item, quiet_settings
+from .random_walks import weight_groups
+from .sampler import Run, Sampler
+from .weights import LazyWeights, Periods, constant
+
+if TYPE_CHECKING:
+    from .live_runs import LiveRuns
+
+WEIGHTS = (1, 4, 16, 64, 0)  # 0: taken only when nothing else is enabled
+# A run on live objects is stored as the bits of its weights, one per byte, and its seed. Three bits
+# select a weight, and they are read in a circle.
+WEIGHT_BITS = 67
+WEIGHTS_BY_BITS = (1, 1, 4, 4, 16, 64, 0, 0)
+SEED_BYTES = 8
+# Part of the stored format: the digest under which release 0.1.0 saved its examples.
+STORED_DIGEST = bytes.fromhex(
+    "fb6c4630b9ae20a515e480f91af0d9696f3807357b1f663f"
+    "f01c35992d01ff95ccebb96c76260abe972751ba32a11c65"
+)
+
+
+def stored_key(key: bytes) -> bytes:
+    """Replace the digest in a Hypothesis key, keeping a suffix such as `.secondary`."""
+    return STORED_DIGEST + key[len(STORED_DIGEST) :]
+
+
+class RoundDatabase(ExampleDatabase):
+    """The examples of one round, under keys that do not depend on roamcheck's source.
+
+    Hypothesis starts each key with a digest of the test function's source, so any edit of that
+    function would hide the examples that users have stored.
+    """
+
+    def __init__(self, folder: Path) -> None:
+        super().__init__()
+        self.files = DirectoryBasedExampleDatabase(folder)
+
+    def fetch(self, key: bytes) -> Iterable[bytes]:
+        return self.files.fetch(stored_key(key))
+
+    def save(self, key: bytes, value: bytes) -> None:
+        self.files.save(stored_key(key), value)
+
+    def delete(self, key: bytes, value: bytes) -> None:
+        self.files.delete(stored_key(key), value)
+
+
+class EndRound(KeyboardInterrupt):
+    """Leaves Hypothesis at once, which would run a failing example again and explain it."""
+
+
+def retry_old_examples(folder: Path, sampler: Sampler, live: LiveRuns | None) -> None:
+    """Sample the examples, and delete those that no longer fail. Raises StopSampling."""
+    for database in rounds(folder):
+        retry_on_graph(database, sampler)
+    if live is not None:
+        for database in rounds(folder / "live"):
+            retry_on_live_objects(database, live)
+
+
+def rounds(folder: Path) -> Iterator[RoundDatabase]:
+    folders = (folder / f"round-{number}" for number in count(1))
+    return map(RoundDatabase, takewhile(Path.is_dir, folders))
+
+
+def retry_on_live_objects(database: RoundDatabase, live: LiveRuns) -> None:
+    def weigh(run: bytes, rng: Random) -> Periods:
+        bits = cycle(run[:WEIGHT_BITS])
+        weights = (WEIGHTS_BY_BITS[4 * bit + 2 * next(bits) + next(bits)] for bit in bits)
+        return constant(LazyWeights(weight_groups(live.model, rng.choice), partial(next, weights)))
+
+    for run in sorted(database.fetch(STORED_DIGEST)):
+        is_run = len(run) == WEIGHT_BITS + SEED_BYTES and max(run[:WEIGHT_BITS]) <= 1
+        if is_run and live.sample(int.from_bytes(run), partial(weigh, run)):
+            return
+        database.delete(STORED_DIGEST, run)
+
+
+def retry_on_graph(database: RoundDatabase, sampler: Sampler) -> None:
+    @st.composite
+    def runs(draw: st.DrawFn) -> Run:
+        return sampler.add(draw_run, draw, sampler)
+
+    @quiet_settings(sampler.examples, [Phase.reuse], database)
+    @given(runs())
+    def retry(run: Run) -> None:
+        if run.violations:
+            raise EndRound
+
+    # The last two are how Hypothesis says that no example fits the model.
+    with suppress(EndRound, SkipTest, Unsatisfiable):
+        retry()
+
+
+def draw_run(draw: st.DrawFn, sampler: Sampler) -> Run:
+    """Draw a weight for each group of steps, and a choice among the enabled steps in each state."""
+    model = sampler.model
+    run = Run(sampler.graph, sampler.pending, draw_item(draw, range(len(model.initial_states))))
+    groups = weight_groups(model, partial(draw_item, draw))
+    by_step = LazyWeights(groups, partial(draw_item, draw, WEIGHTS))
+    # A model that is never rebuilt has all its weights drawn first, unless there is only one.
+    if not model.semantics.runs_handlers:
+        kinds = dict.fromkeys(groups)
+        by_step.by_group = {kind: by_step.draw() if len(kinds) > 1 else 1 for kind in kinds}
+    while len(run.steps) < sampler.max_steps and (choices := run.choices()):
+        weights = [int(by_step[step]) for step, _ in choices]
+        sums = [*accumulate(weights if any(weights) else [1] * len(choices))]
+        run.take(*choices[bisect(sums, draw_item(draw, range(sums[-1])))])
+    return run

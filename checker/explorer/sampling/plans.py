@@ -1,0 +1,99 @@
+"""The plan of a run: its weights, and the positions of its moves and faults.
+
+No kind of weights suits all bugs. One that needs many ordinary steps is found soonest by uniform
+runs, one that needs a slow link by a weight for each link, and one that needs a fault in the middle
+of an exchange by runs that hold the fault back. So plans mix them. The shares below were chosen on
+the hunts of `benchmarks/hunts.py`.
+
+A plan is a sequence of digits, each of which selects an entry of one of the tables below. Where a
+run needs more digits than its plan has, it draws them at random.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from itertools import accumulate, chain, repeat
+from random import Random
+from typing import TypeVar
+
+from roamcheck.model.interface import Model
+
+from .weights import NEVER, LazyWeights, Periods, Weights
+
+T = TypeVar("T")
+DIGIT_BITS = 3
+# The first digit: which steps share a weight. A step is one action on one link or node.
+GROUPINGS = ("all", "all", "action", "step", "step", "step", "step", "step")
+# The second: what happens at the plan's positions.
+EVENTS = ("nothing", "nothing", "nothing", "new weights", "new weights", "move", "move", "move")
+GAPS = (1, 2, 3, 4, 6, 8, 12, 18)  # the next digits: the steps from one position to the next
+PLANNED_GAPS = 6
+# The others: the weights, in the order in which the run meets their groups. The first two leave a
+# step until little else is enabled.
+WEIGHTS = (1e-4, 1e-4, 1 / 10, 1 / 4, 2 / 3, 3 / 2, 4, 10)
+PLANNED_WEIGHTS = 8
+PLAN_LENGTH = 2 + PLANNED_GAPS + PLANNED_WEIGHTS
+PRIORITY = 1e12  # outweighs any ratio of `WEIGHTS`
+
+
+class ScaledMoves(dict[int, float]):
+    """Weights in which those of moves and faults are multiplied by `factor`."""
+
+    def __init__(self, weights: Weights, is_move: Sequence[bool], factor: float) -> None:
+        self.weights = weights
+        self.is_move = is_move
+        self.factor = factor
+
+    def __missing__(self, step: int) -> float:
+        weight = 1 if self.weights is None else self.weights[step]
+        return self.setdefault(step, weight * self.factor if self.is_move[step] else weight)
+
+
+class Planner:
+    """Turns plans into the weights of a model's runs."""
+
+    def __init__(self, model: Model) -> None:
+        self.is_move = [not step.kind.is_node_step for step in model.steps]
+        self.groups = {
+            "action": [step.action for step in model.steps],
+            "step": range(len(model.steps)),
+        }
+
+    def periods(self, plan: Sequence[int], rng: Random) -> Periods:
+        """Yield the periods of the run that has this plan."""
+        groups = self.groups.get(GROUPINGS[plan[0]])
+        event = EVENTS[plan[1]]
+        gaps = entries(GAPS, plan[2:-PLANNED_WEIGHTS], rng)
+        next_weight = entries(WEIGHTS, plan[-PLANNED_WEIGHTS:], rng).__next__
+
+        def new_weights() -> Weights:
+            return None if groups is None else LazyWeights(groups, next_weight)
+
+        weights = new_weights()
+        if event == "move":
+            # A move is also taken between the positions, if no node has a step.
+            held = ScaledMoves(weights, self.is_move, 1 / PRIORITY)
+            due = ScaledMoves(weights, self.is_move, PRIORITY)
+            start = 0
+            for gap in gaps:
+                if gap > 1:
+                    yield start + gap - 1, held
+                start += gap
+                yield start, due
+        elif event == "new weights" and groups is not None:
+            for position in accumulate(gaps):
+                yield 2 * position, weights  # weights need a few steps to have an effect
+                weights = new_weights()
+        else:
+            yield NEVER, weights
+
+
+def entries(table: Sequence[T], digits: Sequence[int], rng: Random) -> Iterator[T]:
+    """Yield the entries that `digits` select, and then random ones."""
+    random_digits = map(rng.getrandbits, repeat(DIGIT_BITS))
+    return map(table.__getitem__, chain(digits, random_digits))
+
+
+def varied(plan: Sequence[int], rng: Random) -> list[int]:
+    """Return a plan in which about half of the digits are drawn anew."""
+    return [digit if rng.getrandbits(1) else rng.getrandbits(DIGIT_BITS) for digit in plan]

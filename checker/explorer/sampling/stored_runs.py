@@ -1,0 +1,74 @@
+"""The failing runs of `search --database`, kept in a Hypothesis example database.
+
+A run is stored as the names of its steps, under the name of its property. Unlike a plan and a seed,
+those mean the same on the graph and on live objects, in another release, and after most edits of
+the model.
+"""
+
+from __future__ import annotations
+
+import json
+from pathlib import Path
+
+from hypothesis.database import DirectoryBasedExampleDatabase
+
+from .sampler import Run, Sampler
+
+
+class StoredRuns:
+    """The stored runs of the sampler's model."""
+
+    def __init__(self, folder: Path, sampler: Sampler) -> None:
+        self.files = DirectoryBasedExampleDatabase(folder / "runs")
+        self.sampler = sampler
+        self.step_names = [
+            " ".join([step.action, *map("=".join, step.arguments)]) for step in sampler.model.steps
+        ]
+        self.saved: set[str] = set()  # the properties whose counterexample is stored
+
+    def retry(self) -> None:
+        """Sample the stored runs, and delete those that no longer fail. Raises StopSampling."""
+        sampler = self.sampler
+        self.save_new()
+        for index, name in sampler.names.items():
+            for stored in sorted(self.files.fetch(name.encode())):
+                match parse(stored):
+                    case initial, steps if initial < len(sampler.model.initial_states):
+                        if index not in sampler.pending or len(steps) > sampler.max_steps:
+                            continue
+                        if sampler.add(self.follow, index, initial, steps).violations:
+                            self.saved.add(name)
+                            continue
+                self.files.delete(name.encode(), stored)
+
+    def follow(self, property_index: int, initial: int, steps: list[str]) -> Run:
+        """Return the run that takes those of the named steps that are enabled."""
+        indices = {name: index for index, name in enumerate(self.step_names)}
+        run = Run(self.sampler.graph, (property_index,), initial)
+        for name in steps:
+            if name in indices:
+                run.follow(indices[name])
+            else:
+                run.choices()  # rebuilds the model, if it only lacks that step so far
+        return run
+
+    def save_new(self) -> None:
+        """Store the sampler's new counterexamples."""
+        for name in self.sampler.counterexamples.keys() - self.saved:
+            path = self.sampler.counterexamples[name].counterexample
+            steps = [self.step_names[step] for step in path.steps]
+            stored = json.dumps({"initial": path.initial, "steps": steps})
+            self.files.save(name.encode(), stored.encode())
+            self.saved.add(name)
+
+
+def parse(stored: bytes) -> tuple[int, list[str]] | None:
+    """Return a stored run's initial state and steps, or None if it is damaged."""
+    try:
+        record = json.loads(stored)
+    except (ValueError, RecursionError):
+        return None
+    match record:
+        case {"initial": int(initial), "steps": list(steps)} if initial >= 0:
+            return initial, [*map(str, steps)]
+    return None

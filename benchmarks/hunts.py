@@ -1,208 +1,207 @@
-"""Measure how quickly `search` finds the published protocol's known bugs with free moves.
+"""Measure how soon each strategy of `search`, and `check --first`, finds a known bug.
 
-    python benchmarks/hunts.py [--keep] [--seeds N] [NAME…]
+    python benchmarks/hunts.py [--keep] [--seeds N] [--first-seed N] [NAME…]
 
-For each hunt-* scenario it reports, and with --keep writes to benchmarks/results/hunts.json:
+Each search starts with empty tables, and ends at its first violation. The figures are the runs and
+CPU seconds of all searches, divided by the violations found. They leave out imports and shrinking.
+With --keep, they are written to benchmarks/results/hunts.json.
 
-* For how many of 10 seeds Hypothesis finds the bug within 2,000 examples, and how much longer the
-  shrunk trace is than the shortest. The shrinker's search for shortcuts can cover these small
-  scenarios entirely, so the lengths without it are given too.
-* The median number of examples with and without targeting, and their ratio with a 95% bootstrap
-  interval. Above 1, targeting helps.
-* The number of examples that the random and swarm strategies need.
+The exit code is 1 if the default strategy needs more runs or more CPU time than `swarm`, as a
+geometric mean over the hard hunts.
 """
 
 from __future__ import annotations
 
 import argparse
-import json
-import platform
+import gc
 import sys
-from contextlib import suppress
+from functools import partial
 from importlib.metadata import version
 from pathlib import Path
 from random import Random
-from statistics import geometric_mean, median
-from time import monotonic
-from typing import Any
+from statistics import geometric_mean
+from time import process_time
+from typing import Any, NamedTuple
 
-from roamcheck import load
-from roamcheck.checker.core.results.replay import build_trace
-from roamcheck.checker.core.search import reference
-from roamcheck.checker.core.verdicts.verdict import Violated
-from roamcheck.checker.explorer.sampling import hypothesis_guide, random_walks
-from roamcheck.checker.explorer.sampling.sampler import Sampler, StopSampling
-from roamcheck.checker.explorer.sampling.shrinking import shrink
-from roamcheck.checker.pubsub.config import make_config
-from roamcheck.checker.pubsub.scenario_files import load_scenario
-from roamcheck.model.pubsub.build import build
-from roamcheck.model.pubsub.measures import measures
+from harness import RESULTS, ROOT, conditions, round_count, save_results
+from large import FirstViolationSampler
 
-RESULTS = Path(__file__).parent / "results" / "hunts.json"
-HUNTS = {  # each with the property that its fault violates; semantics section 8
-    "hunt-far-move": "no-routing-loop",
-    "hunt-child-above-parent": "no-routing-loop",
-    "hunt-client-then-broker": "no-routing-loop",
-    "hunt-there-and-back": "routing-converged",
-    "hunt-overlap-queue": "no-duplicate",
-    "hunt-shared-filter": "no-duplicate",
-    "hunt-lost-control": "routing-converged",
+from roamcheck import check, load
+from roamcheck.checker.core.support.options import SamplingOptions
+from roamcheck.checker.core.system.system import System, Uses
+from roamcheck.checker.explorer.sampling.live_runs import Memory, live_runs
+from roamcheck.checker.explorer.sampling.search import import_hypothesis_guide, run_strategy
+from roamcheck.model.interface import Model
+
+MODELS = ROOT / "benchmarks" / "models"
+RAFT = ROOT / "examples" / "classes" / "raft.py"
+MAX_RUNS = 5_000  # of one search
+MAX_STATES = 200_000  # of `check --first`
+
+
+class Hunt(NamedTuple):
+    """A model with a bug, the property that it violates, and the keywords of `load`."""
+
+    model: str | Path
+    violated: str
+    keywords: dict[str, Any]
+
+    def system(self) -> System:
+        return load(self.model, **self.keywords).select([self.violated])
+
+
+class Search(NamedTuple):
+    """The cost of one search, and whether it has found the bug."""
+
+    runs: int
+    cpu: float
+    has_found: bool
+
+
+# These were chosen for being hard for `swarm`.
+HARD = {
+    "l62": Hunt(
+        MODELS / "six-filters.toml",
+        "no-routing-loop",
+        {"protocol": "mft-pubsub-r", "mutant": "mftr-3-l62-no-number"},
+    ),
+    "l46-lossy": Hunt(
+        MODELS / "five-filters.toml",
+        "routing-converged",
+        {
+            "protocol": "mft-pubsub-r",
+            "mutant": "mftr-3-l46-never",
+            "reading": {"acknowledged-links": "on"},
+            "assumptions": {"radio": "silent"},
+            "losses": 1,
+        },
+    ),
+    "modular-routing": Hunt(
+        MODELS / "six-brokers.toml",
+        "routing-converged",
+        {"protocol": "modular", "readings": "amended", "world": "ideal"},
+    ),
+    "raft-volatile": Hunt(
+        RAFT, "state_machine_safety", {"params": {"bug": "volatile_vote", "reboot": True}}
+    ),
+    "raft-figure8": Hunt(
+        RAFT, "leader_completeness", {"params": {"bug": "old_term_commit", "candidates": "a,b,a,b"}}
+    ),
+    "aodv-raises": Hunt(ROOT / "examples" / "aodv.py", "no_loop", {"params": {"raises": False}}),
 }
-LARGER = {"peers-e": "eventual-delivery"}  # too large for the shrinker to cover
-# seeds are far apart, since each round of one search takes the next one
-EXAMPLES, MAX_STEPS, SEED_STRIDE = 2_000, 200, 1_000
+# The published protocol's known bugs, in bundled scenarios.
+EASY = {
+    name: Hunt(name, violated, {"world": "ideal"})
+    for name, violated in {
+        "hunt-far-move": "no-routing-loop",
+        "hunt-child-above-parent": "no-routing-loop",
+        "hunt-client-then-broker": "no-routing-loop",
+        "hunt-there-and-back": "routing-converged",
+        "hunt-overlap-queue": "no-duplicate",
+        "hunt-shared-filter": "no-duplicate",
+        "hunt-lost-control": "routing-converged",
+        "peers-e": "eventual-delivery",
+    }.items()
+}
+HUNTS = HARD | EASY
 STRATEGIES = {
-    "targets": hypothesis_guide.guided,
-    "no-targets": lambda sampler, seed: hypothesis_guide.guided(sampler, seed, targets=False),
-    "random": random_walks.uniform,
-    "swarm": random_walks.swarm,
+    "hypothesis": SamplingOptions,
+    "swarm": partial(SamplingOptions, strategy="swarm"),
+    "random": partial(SamplingOptions, strategy="random"),
 }
 
 
-def hunt(name: str, prop: str, strategy: str, seed: int) -> Sampler:
-    """Run one seeded search, and return its sampler."""
-    world = make_config(load_scenario(name), properties=(prop,), world="ideal").world()
-    sampler = Sampler(
-        build(world, (prop,)), measures=measures(world), examples=EXAMPLES, max_steps=MAX_STEPS
-    )
-    with suppress(StopSampling):
-        STRATEGIES[strategy](sampler, seed * SEED_STRIDE)
-    if sampler.error is not None:
-        raise sampler.error
-    return sampler
+def search(system: System, options: SamplingOptions) -> Search:
+    """Sample until the first violation, as `search` does."""
+    gc.collect()
+    start = process_time()
+    builder = system.builder()
+    builder.prepare(Uses(widening=True))
+    memory = Memory()
+
+    def sample(model: Model) -> FirstViolationSampler:
+        sampler = FirstViolationSampler(model, measures=builder.measures(), examples=MAX_RUNS)
+        run_strategy(sampler, options, live=live_runs(builder, sampler, memory))
+        return sampler
+
+    sampler = builder.with_model(sample)
+    return Search(sampler.run_count, process_time() - start, bool(sampler.counterexamples))
 
 
-def lengths(name: str, sampler: Sampler, prop: str) -> tuple[int, int]:
-    """Return the trace's length after shrinking with and without shortcuts; replay both."""
-    system, both = load(name, world="ideal"), []
-    for shortcut_states in (4_000, 0):
-        shrunk = shrink(
-            sampler.graph, 0, sampler.counterexamples[prop].counterexample, shortcut_states
-        )
-        trace = build_trace(system, sampler.model, shrunk, prop, engine="hypothesis")
-        assert trace.violation == shrunk.violation
-        both.append(shrunk.length)
-    return both[0], both[1]
+def check_first(hunt: Hunt) -> dict[str, Any]:
+    """Return the cost of an exhaustive search that stops at the first violation."""
+    system = hunt.system()
+    start = process_time()
+    result = check(system, first=True, max_states=MAX_STATES)
+    return {
+        "cpu": round(process_time() - start, 3),
+        "states": result.stats.states,
+        "has_found": hunt.violated in result.traces,
+    }
 
 
-def shortest(name: str, prop: str) -> int:
-    """Return the length of a shortest counterexample."""
-    verdict = reference.explore(
-        make_config(load_scenario(name), properties=(prop,), world="ideal").model()
-    ).verdicts[prop]
-    assert isinstance(verdict, Violated)
-    return verdict.counterexample.length
+def measure(hunt: Hunt, seeds: range) -> dict[str, list[Search]]:
+    """Return each strategy's searches. The strategies take turns, as the machine's speed varies."""
+    searches: dict[str, list[Search]] = {strategy: [] for strategy in STRATEGIES}
+    search(hunt.system(), SamplingOptions(seed=seeds.stop))  # imports what the hunt needs
+    for seed in seeds:
+        for strategy, options in STRATEGIES.items():
+            searches[strategy].append(search(hunt.system(), options(seed=seed)))
+    return searches
 
 
-def interval(
-    guided: dict[str, list[int]], unguided: dict[str, list[int]]
-) -> tuple[float, float, float]:
-    """Return the geometric mean of the ratios of medians, and its paired bootstrap interval."""
-    rng = Random(1)
+def per_violation(searches: list[Search]) -> dict[str, float]:
+    """Return the runs and the CPU seconds for each violation, and the number of violations."""
+    runs, cpu, found = map(sum, zip(*searches, strict=True))
+    return {"runs": runs / max(found, 1), "cpu": cpu / max(found, 1), "found": found}
 
-    def mean_ratio(seeds: list[int]) -> float:
+
+def gain(hunts: list[dict[str, list[Search]]], cost: str) -> list[float]:
+    """Return the geometric mean of `swarm` over `hypothesis`, and its 95% bootstrap interval."""
+
+    def mean(resample: Any) -> float:
         return geometric_mean(
-            [
-                median([unguided[name][k] for k in seeds])
-                / median([guided[name][k] for k in seeds])
-                for name in guided
-            ]
+            per_violation(resample(hunt["swarm"]))[cost]
+            / per_violation(resample(hunt["hypothesis"]))[cost]
+            for hunt in hunts
         )
 
-    count = len(next(iter(guided.values())))
-    resamples = sorted(
-        mean_ratio([rng.randrange(count) for _ in range(count)]) for _ in range(4_000)
-    )
-    return tuple(
-        round(value, 2)
-        for value in (mean_ratio(list(range(count))), resamples[100], resamples[-101])
-    )  # type: ignore[return-value]
-
-
-def measure(name: str, prop: str, seeds: int) -> dict[str, Any]:
-    """Return all measurements for one scenario."""
-    start, examples = monotonic(), {}
-    results: dict[str, Any] = {"property": prop}
-    for strategy in STRATEGIES:
-        searches = [hunt(name, prop, strategy, seed) for seed in range(seeds)]
-        examples[strategy] = [
-            search.counterexamples[prop].example if prop in search.counterexamples else EXAMPLES
-            for search in searches
-        ]
-        if strategy == "targets" and name in HUNTS:
-            ten = searches[:10]
-            caught, best = (
-                [search for search in ten if prop in search.counterexamples],
-                shortest(name, prop),
-            )
-            pairs = [lengths(name, search, prop) for search in caught]
-            results |= {
-                "found_within_2000": f"{len(caught)} of {len(ten)}",
-                "shortest": best,
-                "shrunk_beyond_shortest": [length - best for length, _ in pairs],
-                "shrunk_without_ways_round_beyond_shortest": [other - best for _, other in pairs],
-            }
-    results["medians"] = {strategy: median(counts) for strategy, counts in examples.items()}
-    results["ratio"] = interval({name: examples["targets"]}, {name: examples["no-targets"]})
-    return {**results, "examples": examples, "seconds": round(monotonic() - start, 1)}
+    rng = Random(1)
+    means = sorted(mean(lambda each: rng.choices(each, k=len(each))) for _ in range(1_000))
+    return [round(value, 2) for value in (mean(list), means[25], means[-26])]
 
 
 def main() -> int:
-    """Return 1 if too few seeds find a bug, or a shrunk trace is too long."""
     parser = argparse.ArgumentParser(
         description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
     )
-    parser.add_argument("names", nargs="*", metavar="NAME", help="scenarios (default: all)")
-    parser.add_argument("--seeds", type=int, default=20, help="how many (default: 20)")
+    parser.add_argument("names", nargs="*", metavar="NAME", help="hunts (default: all)")
+    parser.add_argument("--seeds", type=round_count, default=25, help="how many (default: 25)")
+    parser.add_argument("--first-seed", type=int, default=0, help="default: 0")
     parser.add_argument("--keep", action="store_true", help="write the results")
     args = parser.parse_args()
-    wanted = {
-        name: prop
-        for name, prop in (HUNTS | LARGER).items()
-        if not args.names or name in args.names
-    }
-    results, missed = {}, 0
-    for name, prop in wanted.items():
-        row = results[name] = measure(name, prop, args.seeds)
-        print(
-            name,
-            json.dumps({key: value for key, value in row.items() if key != "examples"}),
-            flush=True,
-        )
-        if name in HUNTS:
-            caught, total = map(int, row["found_within_2000"].split(" of "))
-            missed += caught < 0.9 * total or max(row["shrunk_beyond_shortest"]) > 2
-    if args.keep and args.names and RESULTS.exists():  # what was measured of the others stays
-        before = json.loads(RESULTS.read_text(encoding="utf-8"))
-        if before["seeds"] == args.seeds:
-            results = {
-                name: results.get(name, row) for name, row in before["scenarios"].items()
-            } | results
-    hunts = [name for name in results if name in HUNTS]
-    overall = (
-        interval(
-            {n: results[n]["examples"]["targets"] for n in hunts},
-            {n: results[n]["examples"]["no-targets"] for n in hunts},
-        )
-        if hunts
-        else None
-    )
-    print("ratio over the hunts, without targets over with, and its 95 % interval:", overall)
-    versions = {
-        "roamcheck": version("roamcheck"),
-        "hypothesis": version("hypothesis"),
-        "python": platform.python_version(),
-    }
+    if unknown := [name for name in args.names if name not in HUNTS]:
+        parser.error(f"unknown hunt {unknown[0]!r}; choose from {', '.join(HUNTS)}")
+    if args.keep and args.names:
+        parser.error("--keep needs all hunts")
+    import_hypothesis_guide()
+    record = conditions(Hypothesis=version("hypothesis"))
+    record |= {"seeds": args.seeds, "max_states": MAX_STATES, "hunts": {}, "gains": {}}
+    searches = {}
+    for name in args.names or HUNTS:
+        searches[name] = measure(HUNTS[name], range(args.first_seed, args.first_seed + args.seeds))
+        record["hunts"][name] = {
+            strategy: {key: round(value, 3) for key, value in per_violation(each).items()}
+            for strategy, each in searches[name].items()
+        } | {"check": check_first(HUNTS[name])}
+        print(name, record["hunts"][name], flush=True)
+    for label, names in (("hard", HARD), ("easy", EASY)):
+        if hunts := [each for name, each in searches.items() if name in names]:
+            record["gains"][label] = {cost: gain(hunts, cost) for cost in ("runs", "cpu")}
+    print("swarm over hypothesis, with 95% intervals:", record["gains"])
     if args.keep:
-        record = {
-            "examples": EXAMPLES,
-            "seeds": args.seeds,
-            "versions": versions,
-            "ratio": overall,
-            "scenarios": results,
-        }
-        RESULTS.write_text(json.dumps(record, indent=1) + "\n", encoding="utf-8")
-    return int(missed > 0)
+        save_results(RESULTS / "hunts.json", record)
+    return int(any(mean < 1 for mean, _, _ in record["gains"].get("hard", {}).values()))
 
 
 if __name__ == "__main__":

@@ -603,7 +603,7 @@ def test_interrupted_search_reports_partial_results(tmp_path: Path) -> None:
         command, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True, cwd=tmp_path
     )
     # Wait until the first failing example is stored.
-    while process.poll() is None and not any(tmp_path.glob("kept/*/round-*")):
+    while process.poll() is None and not any(tmp_path.glob("kept/*/runs/*")):
         time.sleep(0.1)
     process.send_signal(signal.SIGINT)
     try:

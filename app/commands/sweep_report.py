@@ -176,14 +176,15 @@ def write_page(
     path: Path, folder: str, summary: dict[str, Any], texts: dict[str, str], model: str | None
 ) -> None:
     """Write the page of the sweep in `folder`. `texts` has each trace by its name."""
+    from roamcheck.app.pages.sweep_causes import Traces
     from roamcheck.app.pages.sweep_page import render_sweep
 
     has_variant = any("+" in (row.get("protocol") or "") for row in summary.get("outcomes", ()))
     if "combinations" not in summary and not has_variant:
         warn_unused(["model"], "on a sweep of scenarios")
         model = None
-    with report.redirect_model_output():
-        write_text(path, render_sweep(folder, summary, texts, model))
+    with report.status() as set_status, report.redirect_model_output():
+        write_text(path, render_sweep(folder, summary, Traces(texts, model, set_status)))
 
 
 def save_traces(rows: list[dict[str, Any]], folder: Path | None) -> dict[str, str]:

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import ast
 import re
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from dataclasses import dataclass
 from functools import cache
 from pathlib import Path
 from tempfile import TemporaryDirectory
@@ -41,18 +42,30 @@ MAX_DRAWN_CHARACTERS = 2_000_000
 MAX_LISTED_CAUSES = 1_000
 
 
-def render_causes(causes: Sequence[Row], texts: Mapping[str, str], model: str | None) -> str:
-    """Return the causes, grouped by protocol and property.
+@dataclass
+class Traces:
+    """The stored traces of a report. Drawing one replays it, so hundreds take a while."""
 
-    `texts` has each trace by its name. That of a network is drawn only with its `model`.
-    """
+    texts: Mapping[str, str]  # by `trace_name`
+    model: str | None = None  # the user's file, without which its traces are only listed
+    on_progress: Callable[[str], None] = lambda _: None
+    drawn: int = 0
+
+    def draw(self, cause: Row) -> tuple[str, str]:
+        self.drawn += 1
+        self.on_progress(f"drawing trace {self.drawn:,}")
+        return drawing(cause, self.texts[trace_name(dict(cause))], self.model)
+
+
+def render_causes(causes: Sequence[Row], traces: Traces) -> str:
+    """Return the causes, grouped by protocol and property."""
     groups: dict[tuple[str, str], list[str]] = {}
     size = 0
     ranked = overview.varied_first(causes)
     for number, cause in enumerate(ranked[:MAX_LISTED_CAUSES]):
         items = groups.setdefault((cause.get("protocol", ""), cause["property"]), [])
         if not items or (number < MAX_DRAWN_CAUSES and size < MAX_DRAWN_CHARACTERS):
-            items.append(drawn_cause(cause, texts[trace_name(dict(cause))], model, number == 0))
+            items.append(drawn_cause(cause, traces, is_open=number == 0))
         else:
             items.append(listed_cause(cause))
         size += len(items[-1])
@@ -99,8 +112,8 @@ def listed_cause(cause: Row) -> str:
     return f'<div class="cause listed">{heading}{replay_hint(cause)}</div>'
 
 
-def drawn_cause(cause: Row, text: str, model: str | None, is_open: bool) -> str:
-    sentence, body = drawing(cause, text, model)
+def drawn_cause(cause: Row, traces: Traces, is_open: bool) -> str:
+    sentence, body = traces.draw(cause)
     heading = f"<b>{escape(sentence)}</b><small>{escape(extent(cause))}</small>"
     return (
         f'<details class="cause"{" open" if is_open else ""}><summary>{heading}</summary>'

@@ -3,15 +3,14 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 
 from roamcheck.checker.core.support.html import escape
 from roamcheck.checker.core.support.text import plural
 from roamcheck.checker.sweeps.report.changes import Entry
 from roamcheck.checker.sweeps.report.overview import Row
-from roamcheck.checker.sweeps.report.summary import trace_name
 
-from .sweep_causes import drawing, replay_hint
+from .sweep_causes import Traces, replay_hint
 
 MAX_DRAWN_CHARACTERS = 1_000_000  # for the broken configurations, and again for the fixed ones
 
@@ -19,7 +18,7 @@ MAX_DRAWN_CHARACTERS = 1_000_000  # for the broken configurations, and again for
 class ChangeRows:
     """Draws as many traces as fit. Any other row links to a drawn trace with the same cause."""
 
-    def __init__(self, changes: Sequence[Row], texts: Mapping[str, str], model: str | None) -> None:
+    def __init__(self, changes: Sequence[Row], traces: Traces) -> None:
         self.first = next(iter(changes), None)
         self.drawings: dict[int, tuple[str, str]] = {}  # by the number of the configuration
         self.examples: dict[str, Row] = {}  # by cause
@@ -28,7 +27,7 @@ class ChangeRows:
         # One of each cause comes first, so that every row has something to link to.
         for row in sorted(changes, key=lambda row: firsts[row["cause"]] != row["number"]):
             if sizes[row["change"]] < MAX_DRAWN_CHARACTERS:
-                sentence, body = drawing(row, texts[trace_name(dict(row))], model)
+                sentence, body = traces.draw(row)
                 self.drawings[row["number"]] = sentence, body
                 self.examples.setdefault(row["cause"], row)
                 sizes[row["change"]] += len(body)

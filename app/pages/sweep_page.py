@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from itertools import groupby
 from typing import TypeVar
 
@@ -17,7 +17,7 @@ from roamcheck.spec.properties import PROPERTIES
 
 from .chart import MARKERS
 from .page import ASSETS, stylesheet
-from .sweep_causes import render_causes
+from .sweep_causes import Traces, render_causes
 from .sweep_changes import ChangeRows
 
 T = TypeVar("T")
@@ -28,19 +28,19 @@ VISIBLE_ROWS = 8  # the others of a long table are folded
 OUTCOMES = {"violated": "violated", "errors": "error", "undecided": "undecided", "holds": "holds"}
 
 
-def render_sweep(location: str, summary: Row, texts: Mapping[str, str], model: str | None) -> str:
-    """Return the page. `texts` has each trace by its name. `model` is the user's file."""
+def render_sweep(location: str, summary: Row, traces: Traces) -> str:
+    """Return the page of the sweep at `location`."""
     if "probabilities" in summary:
         bars = ""
         sections = {"Probabilities": probability_tables(summary), "Errors": errors(summary)}
     else:
         bars = outcome_bars(summary)
         sections = {
-            "Fixed and broken": comparison(summary, texts, model),
+            "Fixed and broken": comparison(summary, traces),
             "Verdicts": heat_map(summary),
             "Combinations": combinations(summary),
             "Errors": errors(summary),
-            "Causes": causes(summary, texts, model),
+            "Causes": causes(summary, traces),
             "Rates": rates(summary),
             "Coverage": coverage(summary),
         }
@@ -170,7 +170,7 @@ def heat_cell(counts: Counts) -> str:
     return f'<td class="{counts.status.replace(" ", "-")}"{style}>{first}{rest}</td>'
 
 
-def comparison(summary: Row, texts: Mapping[str, str], model: str | None) -> str:
+def comparison(summary: Row, traces: Traces) -> str:
     if not summary["comparison"]:
         return ""
     parts = [
@@ -179,7 +179,7 @@ def comparison(summary: Row, texts: Mapping[str, str], model: str | None) -> str
             " or broken one to see its shortest trace."
         )
     ]
-    rows = ChangeRows(summary["changes"], texts, model)
+    rows = ChangeRows(summary["changes"], traces)
     for change, is_required, title, entries in changes.change_lists(summary):
         count = plural(len(entries), "configuration") if entries else "nothing"
         heading = escape(f"{title[0].upper()}{title[1:]}: {count}")
@@ -233,7 +233,7 @@ def errors(summary: Row) -> str:
     return text_table(["job", "error"], rows) + limit
 
 
-def causes(summary: Row, texts: Mapping[str, str], model: str | None) -> str:
+def causes(summary: Row, traces: Traces) -> str:
     if not summary["causes"]:
         is_violated = any(row.get("verdict") == "violated" for row in summary["verdicts"])
         return note("This folder stores no traces; repeat the sweep to get them.") * is_violated
@@ -242,7 +242,7 @@ def causes(summary: Row, texts: Mapping[str, str], model: str | None) -> str:
     introduction = note(
         f"{count}. Violations have one cause if they fail the same condition{lines}."
     )
-    return introduction + render_causes(summary["causes"], texts, model)
+    return introduction + render_causes(summary["causes"], traces)
 
 
 def rates(summary: Row) -> str:

@@ -323,8 +323,10 @@ def has_traces(rows: pa.Table) -> bool:
     return "traces" in rows.column_names and any(part.flatten() for part in rows["traces"].chunks)
 
 
-def without(table: pa.Table, positions: RangeSet | None) -> pa.Table:
+def without(table: pa.Table, positions: RangeSet | None, start: int = 0) -> pa.Table:
+    """Drop the rows at these `positions` of a file, in which the table begins at `start`."""
     if positions is None:
         return table
-    kept = (table[part.start : part.stop] for part in positions.missing(range(len(table))))
+    parts = positions.missing(range(start, start + len(table)))
+    kept = (table[part.start - start : part.stop - start] for part in parts)
     return pa.concat_tables([table[:0], *kept])

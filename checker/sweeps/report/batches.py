@@ -2,9 +2,7 @@
 
 from __future__ import annotations
 
-import sqlite3
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from itertools import count, repeat
 from pathlib import Path
 from typing import Any
 
@@ -12,11 +10,10 @@ import pyarrow as pa
 import pyarrow.compute as pc
 import pyarrow.parquet as pq
 
-from roamcheck.checker.core.storage.files import FileError
 from roamcheck.checker.core.support.interrupts import check_interrupt
-from roamcheck.checker.sweeps.local_store import LocalStore
-from roamcheck.checker.sweeps.parquet import DAMAGE_HINT, reporting_damage
-from roamcheck.checker.sweeps.schema import JOBS, PRECEDENCE_SQL
+from roamcheck.checker.sweeps.local_store import LocalStore, without
+from roamcheck.checker.sweeps.parquet import reporting_damage
+from roamcheck.checker.sweeps.schema import JOBS
 
 BATCH_ROWS = 4096
 # By column: the fields to read of the structs in its list, or none to read the whole column.
@@ -25,40 +22,22 @@ Filter = Callable[[pa.Table], Any]  # returns a mask
 
 
 class JobBatches:
-    """A retried job has several rows. `database` notes the superseded ones, on disk if need be."""
+    """Unlike `LocalStore.tables`, this can read a few fields of a list, and skip the traces."""
 
-    def __init__(self, store: LocalStore, database: sqlite3.Connection) -> None:
+    def __init__(self, store: LocalStore) -> None:
         self.files = store.files()
-        self.database = database
-        names = ("job", "attempt", "seconds", "error")
-        database.execute(f"CREATE TABLE stored (file, position, {', '.join(names)})")
-        for file, path in enumerate(self.files):
-            for start, rows in read_file(path, dict.fromkeys(names, ())):
-                if any(rows[name].null_count for name in names[:-1]):
-                    raise FileError(f"{path}: not a result file of this sweep; {DAMAGE_HINT}")
-                values = zip(repeat(file), count(start), *rows.to_pydict().values())
-                database.executemany("INSERT INTO stored VALUES (?, ?, ?, ?, ?, ?)", values)
-        database.executescript(
-            f"""CREATE TABLE superseded (file, position, PRIMARY KEY (file, position));
-                INSERT INTO superseded SELECT file, position FROM (
-                    SELECT file, position, row_number() OVER (
-                        PARTITION BY job ORDER BY {PRECEDENCE_SQL}, file, position) AS ranking
-                    FROM stored WHERE job IN (SELECT job FROM stored GROUP BY job
-                                              HAVING count(*) > 1)
-                ) WHERE ranking > 1;
-                DROP TABLE stored"""
-        )
+        self.superseded = store.superseded()
 
     def read(self, columns: Columns, where: Filter | None = None) -> Iterator[pa.Table]:
         """Yield at least one table. `where` selects rows by their "number" and "seed"."""
         pending = [schema_of(columns).empty_table()]
         size = 0
-        for file, path in enumerate(self.files):
+        for path in self.files:
             keys = read_file(path, {"number": (), "seed": ()})
             if where and not any(pc.any(where(rows)).as_py() for _, rows in keys):
                 continue
             for start, stored in read_file(path, columns):
-                rows = self.current(stored, file, start)
+                rows = without(stored, self.superseded.get(path), start)
                 pending.append(rows.filter(where(rows)) if where else rows)
                 # Small files are joined, because each table costs its reader a fixed time.
                 size += len(rows)
@@ -67,13 +46,6 @@ class JobBatches:
                     del pending[1:]
                     size = 0
         yield pa.concat_tables(pending)
-
-    def current(self, rows: pa.Table, file: int, start: int) -> pa.Table:
-        """Drop the superseded ones of the rows that begin at the position `start` of a file."""
-        query = "SELECT position FROM superseded WHERE file = ? AND position >= ? AND position < ?"
-        end = start + len(rows)
-        dropped = {position for (position,) in self.database.execute(query, (file, start, end))}
-        return rows.filter([n not in dropped for n in range(start, end)]) if dropped else rows
 
 
 def schema_of(columns: Columns) -> pa.Schema:

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Collection
-from sqlite3 import Connection
 from typing import Any
 
 from roamcheck.checker.core.storage.filenames import safe_stem
@@ -53,7 +52,7 @@ def summarize(
     sections = section_queries(manifest["kind"])
     results: dict[str, list[Row]] = {"rates": [], "causes": [], "changes": []}  # if they apply
     with temporary_database() as database:
-        reader = open_reader(store, database, on_progress)
+        reader = open_reader(store, on_progress)
         load(database, reader.tables())
         for number, (name, query) in enumerate(sections.items(), 1):
             on_progress(f"query {number} of {len(sections)}: {name}")
@@ -110,10 +109,9 @@ def variant_file(asked: Row) -> str | None:
     return files[0] if len(files) == 1 else None
 
 
-def open_reader(store: Store, database: Connection, on_progress: Callable[[str], None]) -> Reader:
-    # A folder that the executors cannot see would have to pass through this process anyway.
-    if isinstance(store, LocalStore) and not store.is_shared:
-        return ArrowReader(JobBatches(store, database), on_progress)
+def open_reader(store: Store, on_progress: Callable[[str], None]) -> Reader:
+    if isinstance(store, LocalStore) and not store.is_read_by_spark():
+        return ArrowReader(JobBatches(store), on_progress)
     assert store.session is not None
     return SparkReader(store.session, store.frame(), on_progress)
 

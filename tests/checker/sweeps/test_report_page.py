@@ -118,7 +118,8 @@ def test_page_lists_the_causes_that_it_has_no_room_to_draw(pair, monkeypatch):
     monkeypatch.setattr(sweep_causes, "MAX_DRAWN_CAUSES", 2)
     monkeypatch.setattr(sweep_causes, "MAX_LISTED_CAUSES", 5)
     cause = report_json(pair)["causes"][0]
-    markup = sweep_causes.render_causes([cause] * 9, {trace_name(cause): "damaged"}, None)
+    traces = sweep_causes.Traces({trace_name(cause): "damaged"})
+    markup = sweep_causes.render_causes([cause] * 9, traces)
     assert (markup.count("could not be replayed"), markup.count("cause listed")) == (2, 3)
     assert "And 4 more" in markup
 

@@ -1,6 +1,7 @@
 """Measure a sweep's throughput on Spark, and how the driver's memory grows with its size.
 
     python benchmarks/sweeps.py [--jobs N] [--rounds N] [--memory-jobs SMALL LARGE] [--keep]
+    python benchmarks/sweeps.py --only seeds [--seeds SMALL LARGE] [--keep]
     python benchmarks/sweeps.py --table DIR    summarize a finished sweep for the docs
 
 Throughput: whole `roamcheck sweep` commands alternate, and each Spark run is compared with the mean
@@ -8,6 +9,9 @@ of the single-process runs before and after it. Every job checks two-phase commi
 workers. Start-up is the time of the same command with one trivial job per core.
 
 Memory: the peak resident size of the driver's Python process and of its JVM, for trivial jobs.
+
+Seeds: the same for the random searches of a trivial model. Each sweep is killed when it has stored
+a third of them, resumed and reported on, and every seed must then be counted once.
 
 --keep writes benchmarks/results/sweeps.json. Linux only.
 """
@@ -19,11 +23,14 @@ import json
 import os
 import platform
 import shutil
+import signal
 import subprocess
 import sys
 import time
 from collections import Counter
+from collections.abc import Callable
 from contextlib import suppress
+from functools import cache
 from importlib import metadata
 from pathlib import Path
 from statistics import mean, median
@@ -33,8 +40,9 @@ from typing import Any, NamedTuple
 from distributed import sample_usage
 from harness import processor
 
+from roamcheck.checker.sweeps.parquet import count_rows, read_rows
 from roamcheck.checker.sweeps.report.migration import open_sweep
-from roamcheck.checker.sweeps.storage import Store, open_store
+from roamcheck.checker.sweeps.storage import LocalStore, Store, open_store
 
 ROOT = Path(__file__).resolve().parent.parent
 RESULTS = ROOT / "benchmarks" / "results" / "sweeps.json"
@@ -57,6 +65,26 @@ class Idle:
 def repeated(repetition=0):
     return Network({"a": Idle()}, [], [])
 """
+# One random run in sixty begins with the three messages that violate the property.
+RACE = """
+from dataclasses import dataclass
+from roamcheck import Network, Tell
+
+@dataclass(frozen=True)
+class Log:
+    seen: tuple = ()
+
+    def receive(self, sender, message):
+        return Log((*self.seen, message))
+
+def is_not_reversed(log):
+    return log.seen != (4, 3, 2)
+
+def race():
+    moves = [Tell("log", number) for number in range(5)]
+    return Network({"log": Log()}, [], moves, always=[is_not_reversed])
+"""
+PARTS = ("throughput", "memory", "seeds")
 STATES = {TRIVIAL: 1, TYPICAL: 8_832}
 POLL_SECONDS = 0.1
 
@@ -127,6 +155,70 @@ def measure_memory(master: str, jobs: int) -> dict[str, float]:
     return {"jobs": jobs, "python": python, "jvm": jvm, "seconds": run.seconds}
 
 
+def watch(
+    command: list[str], folder: str, should_kill: Callable[[], bool] = lambda: False
+) -> dict[str, float]:
+    """Run a roamcheck command. Return its peak megabytes by kind of process, and CPU seconds."""
+    peaks: dict[str, float] = {}
+    cpu_seconds: dict[int, float] = {}
+    command = [sys.executable, "-m", "roamcheck", *command]
+    with subprocess.Popen(command, cwd=folder, stdout=subprocess.DEVNULL) as process:
+        while process.poll() is None:
+            sample_usage(process.pid, peaks, cpu_seconds)
+            if should_kill():
+                process.kill()
+            with suppress(subprocess.TimeoutExpired):
+                process.wait(5 * POLL_SECONDS)
+    if process.returncode not in (0, 1, -signal.SIGKILL):
+        sys.exit(f"{command[3]} exited with code {process.returncode}")
+    return peaks | {"driver_cpu": cpu_seconds[process.pid], "cpu": sum(cpu_seconds.values())}
+
+
+def measure_seeds(master: str, seeds: int) -> dict[str, float]:
+    """Return what a sweep costs that is killed and resumed, and what its report does."""
+    sweep = ["sweep", "race.py", "--out=out", f"--master={master}", f"--seeds={seeds}"]
+    sweep += ["--max-states=1", "--examples=1", "--steps=3", "--strategy=random"]
+    with TemporaryDirectory() as scratch:
+        Path(scratch, "race.py").write_text(RACE, encoding="utf-8")
+        store = LocalStore(Path(scratch, "out"))
+        rows_of = cache(count_rows)
+        killed = watch(sweep, scratch, lambda: sum(map(rows_of, store.files())) > seeds // 3)
+        kept = sum(map(rows_of, store.files()))
+        resumed = watch([*sweep, "--resume"], scratch)
+        report = watch(["report", "out", f"--master={master}", "--json=report.json"], scratch)
+        require_each_seed_once(store, Path(scratch, "report.json"), seeds)
+        files = [path for path in store.path.rglob("*") if path.is_file()]
+        result = {
+            "seeds": seeds,
+            "kept": kept,
+            "python": round(max(killed["driver"], resumed["driver"])),
+            "jvm": round(max(killed.get("java", 0), resumed.get("java", 0))),
+            "report_python": round(report["driver"]),
+            "driver_cpu": round(killed["driver_cpu"] + resumed["driver_cpu"], 1),
+            "cpu": round(killed["cpu"] + resumed["cpu"]),
+            "report_cpu": round(report["cpu"]),
+            "files": len(files),
+            "bytes": sum(path.stat().st_size for path in files),
+            "grid_bytes": (store.path / "grid.jsonl").stat().st_size,
+        }
+    print(result, flush=True)
+    return result
+
+
+def require_each_seed_once(store: LocalStore, report: Path, seeds: int) -> None:
+    """Exit unless the Parquet files, `grid.jsonl` and the report all count each seed once."""
+    rows = (row for path in store.files() for row in read_rows(path, ["seed"]))
+    stored = sorted(row["seed"] for row in rows if row["seed"] is not None)
+    record = json.loads((store.path / "grid.jsonl").read_text(encoding="utf-8"))
+    listed = len(record["searches"]) + sum(record.get("searches_omitted", {}).values())
+    totals = json.loads(report.read_text(encoding="utf-8"))["totals"]
+    reported = sum(row["jobs"] for row in totals if row["searched"])
+    if stored != [*range(seeds)] or listed != seeds or reported != seeds:
+        sys.exit(
+            f"of {seeds} seeds, {len(stored)} are stored, {listed} listed, {reported} reported"
+        )
+
+
 def summarize(store: Store) -> dict[str, Any]:
     """Count the violating and undecided scenarios by protocol, readings, radio and property.
 
@@ -176,12 +268,13 @@ def parse_arguments() -> argparse.Namespace:
     parser.add_argument("--jobs", type=int, default=100, metavar="N", help="per throughput run")
     parser.add_argument("--rounds", type=int, default=1, metavar="N", help="timed Spark runs")
     parser.add_argument("--memory-jobs", type=int, nargs=2, default=(2_000, 20_000), metavar="N")
+    parser.add_argument("--seeds", type=int, nargs=2, default=(10_000, 1_000_000), metavar="N")
     parser.add_argument("--cores", type=int, default=2, metavar="N", help="use local[N]")
-    parser.add_argument("--only", choices=("throughput", "memory"))
+    parser.add_argument("--only", choices=PARTS)
     parser.add_argument("--keep", action="store_true")
     parser.add_argument("--table", metavar="DIR")
     args = parser.parse_args()
-    if min(args.jobs, args.rounds, args.cores, *args.memory_jobs) < 1:
+    if min(args.jobs, args.rounds, args.cores, *args.memory_jobs, *args.seeds) < 1:
         parser.error("all numbers must be positive")
     return args
 
@@ -203,14 +296,16 @@ def main() -> None:
         "cores": os.cpu_count(),
         "load_average": round(os.getloadavg()[0], 1),
     }
-    if args.only != "memory":
+    if args.only in (None, "throughput"):
         record["throughput"] = measure_throughput(master, args.cores, args.jobs, args.rounds)
-    if args.only != "throughput":
+    if args.only in (None, "memory"):
         record["memory"] = [measure_memory(master, jobs) for jobs in args.memory_jobs]
+    if args.only in (None, "seeds"):
+        record["seeds"] = [measure_seeds(master, seeds) for seeds in args.seeds]
     print(json.dumps(record, indent=1))
     if args.keep:
         stored = json.loads(RESULTS.read_text(encoding="utf-8")) if args.only else {}
-        kept = {part: stored[part] for part in ("throughput", "memory") if part in stored}
+        kept = {part: stored[part] for part in PARTS if part in stored}
         RESULTS.write_text(json.dumps(kept | record, indent=1) + "\n", encoding="utf-8")
 
 

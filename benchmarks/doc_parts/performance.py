@@ -25,15 +25,27 @@ def pair_table(name: str) -> str:
 
 
 def sampling_table() -> str:
-    """Return the median number of executions that each strategy needs to find a known bug."""
+    """Return the runs and CPU seconds that each strategy needs to find a known bug."""
     result = load_results("hunts")
-    rows = [
-        [f"`{name}`", *(row["medians"][key] for key in ("targets", "random", "swarm"))]
-        for name, row in result["scenarios"].items()
+    strategies = ("hypothesis", "swarm", "random")
+    rows = []
+    for name, hunt in result["hunts"].items():
+        costs = [f"{hunt[each]['runs']:,.0f} ({hunt[each]['cpu']:.2f} s)" for each in strategies]
+        seconds = f"{hunt['check']['cpu']:.2f} s"
+        rows.append([name, *costs, seconds if hunt["check"]["has_found"] else f"none in {seconds}"])
+    gains = [
+        [f"the {label} hunts", *("{:.2f} ({:.2f} to {:.2f})".format(*gain[c]) for c in gain)]
+        for label, gain in result["gains"].items()
     ]
-    header = ["scenario", *code(["hypothesis", "random", "swarm"])]
-    note = f"Medians of {result['seeds']} seeds; roamcheck {result['versions']['roamcheck']}."
-    return f"{table(header, rows, 1)}\n\n{note}"
+    versions = ", ".join(f"{name} {version}" for name, version in result["versions"].items())
+    return (
+        f"{table(['hunt', *code([*strategies, 'check --first'])], rows, 1)}\n\n"
+        f"{table(['`swarm` over `hypothesis`', 'runs', 'CPU time'], gains, 1)}\n\n"
+        f"Means of {result['seeds']} seeds, without imports and shrinking; the ratios are geometric"
+        " means, with 95% bootstrap intervals.\n"
+        f"`check` ran once, for at most {result['max_states']:,} states. {versions};"
+        f" {result['processor']}, load average {result['load_average']} at the start."
+    )
 
 
 def spark_conditions(result: Record) -> str:

@@ -4,6 +4,7 @@ import random
 import signal
 
 import pytest
+from hypothesis.database import DirectoryBasedExampleDatabase
 
 from roamcheck import LATER, Network, Node, check, search
 from roamcheck.checker.core.live import known_states
@@ -309,16 +310,18 @@ def test_ctrl_c_ends_the_live_runs_and_keeps_their_findings(strategy, monkeypatc
 
 @pytest.mark.integration
 def test_a_stored_run_that_no_longer_fails_is_deleted(tmp_path):
-    key = sampling.import_hypothesis_guide().STORED_DIGEST
-
-    def stored_after(steps):
-        search(CASES["unordered"], database=tmp_path, examples=50, steps=steps, compare=0)
-        # Hypothesis also stores each key.
-        files = [path for path in tmp_path.glob("*/live/round-1/*/*") if path.is_file()]
-        return [path for path in files if path.read_bytes() != key]
-
-    assert len(stored_after(steps=9)) == 1
-    assert not stored_after(steps=1)
+    model = CASES["unordered"]
+    search(model, database=tmp_path, examples=50, compare=0)
+    (file,) = [path for path in tmp_path.glob("*/runs/*/*") if b"steps" in path.read_bytes()]
+    search(model, database=tmp_path, examples=1, steps=1, compare=0)
+    assert file.exists()  # it was too long to try
+    files = DirectoryBasedExampleDatabase(file.parent.parent)
+    failing = file.read_bytes()
+    files.delete(b"in_order", failing)
+    for stale in (b'{"initial": 0, "steps": ["gone"]}', b'{"initial": 9, "steps": []}', b"\xff"):
+        files.save(b"in_order", stale)
+    search(model, database=tmp_path, examples=50, compare=0)
+    assert [*files.fetch(b"in_order")] == [failing]
 
 
 def test_properties_of_pairs_of_nodes_keep_the_runs_on_live_objects():

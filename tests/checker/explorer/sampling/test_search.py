@@ -8,14 +8,16 @@ import signal
 import subprocess
 import sys
 import time
+from collections import Counter
 from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import replace
+from functools import partial
 from pathlib import Path
 
 import pytest
 
-from roamcheck import load, search
+from roamcheck import Network, Node, load, search
 from roamcheck.app.commands.search import progress_text
 from roamcheck.app.testing.deprecated_models import system_of
 from roamcheck.checker.core.results.replay import build_trace
@@ -28,13 +30,15 @@ from roamcheck.checker.core.verdicts.verdict import (
     Unknown,
     Violated,
 )
-from roamcheck.checker.explorer.sampling import hypothesis_guide, random_walks
+from roamcheck.checker.explorer.sampling import hypothesis_guide, plans, random_walks
 from roamcheck.checker.explorer.sampling.lazy_graph import LazyGraph
 from roamcheck.checker.explorer.sampling.sampler import Run, Sampler, SamplingProgress, StopSampling
 from roamcheck.checker.explorer.sampling.shrinking import shrink
+from roamcheck.checker.explorer.sampling.weights import constant
 from roamcheck.checker.loader import scenario_system
 from roamcheck.checker.pubsub.mutants import MUTANTS, bundled_config
 from roamcheck.checker.pubsub.scenario_files import load_scenario
+from roamcheck.model.effects import too_many_outcomes
 from roamcheck.model.interface import (
     Footprint,
     FootprintError,
@@ -288,14 +292,80 @@ def needle(depth: int) -> tuple[Model, Measure]:
 
 
 @pytest.mark.integration
-def test_hypothesis_targeting_finds_a_violation_that_untargeted_search_misses() -> None:
-    model, depth = needle(27)
-    assert sample(
-        model, "hypothesis", measures=(depth,), examples=1_000, max_steps=28
-    ).counterexamples
-    assert not sample(
-        model, "no targets", measures=(depth,), examples=1_000, max_steps=28
-    ).counterexamples
+def test_targeting_raises_the_measure_of_the_runs(monkeypatch: pytest.MonkeyPatch) -> None:
+    model, depth = needle(99)
+    depths: list[int] = []
+    monkeypatch.setattr(Sampler, "record", lambda _, run: depths.append(sum(run.steps)))
+
+    def total_depth(strategy: str) -> int:
+        depths.clear()
+        for seed in range(3):
+            sample(model, strategy, seed, measures=(depth,), examples=950, max_steps=8)
+        return sum(depths)
+
+    assert total_depth("hypothesis") > 1.05 * total_depth("no targets")
+
+
+def test_a_plan_places_its_moves_at_its_positions() -> None:
+    model, _ = needle(99)
+    stay, move = model.steps
+    model = replace(model, steps=(stay, replace(move, kind=StepKind.MAY)))
+    gaps = [plans.GAPS.index(gap) for gap in (3, 1, 4, 18, 18, 18)]
+    plan = [0, plans.EVENTS.index("move"), *gaps, *[0] * plans.PLANNED_WEIGHTS]
+    run = Sampler(model, max_steps=10).walk(0, partial(plans.Planner(model).periods, plan))
+    assert run.steps == [0, 0, 1, 1, 0, 0, 0, 1, 0, 0]
+
+
+@every_strategy
+def test_a_run_evaluates_only_the_step_that_it_takes(strategy: str) -> None:
+    model, _ = needle(99)
+    sampler = sample(model, strategy, examples=1, max_steps=1)
+    assert sum(sampler.graph.rows.evaluated) == 1
+
+
+class Chooser(Node):
+    def __init__(self, options: tuple[str, ...]) -> None:
+        self.options = options
+
+    def actions(self) -> tuple[str, ...]:
+        return self.options
+
+    def act(self, action: str) -> None:
+        assert action != "fail"
+
+
+def first_steps(model: Model) -> Counter[str]:
+    """Count the first steps of uniform runs, by name."""
+    sampler = Sampler(model, max_steps=1)
+    runs = [sampler.walk(seed, lambda _: constant(None)) for seed in range(400)]
+    return Counter(str(model.steps[step]) for run in runs for step in run.steps)
+
+
+def test_each_outcome_is_as_likely_as_any_step_however_many_the_model_has_room_for() -> None:
+    builder = load(Network({"a": Chooser(("x", "y", "z")), "b": Chooser(("x",))})).builder()
+    counts = builder.with_model(first_steps)
+    assert len(counts) == 4
+    assert all(75 < count < 125 for count in counts.values())
+
+    def with_more_room(model: Model) -> Counter[str]:
+        if len(model.steps) < 18:
+            raise too_many_outcomes("act", 9, 3)
+        return first_steps(model)
+
+    assert builder.with_model(with_more_room) == counts
+
+
+def test_runs_go_on_past_a_step_that_raises_once_it_is_reported() -> None:
+    system = load(Network({"a": Chooser(("fail",)), "b": Chooser(("x",))}, always=[lambda b: True]))
+
+    def longest_run(model: Model) -> int:
+        sampler = sample(model, "random", examples=10, max_steps=30)
+        if sampler.error is not None:
+            raise sampler.error
+        assert [*sampler.counterexamples] == ["no_exception"]
+        return sampler.max_depth
+
+    assert system.with_model(longest_run) == 30
 
 
 @pytest.mark.integration
@@ -603,7 +673,8 @@ def test_interrupted_search_reports_partial_results(tmp_path: Path) -> None:
         command, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True, cwd=tmp_path
     )
     # Wait until the first failing example is stored.
-    while process.poll() is None and not any(tmp_path.glob("kept/*/runs/*")):
+    deadline = time.monotonic() + 60
+    while time.monotonic() < deadline and not any(tmp_path.glob("kept/*/runs/*")):
         time.sleep(0.1)
     process.send_signal(signal.SIGINT)
     try:

@@ -32,3 +32,7 @@ static PyMethodDef *method_definition(PyObject *function) {
     if (Py_IS_TYPE(function, &PyMethodDescr_Type)) return ((PyMethodDescrObject *)function)->d_method;
     return NULL;
 }
+
+static objobjargproc *item_setter_slot(PyObject *kind) {
+    return &((PyTypeObject *)kind)->tp_as_mapping->mp_ass_subscript;
+}

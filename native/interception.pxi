@@ -24,11 +24,14 @@ cdef extern from "interception.h":
     AnyMethod TRAMPOLINES[TRAMPOLINE_COUNT]
     object (*on_trampoline)(int, PyObject*, void*, void*, void*, void*)
     MethodDefinition* method_definition(object)
+    ctypedef int (*ItemSetter "objobjargproc")(PyObject*, PyObject*, PyObject*) except -1
+    ItemSetter* item_setter_slot(object)
 
 # By trampoline. An entry outlives `restore_functions`, since another thread may be in the call.
 cdef MethodDefinition* diverted_definitions[TRAMPOLINE_COUNT]
 cdef AnyMethod diverted_originals[TRAMPOLINE_COUNT]
 cdef list diverted_listeners = []
+cdef dict diverted_setters = {}  # by class: the address of the original, and the listener
 cdef dict audit_listeners = None
 
 
@@ -40,7 +43,7 @@ def divert_function(function, listener):
     cdef MethodDefinition* definition = method_definition(function)
     cdef Py_ssize_t index = 0
     if definition == NULL:
-        return False
+        return function.__name__ == "__setitem__" and divert_setter(function.__objclass__, listener)
     while index < len(diverted_listeners) and diverted_definitions[index] != definition:
         index += 1
     if index == TRAMPOLINE_COUNT:
@@ -53,8 +56,27 @@ def divert_function(function, listener):
     return True
 
 
+cdef bint divert_setter(kind, listener) except -1:
+    """`x[key] = value` and `del x[key]` call a slot of the class, and no method."""
+    cdef ItemSetter* slot = item_setter_slot(kind)
+    diverted_setters.setdefault(kind, (<size_t>slot[0], listener))
+    slot[0] = set_diverted
+    return True
+
+
+cdef int set_diverted(PyObject* owner, PyObject* key, PyObject* value) except -1:
+    for kind in type(<object>owner).__mro__:
+        if kind in diverted_setters:
+            break
+    original, listener = diverted_setters[kind]
+    listener(<object>owner)
+    return (<ItemSetter><size_t>original)(owner, key, value)
+
+
 def restore_functions():
     cdef Py_ssize_t index
+    for kind, (original, _) in diverted_setters.items():
+        item_setter_slot(kind)[0] = <ItemSetter><size_t>original
     for index in range(len(diverted_listeners)):
         diverted_definitions[index].ml_meth = <void*>diverted_originals[index]
 

@@ -159,6 +159,7 @@ FUNCTIONS = {
     **rules(Harm.FILE, "mkfifo mknod posix_fallocate", f"{SYSTEM}.", "os."),
     **rules(Harm.FILE, "sendfile splice copy_file_range", f"{SYSTEM}.", "os."),
     **rules(Harm.FILE, "write write_byte move resize", "mmap.mmap.", "mmap.", applies=maps_a_file),
+    "mmap.mmap.__setitem__": Rule("mmap.write", Harm.FILE, maps_a_file),
     **{
         f"{module}.open": Rule("dbm.open", Harm.FILE, lambda _path, flag="c", *_: flag[0] != "r")
         for module in ("_dbm", "_gdbm")

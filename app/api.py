@@ -13,7 +13,7 @@ from importlib.util import find_spec
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Literal, Never, TypedDict, Unpack, overload
 
-from roamcheck.checker import loader
+from roamcheck.checker import loader, recordings
 from roamcheck.checker.core.check import check_system
 from roamcheck.checker.core.results.result import PropertyName, Result, property_name
 from roamcheck.checker.core.support.extras import install_hint
@@ -256,7 +256,7 @@ def validate(
     from roamcheck.checker.logs.validation import validate_logs
 
     reject_keywords("validate", [*unknown])
-    return validate_logs(loader.load_for_logs(Path(logs), target), Path(logs))
+    return validate_logs(recordings.load_for_logs(Path(logs), target), Path(logs))
 
 
 @overload
@@ -298,12 +298,12 @@ def replay(
     reject_keywords("replay", [*unknown])
     if not isinstance(trace, str | os.PathLike):
         raise UsageError(f"replay() takes the path of a trace file, got {type(trace).__name__}")
-    loaded = loader.load_recording(os.fspath(trace), target, protocol, any_name=steps_only)
+    loaded = recordings.load_recording(os.fspath(trace), target, protocol, any_name=steps_only)
     if steps_only:
         from roamcheck.checker.core.results.schedule import replay_schedule
 
         return replay_schedule(*loaded)
-    return loader.replay_loaded(*loaded)
+    return recordings.replay_loaded(*loaded)
 
 
 def load_selected(target: Target, properties: PropertyName | Sequence[PropertyName]) -> System:

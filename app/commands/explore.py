@@ -17,7 +17,7 @@ from roamcheck.app.options import (
     reject_options,
     set_option,
 )
-from roamcheck.checker import loader
+from roamcheck.checker import loader, recordings
 from roamcheck.checker.core.check import check_system
 from roamcheck.checker.core.support.options import EngineOptions
 from roamcheck.checker.pubsub.scenario_files import bundled_scenarios
@@ -66,10 +66,10 @@ def explore(
         reject_options(["model"], f"applies only to a trace, and {subject} is a model")
     trace = None
     with report.redirect_model_output():
-        if model is not None or loader.is_trace(subject):
+        if model is not None or recordings.is_trace(subject):
             reject_options(("world", "given"), "does not apply to a trace, which records its own")
-            system, recording = loader.load_recording(subject, model, protocol)
-            trace = loader.replay_loaded(system, recording)
+            system, recording = recordings.load_recording(subject, model, protocol)
+            trace = recordings.replay_loaded(system, recording)
             # Show every property, and allow as many branches per step as the trace's model had.
             system = replace(system, selected=()).with_learned(trace.system.learned)
         else:

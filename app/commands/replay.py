@@ -15,7 +15,7 @@ from roamcheck.app.options import (
     reject_options,
     warn_unused,
 )
-from roamcheck.checker import loader
+from roamcheck.checker import recordings
 from roamcheck.checker.core.presenter import export
 from roamcheck.checker.core.results.schedule import replay_schedule
 from roamcheck.checker.core.storage.files import FileError
@@ -92,17 +92,17 @@ def replay_command(
     validate_options(step, interactive, form, is_json=lines.quiet)
     try:
         with report.redirect_model_output():
-            system, recording = loader.load_recording(path, model, protocol)
+            system, recording = recordings.load_recording(path, model, protocol)
             if step is not None and step > len(recording.steps):
                 raise UsageError(
                     f"{printable(path)}: --step must be at most {len(recording.steps)}, got {step}"
                 )
-            trace = loader.replay_loaded(system, recording)
+            trace = recordings.replay_loaded(system, recording)
     except ReplayMismatch as error:
         # The file did load, so its steps can still be shown as they were recorded.
         print_recording(system, recording, executed=error.executed, form=form, lines=lines)
         report.warn(f"error: {printable(path)}: does not replay: {error}")
-        if change := loader.protocol_change(system, recording):
+        if change := recordings.protocol_change(system, recording):
             report.warn(f"note: {change}")
         is_users_code = system.trace_files.required_target is not None
         if is_users_code and "--steps-only" not in str(error):
@@ -128,7 +128,7 @@ def run_schedule(
     """Do what `--steps-only` asks for: print the answer, then the execution that shows it."""
     # Handlers run for every outcome here, so their output would say little about the result.
     with report.redirect_model_output(), HandlerOutput().diverted():
-        result = replay_schedule(*loader.load_recording(path, model, protocol, any_name=True))
+        result = replay_schedule(*recordings.load_recording(path, model, protocol, any_name=True))
         steps = export.step_records(result.trace) if lines.target else []
         text = str(result.trace)
     lines.add({**result.to_json(), "steps": steps})

@@ -23,7 +23,7 @@ from roamcheck.app.options import (
     set_option,
 )
 from roamcheck.app.sampling_options import SEED, Seconds
-from roamcheck.checker import loader
+from roamcheck.checker import recordings
 from roamcheck.checker.core.results.result import Result
 from roamcheck.checker.core.storage.filenames import log_file_name
 from roamcheck.checker.core.storage.files import write_text
@@ -297,7 +297,7 @@ def write_logs(folder: Path, system: System, record: RunRecord) -> None:
     old_logs = [*folder.glob("*.ndjson")]
     for old in old_logs:
         reject_newer_log(old)  # raises before anything is deleted
-    for old in (*old_logs, *(folder / name for name in loader.LOG_MANIFESTS)):
+    for old in (*old_logs, *(folder / name for name in recordings.LOG_MANIFESTS)):
         old.unlink(missing_ok=True)
     manifest_name, manifest = system.deployment.log_manifest()
     write_text(folder / manifest_name, manifest)

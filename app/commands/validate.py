@@ -15,7 +15,7 @@ from roamcheck.app.options import (
     set_option,
     warn_unused,
 )
-from roamcheck.checker import loader
+from roamcheck.checker import recordings
 from roamcheck.checker.logs.validation import validate_logs
 from roamcheck.nodes.errors import RoamcheckError
 
@@ -61,7 +61,9 @@ def validate(
         )
         with report.redirect_model_output(), report.status(logs) as show:
             show("validating")
-            result = validate_logs(loader.load_for_logs(Path(logs), name, **options), Path(logs))
+            result = validate_logs(
+                recordings.load_for_logs(Path(logs), name, **options), Path(logs)
+            )
             text = str(result.trace) if tell else ""
             if trace is not None:
                 result.trace.save(trace)

@@ -10,7 +10,7 @@ from functools import cache
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
-from roamcheck.checker import loader
+from roamcheck.checker import recordings
 from roamcheck.checker.core.storage.files import write_text
 from roamcheck.checker.core.support.html import escape
 from roamcheck.checker.core.support.text import plural
@@ -150,12 +150,12 @@ def replayed(cause: Row, text: str, model: str | None) -> TraceView | str:
         write_text(path, text)
         try:
             target = model if "network" in cause else None
-            system, recording = loader.load_recording(
+            system, recording = recordings.load_recording(
                 str(path), target, protocol=model if is_variant else None
             )
-            if change := loader.protocol_change(system, recording):
+            if change := recordings.protocol_change(system, recording):
                 return f"These are the recorded steps. They were not replayed: {change}."
-            return view_of(loader.replay_loaded(system, recording))
+            return view_of(recordings.replay_loaded(system, recording))
         except RoamcheckError as error:
             reason = str(error).replace(f"{path}: ", "")
             return f"These are the recorded steps. They could not be replayed: {reason}"

@@ -69,6 +69,7 @@ FEATURES = {
     "probability": set(),
     "pubsub": {"cluster"},
     "loader": {"pubsub"},
+    "recordings": {"loader", "pubsub"},
     "explorer": {"loader", "pubsub"},
     "logs": {"explorer"},
     "proofs": {"explorer", "loader", "pubsub"},
@@ -194,7 +195,9 @@ def checker_order_violations(file: str, tree: ast.AST) -> Iterator[str]:
 
 def input_kind_violations(file: str, tree: ast.AST) -> Iterator[str]:
     """Only the loader may tell the kinds of input apart with `is_python`."""
-    if file != LOADER and re.search(r"\bis_python\b", ast.unparse(tree)):
+    if file not in (LOADER, "checker/recordings.py") and re.search(
+        r"\bis_python\b", ast.unparse(tree)
+    ):
         yield f"{file} mentions is_python"
 
 

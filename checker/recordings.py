@@ -1,0 +1,188 @@
+"""Load a stored trace or a folder of logs, with the system in which it was recorded."""
+
+from __future__ import annotations
+
+import os
+from dataclasses import replace
+from pathlib import Path
+from typing import TYPE_CHECKING, Any
+
+from roamcheck.model import formats
+from roamcheck.model.network import Network
+from roamcheck.nodes.errors import UsageError
+
+from .core.loading.factories import as_params
+from .core.networks import system as networks
+from .core.networks.system import NetworkSystem
+from .core.storage.files import FileError, read_text
+from .core.system.system import System
+from .core.traces.folder import read_header
+from .core.traces.trace import Trace
+from .loader import Target, is_python, load
+
+if TYPE_CHECKING:
+    from .core.traces.recording import Recording
+    from .pubsub.config import ScenarioConfig
+    from .pubsub.trace_format import Header
+    from .pubsub.variants.variant import ProtocolChoice
+
+LOG_MANIFESTS = (formats.SCENARIO_MANIFEST, networks.LOG_MANIFEST)
+
+
+def is_trace(target: str) -> bool:
+    return target.lower().endswith(".jsonl")
+
+
+def load_recording(
+    path: str,
+    target: Target | None = None,
+    protocol: ProtocolChoice | None = None,
+    *,
+    any_name: bool = False,
+) -> tuple[System, Recording]:
+    """Parse a trace file and return it with the system in which it was recorded.
+
+    Reading a trace never runs code, so the trace of a network needs its `target`, and that of a
+    variant its `protocol`. With `any_name`, the network may have another name than the recorded
+    one, as a repaired copy may.
+
+    A trace of a TOML scenario contains the scenario.
+    """
+    from .core.networks.recordings import load_network_recording
+    from .core.traces import network_reader
+
+    if protocol is not None and (is_python(target) or isinstance(target, NetworkSystem)):
+        raise UsageError("--protocol applies only to a scenario's trace, which needs no --model")
+    text = read_text(path)
+    target = os.fspath(target) if isinstance(target, os.PathLike) else target
+    family = str(read_header(text).get("format")).partition("/")[0]
+    if family != formats.NETWORK_TRACE.partition("/")[0]:
+        from .pubsub import trace_format
+
+        scenario = trace_format.loads(text, path)
+        config = config_for_trace(path, scenario.header, target, protocol)
+        return system_for_scenario_trace(path, config, target), scenario
+    recording = network_reader.loads(text, path)
+    if not isinstance(target, NetworkSystem) and not is_python(target):
+        raise UsageError(
+            f"{path}: is a trace of the Python network {recording.inputs['network']}; name its"
+            " file with --model FILE.py, or in Python as the target of replay()"
+        )
+    return load_network_recording(path, recording, target, any_name)
+
+
+def config_for_trace(
+    path: str, header: Header, target: Target | None, protocol: ProtocolChoice | None
+) -> ScenarioConfig:
+    """Return the recorded configuration, with the variant that `protocol` names, if any."""
+    from .pubsub.variants.variant import split
+
+    if isinstance(target, System):
+        if protocol is not None:
+            raise UsageError("protocol cannot be applied to a loaded model; pass it to load()")
+        return header.base_config()
+    if protocol is None:
+        return header.config(path)
+    base, variant = split(protocol)
+    if base != header.protocol:
+        raise UsageError(
+            f"{path}: is a trace of {header.protocol}, not of {base}; --protocol must be that, or"
+            " a variant of it"
+        )
+    return replace(header.base_config(), variant=variant)
+
+
+def system_for_scenario_trace(path: str, config: ScenarioConfig, target: Target | None) -> System:
+    """Return the system in which to replay the scenario trace at `path`. Raises UsageError.
+
+    `config` is the scenario and options stored in the trace. A `target` replaces the stored
+    scenario, but keeps the recorded options and the budgets for lost and repeated messages. A
+    `target` that is already loaded is returned unchanged.
+    """
+    from .pubsub.system import ScenarioSystem
+
+    if is_python(target) or isinstance(target, NetworkSystem):
+        raise UsageError(f"{path}: is a trace of a scenario, which it contains; leave out --model")
+    if isinstance(target, System):
+        return target
+    if target is not None:  # the recorded options, applied to the current version of the scenario
+        free = config.scenario.free
+        overlay = config.scenario.overlay
+        current = load(
+            target, protocol=config.protocol, periods=overlay.periods if overlay else None
+        )
+        assert isinstance(current, ScenarioSystem)
+        scenario = current.config.scenario
+        budget = replace(scenario.free, losses=free.losses, repeats=free.repeats)
+        config = replace(config, scenario=replace(scenario, free=budget))
+    return ScenarioSystem(config)
+
+
+def replay_loaded(system: System, recording: Recording) -> Trace:
+    """Replay the result of `load_recording`, with a warning if the model has been edited."""
+    from .core.networks.recordings import is_edited
+    from .core.results.recorded import replay_recording
+    from .core.traces import network_reader
+
+    trace = replay_recording(system, recording)
+    if isinstance(recording, network_reader.NetworkRecording):
+        if is_edited(system, recording):
+            warning = "the model has changed since this trace was recorded, but it still replays"
+            return replace(trace, warnings=(*trace.warnings, warning))
+    elif change := protocol_change(system, recording):
+        return replace(trace, warnings=(*trace.warnings, f"{change}, but it still replays"))
+    return trace
+
+
+def protocol_change(system: System, recording: Recording) -> str | None:
+    """Return how the algorithms differ from those that recorded a scenario's trace, if they do."""
+    from .core.traces import network_reader
+
+    if isinstance(recording, network_reader.NetworkRecording):
+        return None
+    from .pubsub.system import ScenarioSystem
+    from .pubsub.trace_format import ScenarioRecording
+
+    assert isinstance(system, ScenarioSystem)
+    assert isinstance(recording, ScenarioRecording)
+    return recording.header.protocol_change(system.config)
+
+
+def load_for_logs(folder: Path, target: Target | None = None, **options: Any) -> System:
+    """Return the system against which the logs in `folder` are validated.
+
+    Reading logs never runs code, so the logs of a network need their `target`.
+    """
+    from .core.storage.manifests import read_manifest
+
+    if not folder.is_dir():
+        raise FileError(f"{folder}: not a folder; expected a folder with one NAME.ndjson per node")
+    if isinstance(target, System) and target.world != "real":
+        raise UsageError("logs are validated in the real world; load the model with world='real'")
+    path = folder / networks.LOG_MANIFEST
+    manifest = read_manifest(path, formats.NETWORK, unmarked_ok=True)
+    # Only the logs of a Python network have that manifest, so these are a scenario's.
+    if manifest is None:
+        stored = folder / formats.SCENARIO_MANIFEST
+        if target is None and not stored.is_file():
+            raise FileError(f"{folder}: has no {stored.name}; name the model with --of SCENARIO")
+        first_line = read_text(str(stored)).partition("\n")[0] if stored.is_file() else ""
+        is_named = isinstance(target, System) or options.get("protocol") is not None
+        if first_line.startswith(formats.VARIANT_COMMENT) and not is_named:
+            raise UsageError(f"{folder}: holds logs of a variant; name it with --protocol FILE.py")
+        return load(target or stored, **options).on_sockets()
+    if target is None:
+        raise FileError(f"{folder}: holds logs of a Python network; name it with --of FILE.py")
+    params = manifest.get("set")
+    losses = manifest.get("losses", 0)
+    if not isinstance(params, dict) or not isinstance(losses, int):
+        raise FileError(f'{path}: expected an object such as {{"set": {{}}, "losses": 0}}')
+    # The recorded parameters are defaults. A network that is already built takes none.
+    if not isinstance(target, Network | System):
+        options["params"] = {**as_params(params), **(options.get("params") or {})}
+    system = load(target, **options).on_sockets()
+    if not isinstance(system, NetworkSystem):
+        return system.deployment.allowing_losses(losses)
+    from .core.networks.recordings import read_keyed_losses, with_logged_losses
+
+    return with_logged_losses(system, read_keyed_losses(path, manifest) or losses)

@@ -234,7 +234,7 @@ class NetworkSystem(BuildableNetwork):
 
 
 def encode_trace(system: NetworkSystem, trace: Trace) -> str:
-    """Return a trace file, with all that `recordings.load_recording` needs to build the same steps."""
+    """Return a trace file, with all that `load_recording` needs to build the same steps."""
     inputs: dict[str, Any] = {
         "network": system.name,
         "set": dict(system.params),

@@ -13,7 +13,7 @@ Memory: the peak resident size of the driver's Python process and of its JVM, fo
 Seeds: the same for the random searches of a trivial model. Each sweep is killed when it has stored
 a third of them, resumed and reported on, and every seed must then be counted once.
 
---keep writes benchmarks/results/sweeps.json. Linux only.
+--keep writes benchmarks/results/sweeps.json or sweep_seeds.json. Linux only.
 """
 
 from __future__ import annotations
@@ -47,6 +47,7 @@ from roamcheck.checker.sweeps.storage import LocalStore, Store, open_store
 ROOT = Path(__file__).resolve().parent.parent
 RESULTS = ROOT / "benchmarks" / "results" / "sweeps.json"
 TABLE = RESULTS.with_name("sweep_table.json")
+SEEDS = RESULTS.with_name("sweep_seeds.json")
 TYPICAL = """
 from two_phase_commit import two_phase_commit
 
@@ -84,7 +85,6 @@ def race():
     moves = [Tell("log", number) for number in range(5)]
     return Network({"log": Log()}, [], moves, always=[is_not_reversed])
 """
-PARTS = ("throughput", "memory", "seeds")
 STATES = {TRIVIAL: 1, TYPICAL: 8_832}
 POLL_SECONDS = 0.1
 
@@ -270,7 +270,7 @@ def parse_arguments() -> argparse.Namespace:
     parser.add_argument("--memory-jobs", type=int, nargs=2, default=(2_000, 20_000), metavar="N")
     parser.add_argument("--seeds", type=int, nargs=2, default=(10_000, 1_000_000), metavar="N")
     parser.add_argument("--cores", type=int, default=2, metavar="N", help="use local[N]")
-    parser.add_argument("--only", choices=PARTS)
+    parser.add_argument("--only", choices=("throughput", "memory", "seeds"))
     parser.add_argument("--keep", action="store_true")
     parser.add_argument("--table", metavar="DIR")
     args = parser.parse_args()
@@ -300,12 +300,14 @@ def main() -> None:
         record["throughput"] = measure_throughput(master, args.cores, args.jobs, args.rounds)
     if args.only in (None, "memory"):
         record["memory"] = [measure_memory(master, jobs) for jobs in args.memory_jobs]
-    if args.only in (None, "seeds"):
+    if args.only == "seeds":
         record["seeds"] = [measure_seeds(master, seeds) for seeds in args.seeds]
     print(json.dumps(record, indent=1))
-    if args.keep:
+    if args.keep and args.only == "seeds":
+        SEEDS.write_text(json.dumps(record, indent=1) + "\n", encoding="utf-8")
+    elif args.keep:
         stored = json.loads(RESULTS.read_text(encoding="utf-8")) if args.only else {}
-        kept = {part: stored[part] for part in PARTS if part in stored}
+        kept = {part: stored[part] for part in ("throughput", "memory") if part in stored}
         RESULTS.write_text(json.dumps(kept | record, indent=1) + "\n", encoding="utf-8")
 
 

@@ -50,6 +50,7 @@ GENERATORS: dict[str, Callable[..., str]] = {
     "pair": performance.pair_table,
     "sampling": performance.sampling_table,
     "distributed": performance.spark_engine_table,
+    "sweep-seeds": performance.sweep_seeds_table,
     "sweep-overhead": performance.sweep_overhead_table,
     "tools": performance.tool_table,
     "evaluation": evaluation.delivery_rate_table,

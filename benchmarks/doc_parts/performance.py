@@ -104,6 +104,28 @@ def sweep_overhead_table() -> str:
     )
 
 
+def sweep_seeds_table() -> str:
+    """Return what a few seeds and many cost, in a sweep that is killed and resumed."""
+    result = load_results("sweep_seeds")
+    templates = {
+        "driver's Python: peak memory": "{python:,} MB",
+        "driver's Python: CPU": "{driver_cpu:,.0f} s",
+        "JVM: peak memory": "{jvm:,} MB",
+        "all processes: CPU": "{cpu:,} s",
+        "files": "{files:,}",
+        "folder": "{megabytes:,.0f} MB",
+        "`grid.jsonl`": "{grid_bytes:,} bytes",
+        "`report`: peak memory of Python": "{report_python:,} MB",
+    }
+    runs = [run | {"megabytes": run["bytes"] / 1e6} for run in result["seeds"]]
+    rows = [[label, *map(template.format_map, runs)] for label, template in templates.items()]
+    header = [*code([result["master"]]), *(f"{run['seeds']:,} seeds" for run in runs)]
+    return (
+        f"{table(header, rows, 1)}\n\n"
+        f"Measured at load average {result['load_average']}; {spark_conditions(result)}"
+    )
+
+
 def tool_table() -> str:
     """Return the speed of proofs, log validation and a broker on TCP."""
     proofs, runs, relay = map(load_results, ("proofs", "runs", "relay"))

@@ -25,6 +25,7 @@ if TYPE_CHECKING:
 ProgressCallback = Callable[[str], None]
 NO_SPARK = "none"
 FIRST_FILE_SECONDS = 0.5
+MAX_FILE_BYTES = 4 << 20  # of rows, without Spark; writing and reading take several times as much
 SESSION_DEFAULTS = {
     # Python does the work, so compiling the queries would cost more than running them.
     "spark.sql.codegen.wholeStage": "false",
@@ -102,7 +103,7 @@ def run_in_process(
     if not (total := sum(map(len, batches))):
         return
     start_time = monotonic()
-    rows = RowBuffer(store.schema, FIRST_FILE_SECONDS)
+    rows = RowBuffer(store.schema, FIRST_FILE_SECONDS, MAX_FILE_BYTES)
     with defer_interrupts(), closing(JobProcess(execute)) as process:
         try:
             on_progress(f"0 of {total:,} jobs")
@@ -112,7 +113,8 @@ def run_in_process(
                 if rows.is_due():
                     store.append(rows.table())
                     # Each file covers as much time as all before it, so that there are few.
-                    rows = RowBuffer(store.schema, min(MAX_TASK_SECONDS, monotonic() - start_time))
+                    seconds = min(MAX_TASK_SECONDS, monotonic() - start_time)
+                    rows = RowBuffer(store.schema, seconds, MAX_FILE_BYTES)
                 check_interrupt()
         finally:
             if table := rows.table():

@@ -137,8 +137,9 @@ def longest_first(batches: Iterable[Batch]) -> list[Batch]:
 class RowBuffer:
     """The rows of one file, mostly as Arrow data, which takes less memory than Python objects."""
 
-    def __init__(self, schema: pa.Schema, seconds: float) -> None:
+    def __init__(self, schema: pa.Schema, seconds: float, max_bytes: int) -> None:
         self.schema = schema
+        self.max_bytes = max_bytes
         self.deadline = monotonic() + seconds
         self.tables: list[pa.Table] = []
         self.bytes = 0
@@ -153,7 +154,7 @@ class RowBuffer:
 
     def is_due(self) -> bool:
         """Return whether the rows should be written now. Without a deadline they never are."""
-        return self.deadline < inf and (monotonic() > self.deadline or self.bytes > MAX_TASK_BYTES)
+        return self.deadline < inf and (monotonic() > self.deadline or self.bytes > self.max_bytes)
 
     def table(self) -> pa.Table:
         return pa.concat_tables([*self.tables, to_table(self.rows, self.schema)])
@@ -161,7 +162,7 @@ class RowBuffer:
 
 def run_task(task: Task, process: JobProcess, schema: pa.Schema) -> tuple[pa.Table, Timings]:
     """Run the task's jobs in order until its time is up, and at least one. Return their rows."""
-    rows = RowBuffer(schema, task.seconds)
+    rows = RowBuffer(schema, task.seconds, MAX_TASK_BYTES)
     timings = []
     for batch in task.batches:
         start_time = monotonic()

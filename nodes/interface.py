@@ -43,6 +43,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterable
 from dataclasses import dataclass, replace
+from functools import cache
 from typing import Any, ClassVar, TypeAlias, TypeVar
 
 from .class_node import has_handler
@@ -248,15 +249,22 @@ def note_stored_handler(call: HandlerCall, node: Any) -> None:
         warn(never_called(kind, call.event, "a field"))
 
 
+@cache
+def frozen_calls() -> Any:
+    """Return the module that only frozen nodes need. An import for each call would be slow."""
+    from . import frozen_calls as module
+
+    return module
+
+
 def node_outcomes(call: HandlerCall, node: Any, order: SendOrder) -> list[Outcome]:
     """Return the outcomes of a handler of either kind of node."""
     if is_snapshot(node):
         return node.outcomes(call)
-    from .frozen_calls import handler_outcomes
-
     if call.arguments and isinstance(call.arguments[-1], Digested):  # a class node's message
         call = replace(call, arguments=(*map(unpack, call.arguments),))
-    return handler_outcomes(call, node, order)
+    outcomes: list[Outcome] = frozen_calls().handler_outcomes(call, node, order)
+    return outcomes
 
 
 def encode_node_state(state: NodeState) -> str:
@@ -275,18 +283,15 @@ def call_timers(state: NodeState) -> Any:
     """Return the node's timers, in an order that is the same in every process."""
     if is_snapshot(state.node):
         return state.node.timers()
-    from .frozen_calls import frozen_timers
-
-    return frozen_timers(state.node)
+    return frozen_calls().frozen_timers(state.node)
 
 
 def call_actions(state: NodeState) -> tuple[Any, ...]:
     """Return the node's application actions, in an order that is the same in every process."""
     if is_snapshot(state.node):
         return state.node.actions()
-    from .frozen_calls import frozen_actions
-
-    return frozen_actions(state.node)
+    actions: tuple[Any, ...] = frozen_calls().frozen_actions(state.node)
+    return actions
 
 
 def method_of(node: Any, name: str) -> Any:

@@ -15,7 +15,7 @@ from itertools import islice
 from types import CellType, CodeType, FunctionType, ModuleType
 from typing import TYPE_CHECKING, Any, NamedTuple
 
-from roamcheck.nodes.analysis.origins import Origin, origin_of
+from roamcheck.nodes.analysis.origins import Origin, module_origin, origin_of
 
 from .determinism import Traits
 from .reachability import CachedFunction, Scan
@@ -138,7 +138,8 @@ class SharedState:
         `name` is the module's name. `unchanged` are the watches that showed no change before the
         import, so any change in them is the import's and not the handler's.
         """
-        if name in sys.modules:
+        # The checker loads parts of itself on first use, which must not affect what is watched.
+        if name in sys.modules and module_origin(name) is not Origin.CHECKER:
             self.scan.add("", sys.modules[name])
             self.accept_changes(unchanged)
 

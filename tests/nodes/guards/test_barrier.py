@@ -240,7 +240,11 @@ def test_a_proof_changes_nothing(outside):
         ("", "signal.signal(signal.SIGUSR1, signal.SIG_IGN)"),
         ("D = sqlite3.connect(DB)", "assert D.execute('select * from t').fetchall() == [(1,)]"),
         ("", "sqlite3.connect(':memory:').executescript('create table t (x); drop table t')"),
-        ("", "mmap.mmap(-1, 1)[0] = 1"),
+        pytest.param(
+            "",
+            "mmap.mmap(-1, 1)[0] = 1",
+            marks=pytest.mark.skipif(sys.version_info >= (3, 15), reason="it looks like a file's"),
+        ),
         ("", "print('x'); io.TextIOWrapper(io.BytesIO()).write('x')"),
     ],
 )

@@ -45,8 +45,11 @@ PRESENTERS = "roamcheck.checker.core.presenter."  # they call a network's `descr
 # The other packages call a user's callbacks, which may write a report. Of the model, they call only
 # special methods, such as `__repr__` and `__eq__`.
 CALLBACK_METHODS = ("__call__", "__enter__", "__exit__")
-# An import counts as part of loading the model. `platform` runs commands to describe the machine.
-EXEMPT_MODULES = ("_frozen_importlib", "importlib._bootstrap", "bdb", "pydevd", "platform")
+# An import writes bytecode, and a library may fill a cache or probe the machine as it loads. Only
+# what a user's own module does at its top level is under test.
+IMPORTERS = ("_frozen_importlib", "importlib._bootstrap")
+# Debuggers, and `platform`, which runs commands to describe the machine.
+EXEMPT_MODULES = ("bdb", "pydevd", "platform")
 # These would run the code under test after the check. Each is left out, and gets this result.
 REGISTRATIONS: dict[str, Callable[..., object]] = {
     "atexit.register": lambda function, *_: function,
@@ -231,6 +234,8 @@ def decide(path: str, frame: FrameType | None, arguments: tuple[Any, ...]) -> ob
         return len(arguments[1])
     caller = find_caller(frame)
     advice = ADVICE.get(rule.harm, "model it as a message or a node, or stub the call")
+    if any(str(each.f_globals.get("__name__")).startswith(IMPORTERS) for each in frames):
+        advice = "import that module at the top of the model, or move the call out of its top level"
     text = f"calls {caller.function or rule.name}() {caller.place}, which would {rule.harm.value}"
     text = f"{text}: {advice}"
     if effects := CURRENT.get():
@@ -261,7 +266,10 @@ def frames_under_test(frame: FrameType | None) -> list[FrameType]:
         origin = origin_of(frame.f_globals)
         if origin is not Origin.USER and module.startswith(EXEMPT_MODULES):
             return []
-        if origin is Origin.CHECKER and not module.startswith(OWN_PROGRAMS):
+        if origin is not Origin.USER and module.startswith(IMPORTERS):
+            if not any(origin_of(each.f_globals) is Origin.USER for each in frames):
+                return []
+        elif origin is Origin.CHECKER and not module.startswith(OWN_PROGRAMS):
             is_under_test = module.startswith(MODEL_PACKAGES) or is_called_on_model(module, frames)
             return [*frames, frame] if is_under_test else []
         frames.append(frame)

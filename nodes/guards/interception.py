@@ -5,7 +5,9 @@ statement. Replacing `os._exit` in its module would miss `from os import _exit`,
 that a CSV writer has kept. A profile hook would miss every call that comes from C, as from
 `print`. So the extension diverts the C function itself, which all these references share.
 
-Without the extension, only the attribute of the module or class is replaced.
+A method that is written in Python gets other code, for the same reason.
+
+Without the extension, only the attribute of the module or class is replaced for a C function.
 """
 
 from __future__ import annotations
@@ -14,7 +16,7 @@ import gc
 import sys
 from collections.abc import Callable, Mapping
 from functools import partial
-from types import FrameType
+from types import FrameType, FunctionType
 from typing import Any
 
 from roamcheck import native
@@ -47,7 +49,7 @@ def listen_to_events(events: Mapping[str, object], listener: Listener) -> None:
 
 
 class Diversions:
-    """Passes the calls of C functions to `listener`, between `install` and `remove`.
+    """Passes the calls of functions to `listener`, between `install` and `remove`.
 
     A path is "module.function" or "module.Class.method". Its module need not be loaded yet.
     """
@@ -70,6 +72,9 @@ class Diversions:
                 continue
             self.installed.add(path)
             notify = partial(self.notify, path, bool(classes))
+            if classes and isinstance(function, FunctionType) and not function.__closure__:
+                self.replace_code(function, notify)
+                continue
             if native.is_built() and extension.divert_function(function, notify):
                 continue
             wrapper = self.wrapper(path, function)
@@ -77,6 +82,13 @@ class Diversions:
                 if getattr(holder, name, None) is function:
                     self.replaced.append((holder, name, function))
                     force_attribute(holder, name, wrapper)
+
+    def replace_code(self, method: FunctionType, notify: Callable[..., object]) -> None:
+        code = method.__code__
+        original = FunctionType(code, method.__globals__, None, method.__defaults__)
+        self.replaced += [(method, "__code__", code), (method, "__kwdefaults__", None)]
+        method.__kwdefaults__ = {"_notify": notify, "_original": original}
+        method.__code__ = forward.__code__.replace(co_qualname=code.co_qualname)
 
     def remove(self) -> None:
         if native.is_built():
@@ -108,6 +120,11 @@ class Diversions:
         finally:
             self.loading.remove(module)
             self.install()
+
+
+def forward(*arguments: object, _notify: Any, _original: Any, **options: object) -> object:
+    result = _notify(*arguments)
+    return _original(*arguments, **options) if result is None else result
 
 
 def force_attribute(owner: object, name: str, value: object) -> None:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import gc
 import io
 import os
 import re
@@ -61,10 +62,21 @@ def is_outside(descriptor: int, *_: object) -> bool:
 
 
 def writes_outside(stream: Any, *_: object) -> bool:
-    # A stream in memory, or one that is written in Python, is judged by what it calls in turn.
-    while isinstance(stream, io.TextIOWrapper | io.BufferedWriter | io.BufferedRandom):
-        stream = stream.buffer if isinstance(stream, io.TextIOWrapper) else stream.raw
-    return isinstance(stream, io.FileIO) and stream.writable() and is_outside(stream.fileno())
+    """Return whether a file or a socket lies behind a stream, through any number of wrappers."""
+    streams = [stream]
+    for each in streams:
+        if isinstance(each, io.FileIO) or type(each).__name__ == "SocketIO":
+            if each.writable() and is_outside(each.fileno()):
+                return True
+        elif type(each).__name__ == "_LowLevelFile":  # of `tarfile`
+            return True
+        inner = [*gc.get_referents(each), *getattr(each, "__dict__", {}).values()]
+        streams += [s for s in inner if is_stream(s) and not any(s is seen for seen in streams)]
+    return False
+
+
+def is_stream(value: object) -> bool:
+    return hasattr(type(value), "write") and not isinstance(value, type)
 
 
 def opens_for_writing(path: Any, _mode: object, flags: int) -> bool:
@@ -81,6 +93,10 @@ def maps_a_file(mapping: Any, *_: object) -> bool:
     with suppress(OSError, ValueError):
         return bool(mapping.size())
     return False
+
+
+def has_a_file(shelf: Any, *_: object) -> bool:
+    return not isinstance(shelf.dict, dict)
 
 
 def is_in_use(socket: Any, *_: object) -> bool:
@@ -131,6 +147,11 @@ SQL_METHODS: dict[str, Callable[..., bool]] = {
     "executemany": runs_on_disk,
     "executescript": runs_on_disk,
 }
+# These keep the data before they write it. If only that write were stopped, `close` would redo it.
+COMPRESSORS = (
+    *("gzip.GzipFile", "bz2.BZ2File", "lzma.LZMAFile", "compression.zstd.ZstdFile"),
+    *("tarfile._Stream", "zipfile._ZipWriteFile"),
+)
 FILE_EVENTS = "chflags chmod chown link mkdir remove removexattr rename rmdir setxattr symlink"
 THREAD_STARTS = rules(Harm.THREAD, "start_new_thread start_joinable_thread", "_thread.", "thread.")
 # By audit event.
@@ -148,12 +169,15 @@ EVENTS = {
     **rules(Harm.SIGNAL, "os.kill os.killpg signal.pthread_kill"),
     "os.exec": Rule("os.exec", Harm.EXIT),
 }
-# By the C functions that raise no audit event.
+# By the functions that raise no audit event.
 FUNCTIONS = {
     **{
         f"_io.{kind}.write": Rule("file.write", Harm.FILE, writes_outside)
         for kind in ("TextIOWrapper", "BufferedWriter", "BufferedRandom", "FileIO")
     },
+    **{f"{kind}.write": Rule("file.write", Harm.FILE, writes_outside) for kind in COMPRESSORS},
+    **rules(Harm.FILE, "__setitem__ __delitem__", "shelve.Shelf.", "Shelf.", applies=has_a_file),
+    "dbm.dumb._Database.__delitem__": Rule("dbm.delete", Harm.FILE),
     "_io.FileIO.truncate": Rule("file.truncate", Harm.FILE),
     **rules(Harm.FILE, "write writev pwrite pwritev", f"{SYSTEM}.", "os.", applies=is_outside),
     **rules(Harm.FILE, "mkfifo mknod posix_fallocate", f"{SYSTEM}.", "os."),

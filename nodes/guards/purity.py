@@ -60,6 +60,7 @@ class Guards:
     """
 
     external_advice = "use self.choose, a timer, or stubs"
+    file_advice = "keep the data in the node, or add {}"
     history_advice = "keep it in self"
     all_run_libraries = False
 
@@ -183,9 +184,8 @@ class Guards:
             return None
         place = location(frame.f_code, frame.f_lineno)
         if not self.tolerates(name):
-            return (
-                f"calls {name}() at {place}: {self.external_advice.format(declaration(declared))}"
-            )
+            advice = self.file_advice if uses_files(name) else self.external_advice
+            return f"calls {name}() at {place}: {advice.format(declaration(declared))}"
         if name != "time.sleep":  # which has no result
             use = "files are used" if uses_files(name) else f"{name}() is called"
             self.trial.causes.setdefault(declared, f"{use} at {place}")

@@ -47,7 +47,7 @@ NODE_NAME = re.compile(r"[bspef]\d+")  # as scenarios name their nodes, events a
 class VariantGuards(FunctionGuards):
     """The guard of frozen nodes, which here also refuses files and calls that evade the variant."""
 
-    external_advice = "a replacement must be pure; if no result depends on it, add {}"
+    external_advice = file_advice = "a replacement must be pure; if no result depends on it, add {}"
 
     def __init__(
         self, roots: Iterable[object], harmless: Iterable[str], replaced: Iterable[Function]

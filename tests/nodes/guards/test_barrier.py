@@ -2,6 +2,7 @@
 
 import logging
 import os
+import runpy
 import signal
 import socket
 import sqlite3
@@ -259,6 +260,54 @@ def test_code_that_does_no_harm_is_not_refused(setup, code, kind, outside):
             each.flush()
     outside.assert_unchanged()
     assert signal.getsignal(signal.SIGUSR1) is handler
+
+
+@pytest.mark.parametrize(
+    ("opened", "code"),
+    [
+        ("gzip.open(NEW, 'wt')", "FILE.write('x')"),
+        ("gzip.open(NEW, 'wb'); write = FILE.write", "write(b'x')"),
+        ("bz2.open(NEW, 'wb')", "pickle.dump(1, FILE)"),
+        ("lzma.open(NEW, 'wt')", "print('x', file=FILE)"),
+        ("io.BufferedWriter(gzip.open(NEW, 'wb'))", "FILE.write(b'x')"),
+        ("tarfile.open(NEW, 'w|bz2')", "FILE.addfile(tarfile.TarInfo('x'))"),
+        ("zipfile.ZipFile(NEW, 'w')", "FILE.writestr('x', 'x')"),
+        ("shelve.Shelf(dbm.dumb.open(NEW), writeback=True)", "FILE['x'] = 1"),
+        ("dbm.dumb.open(NEW); FILE['x'] = 'x'", "del FILE['x']"),
+    ],
+)
+def test_nothing_waits_in_a_buffer_for_the_file_to_be_closed(opened, code, outside, monkeypatch):
+    monkeypatch.setattr("time.time", lambda: 1e9)  # an archive has the time in its header
+    setup = f"import bz2, gzip, lzma, shelve, tarfile, zipfile\nFILE = {opened}"
+
+    def contents_after(use_model):
+        names = runpy.run_path(str(outside.model("frozen node", setup, code)))
+        use_model(names["model"]())
+        names["FILE"].close()
+        contents = {path.name: path.read_bytes() for path in outside.folder.glob("new*")}
+        for name in contents:
+            (outside.folder / name).unlink()
+        return contents
+
+    def refuse(model):
+        with pytest.raises(ModelError, match="would change a real file"):
+            check(model)
+
+    assert contents_after(refuse) == contents_after(lambda model: None)
+
+
+@pytest.mark.parametrize("kind", ["class node", "frozen node", "program", "property"])
+@pytest.mark.parametrize("statement", ["import cleans_up", "__import__('cleans' + '_up')"])
+def test_a_module_that_is_imported_during_the_check_changes_nothing(
+    statement, kind, outside, monkeypatch
+):
+    old = str(outside.folder / "old")
+    (outside.root / "cleans_up.py").write_text(f"import os\nos.remove({old!r})\n")
+    monkeypatch.syspath_prepend(outside.root)
+    done = use(kind, outside.model(kind, "", statement))
+    outside.assert_unchanged()
+    assert done.returncode == 2
+    assert "cleans_up.py:2" in done.stderr
 
 
 def test_the_user_can_declare_files_harmless(outside):

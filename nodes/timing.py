@@ -38,6 +38,11 @@ class Precision:
         self.warnings: dict[str, str] = {}  # the first of each kind
         self.exposed: set[str] = set()  # the nodes whose own code has got a stand-in for a float
         self.endless: set[str] = set()  # the nodes whose absolute time never stops
+        self.assumed: dict[str, set[str]] = {}  # the nodes that have relied on each assumption
+
+    def assume(self, node: str, assumption: str) -> None:
+        """Have the verdict state an assumption. "{}" in it stands for the nodes that rely on it."""
+        self.assumed.setdefault(assumption, set()).add(node)
 
     def need(self, key: tuple[str, ClockSetting], limit: int) -> None:
         if self.limits is not None and limit > self.limits.get(key, 0):

@@ -16,7 +16,7 @@ from roamcheck.nodes.analysis.origins import Origin, module_origin
 from roamcheck.nodes.class_node import Blueprint
 from roamcheck.programs.runtime.settings import Settings
 
-from .nodes import BUILT_PROGRAMS, ProgramNodes
+from .nodes import BUILT_PROGRAMS, BuiltProgram, ProgramNodes
 
 
 class ProgramFacts(RuntimeFacts):
@@ -45,6 +45,7 @@ class ProgramFacts(RuntimeFacts):
         )
         exposed = (name for name, each in built for names in each.exposed if name in names)
         self.exposed = [*dict.fromkeys(exposed)]
+        self.assumed = stated_assumptions(built)
         self.libraries = library_versions({p for _, each in built for p in each.packages})
 
     def lines(self) -> Iterator[str]:
@@ -64,6 +65,7 @@ class ProgramFacts(RuntimeFacts):
                 f"clock readings in {', '.join(self.exposed)} stand in for floats: no property"
                 " tests their type, and no C code silently treats them differently"
             )
+        yield from self.assumed
         if self.has_stream_server:
             yield "no_exception ignores a start_server handler whose own client hangs up"
         for name, kind in self.by_history.items():
@@ -79,9 +81,20 @@ class ProgramFacts(RuntimeFacts):
             "programs": {name: settings._asdict() for name, settings in self.settings},
             "compared_by_history": self.by_history,
             "clock_stand_ins": self.exposed,
+            "program_assumptions": self.assumed,
             "python": platform.python_version(),
             "libraries": self.libraries,
         }
+
+
+def stated_assumptions(built: Iterable[tuple[str, BuiltProgram]]) -> list[str]:
+    """Return a line for each assumption that a step has relied on; see `Precision.assume`."""
+    nodes: dict[str, dict[str, None]] = {}
+    for name, program in built:
+        for assumed in program.assumed:
+            for text in (text for text, names in assumed.items() if name in names):
+                nodes.setdefault(text, {})[name] = None
+    return [text.replace("{}", ", ".join(names)) for text, names in sorted(nodes.items())]
 
 
 def setting_phrases(settings: Settings) -> Iterator[str]:

@@ -29,6 +29,7 @@ class BuiltProgram(NamedTuple):
     by_history: ChainMap[str, str]  # those of its tables, which the searches go on to fill
     stream_servers: list[set[str]]  # likewise
     exposed: list[set[str]]  # likewise; the programs whose own code has got stand-ins for floats
+    assumed: list[dict[str, set[str]]]  # likewise; see `Precision.assume`
 
 
 # By the node's name. A heading needs them, and has only the network.
@@ -89,6 +90,7 @@ class ProgramNodes(ClassNodes):
                 *(earlier.exposed if earlier and program._loop.clock.has_stand_ins else ()),
                 self.precision.exposed,
             ],
+            assumed=[*(earlier.assumed if earlier else ()), self.precision.assumed],
         )
         return state
 

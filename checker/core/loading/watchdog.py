@@ -2,8 +2,10 @@
 
 Calls are not instrumented. A background thread samples all stacks a few times per second and looks
 for a frame of user code that was called from the model. If it finds the same frame in
-every sample for the length of the timeout, it raises an exception in that thread. It counts
-samples instead of reading a clock, so suspending the process does not cause a timeout.
+every sample for the length of the timeout, it raises an exception in that thread.
+
+Each sample counts for the CPU time that the process has had, so neither a busy machine nor
+suspending the process causes a timeout. A sample of a process that only waits counts in full.
 """
 
 from __future__ import annotations
@@ -17,6 +19,7 @@ import threading
 import time
 from collections.abc import Iterable, Iterator
 from contextlib import contextmanager, suppress
+from time import process_time
 from traceback import walk_stack
 from types import FrameType
 
@@ -29,6 +32,8 @@ LOG = logging.getLogger("roamcheck")
 TIMEOUT_VARIABLE = "ROAMCHECK_HANDLER_TIMEOUT"
 DEFAULT_TIMEOUT = 5.0  # seconds
 SAMPLE_INTERVAL = 0.2  # seconds
+IDLE_SHARE = 0.01  # of a core; a process that uses less is blocked, not kept waiting for the CPU
+MIN_SHARE = 0.1  # of a sample, which always counts: a loop that polls uses little CPU time
 SAMPLES_BEFORE_WARNING = 10  # after a timeout that did not end the block
 SAMPLES_AFTER_PROGRESS = 5  # left out after a program has begun a step
 MAX_FRAMES_NAMED = 4
@@ -90,7 +95,9 @@ class Watchdog:
         steps = PROGRESS.steps
         pause = 0  # the samples that are still to be left out
         while True:
+            began = process_time()
             time.sleep(SAMPLE_INTERVAL)
+            seconds = counted_seconds(process_time() - began)
             with self.lock:
                 if not (watches := self.watches[:]):
                     self.is_running = False
@@ -98,7 +105,7 @@ class Watchdog:
             if steps != PROGRESS.steps:
                 steps = PROGRESS.steps
                 pause = SAMPLES_AFTER_PROGRESS
-            ages = {} if pause else sample(watches, ages)
+            ages = {} if pause else sample(watches, ages, seconds)
             pause = max(0, pause - 1)
 
 
@@ -146,18 +153,26 @@ def configured_timeout() -> float:
     raise UsageError(f"{TIMEOUT_VARIABLE} must be a number of seconds (0: no limit), got {text!r}")
 
 
-def sample(watches: list[WatchedBlock], previous: dict[FrameType, float]) -> dict[FrameType, float]:
+def counted_seconds(cpu_seconds: float) -> float:
+    """Return how much a call ages between two samples, given the CPU time of the process."""
+    share = cpu_seconds / SAMPLE_INTERVAL  # above 1 if several threads are busy
+    return SAMPLE_INTERVAL * (min(1, max(MIN_SHARE, share)) if share >= IDLE_SHARE else 1)
+
+
+def sample(
+    watches: list[WatchedBlock], previous: dict[FrameType, float], seconds: float
+) -> dict[FrameType, float]:
     """Return the age in seconds of each running user call, and interrupt those that are overdue.
 
     A call is identified by a frame; see `identifying_frame`. `previous` is the result
-    of the last sample; a call that it lacks gets the age 0. `watches` are the active blocks that
-    have a timeout, innermost last. A warning is logged once if a block goes on long after its
-    timeout.
+    of the last sample, `seconds` ago; a call that it lacks gets the age 0. `watches` are the active
+    blocks that have a timeout, innermost last. A warning is logged once if a block goes on long
+    after its timeout.
     """
     ages = {}
     for thread, frames in user_calls().items():
         call = identifying_frame(frames[0])
-        age = ages[call] = previous.get(call, -SAMPLE_INTERVAL) + SAMPLE_INTERVAL
+        age = ages[call] = previous.get(call, -seconds) + seconds
         # A worker thread has no watch of its own, and may be working for any of them.
         owners = [watch for watch in watches if watch.thread == thread][-1:] or watches
         if age >= owners[-1].timeout:
@@ -208,7 +223,7 @@ def user_frames(top: FrameType) -> list[FrameType]:
         package = module.partition(".")[0]
         if package == "roamcheck":
             is_in_model = module.startswith(MODEL_PACKAGES)
-        elif is_in_model and package in EXEMPT_PACKAGES:
+        elif (is_in_model or frames) and package in EXEMPT_PACKAGES:
             return []
         elif is_in_model and package not in sys.stdlib_module_names:
             frames.append(frame)

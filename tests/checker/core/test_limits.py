@@ -90,8 +90,19 @@ def test_separate_handler_calls_do_not_add_up_to_a_timeout(monkeypatch):
     monkeypatch.setattr(watchdog, "user_calls", lambda: {0: [sys._getframe()]})
     watch, ages = watchdog.WatchedBlock(0, timeout=1), {}
     for _ in range(100):
-        ages = watchdog.sample([watch], ages)
+        ages = watchdog.sample([watch], ages, seconds=0.2)
     assert (watch.failure, [*ages.values()]) == (None, [0])
+
+
+@pytest.mark.sample(fast=None)
+@pytest.mark.parametrize(
+    ("cpu_share", "counted"),
+    [(1, 1), (4, 1), (0.25, 0.25), (0.02, 0.1), (0, 1)],
+    ids=["alone", "threads", "busy machine", "polling", "blocked"],
+)
+def test_a_call_ages_by_cpu_time_unless_it_is_blocked(cpu_share, counted):
+    interval = watchdog.SAMPLE_INTERVAL
+    assert watchdog.counted_seconds(cpu_share * interval) == pytest.approx(counted * interval)
 
 
 @pytest.mark.parametrize("value", ["soon", "-1", "nan"])

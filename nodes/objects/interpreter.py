@@ -17,6 +17,7 @@ import itertools
 from collections.abc import Iterator
 from functools import cache
 from struct import calcsize, unpack_from
+from types import FrameType
 from typing import Any
 
 from roamcheck.nodes.values.identity import distinct
@@ -55,6 +56,23 @@ def hidden_dict(value: object) -> dict[str, Any]:
     """Return the attributes of an object whose C type offers no `__dict__`, such as a future."""
     stored: dict[str, Any] = dict_getter()(id(value), None)
     return stored
+
+
+@cache
+def variables_writer() -> Any:
+    import ctypes
+
+    signature = ctypes.PYFUNCTYPE(None, ctypes.py_object, ctypes.c_int)
+    return signature(("PyFrame_LocalsToFast", ctypes.pythonapi))
+
+
+def mark_variables_unread(frame: FrameType) -> None:
+    """Undo a side effect of reading `frame.f_locals` just now, before Python 3.13.
+
+    The read sets a flag, on which the next event of a profile hook copies the variables again. So
+    a guarded run would keep objects alive for longer. Writing the same values back clears it.
+    """
+    variables_writer()(frame, 0)
 
 
 def stack_integers(generator: Any) -> list[int]:

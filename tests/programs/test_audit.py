@@ -2,6 +2,7 @@
 
 import asyncio
 import contextvars
+import weakref
 from dataclasses import replace
 
 import pytest
@@ -131,3 +132,26 @@ def test_a_disturbance_that_does_not_recur_is_no_disagreement(monkeypatch):
     result = check(Network({"a": Dropper(is_cyclic=False)}, always=[is_anything]))
     assert disturbed
     assert result["is_anything"].status == "holds"
+
+
+class Channel:
+    pass
+
+
+@pytest.mark.parametrize(
+    "container",
+    [
+        weakref.WeakSet,
+        lambda items: weakref.WeakKeyDictionary(dict.fromkeys(items)).keys(),
+        lambda items: weakref.WeakValueDictionary(enumerate(items)).values(),
+    ],
+    ids=["set", "keys", "values"],
+)
+def test_a_suspended_loop_over_a_weak_container_is_no_disagreement(container):
+    class Restoring(Keeper):
+        async def main(self):
+            self.channels = [Channel(), Channel()]
+            for _ in container(self.channels):
+                await asyncio.sleep(1)
+
+    check(Network({"a": Restoring()}, always=[is_good]), audit=20).assert_holds()

@@ -2,6 +2,8 @@
 
 import asyncio
 import gc
+import sys
+import weakref
 
 import pytest
 
@@ -9,6 +11,7 @@ from roamcheck import Network, Program, check
 from roamcheck.checker.core.loading.watchdog import WatchedBlock, sample
 from roamcheck.model.classes.calls import ScriptedCall
 from roamcheck.model.classes.live import LiveNode
+from roamcheck.nodes.objects.adapters import frame_variables
 from roamcheck.nodes.outcomes import HandlerCall
 from roamcheck.programs.checking.nodes import ProgramNodes
 from roamcheck.programs.runtime import discarded
@@ -149,7 +152,7 @@ class Sampled(Program):
 
     async def main(self):
         _resource = Resource(self)
-        SAMPLES.append(sample([WatchedBlock(0, 5)], {}))
+        SAMPLES.append(sample([WatchedBlock(0, 5)], {}, seconds=0))
 
 
 def test_the_watchdog_keeps_no_variable_of_a_program_alive():
@@ -159,3 +162,21 @@ def test_the_watchdog_keeps_no_variable_of_a_program_alive():
     assert SAMPLES[-1]
     assert live.node.is_released
     SAMPLES.clear()
+
+
+def test_reading_a_frame_does_not_make_a_profile_hook_keep_its_variables_alive():
+    def drop():
+        channel = set()
+        reference = weakref.ref(channel)
+        yield
+        del channel
+        yield reference()
+
+    generator = drop()
+    next(generator)
+    frame_variables(generator.gi_frame)
+    sys.setprofile(lambda *_: None)
+    try:
+        assert next(generator) is None
+    finally:
+        sys.setprofile(None)

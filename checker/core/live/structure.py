@@ -29,6 +29,7 @@ from types import (
 from typing import Any, NamedTuple
 
 from roamcheck.nodes.class_caches import class_cache
+from roamcheck.nodes.objects.adapters import frame_variables
 from roamcheck.nodes.objects.class_layout import SUBSTITUTES, TWIN_OF
 from roamcheck.nodes.objects.traversal import CACHED_HASH
 
@@ -72,7 +73,7 @@ def read_generator(generator: Any) -> dict[str, Any]:
     if frame is None:
         return {}
     position = {"(line)": frame.f_lineno, "(delegate)": generator.gi_yieldfrom}
-    return position | dict(frame.f_locals)
+    return position | frame_variables(frame)
 
 
 def read_function(function: FunctionType) -> dict[str, Any]:
@@ -125,7 +126,8 @@ def shape_of(kind: Any) -> Shape:
     readers = tuple(READERS[base] for base in bases if base in READERS)
     is_plain = all(map(is_pure_class, bases[:-1])) and kind.__setattr__ is object.__setattr__
     is_standard = str(kind.__module__).partition(".")[0] in sys.stdlib_module_names
-    has_value = kind.__hash__ not in (None, object.__hash__)
+    # A twin's constant hash says nothing about its `==`.
+    has_value = vars(kind).get(TWIN_OF, kind).__hash__ not in (None, object.__hash__)
     # The `==` of a bound method or a weak reference compares the address of another object.
     is_value = is_standard and has_value and "__call__" not in dir(kind)
     cached = (name for name, member in members if isinstance(member, cached_property))

@@ -39,6 +39,8 @@ class Precision:
         self.exposed: set[str] = set()  # the nodes whose own code has got a stand-in for a float
         self.endless: set[str] = set()  # the nodes whose absolute time never stops
         self.assumed: dict[str, set[str]] = {}  # the nodes that have relied on each assumption
+        self.cuts: set[str] = set()  # the bounds that have kept a clock from going on, in words
+        self.timer_functions: dict[str, set[str]] = {}  # by node, those that have set a timer
 
     def assume(self, node: str, assumption: str) -> None:
         """Have the verdict state an assumption. "{}" in it stands for the nodes that rely on it."""
@@ -65,5 +67,5 @@ class Precision:
             place = f" at {self.reasons[name]}" if name in self.reasons else ""
             yield (
                 f"{name} uses a clock reading as a plain number{place}, so its absolute time is"
-                " part of the state; if the search does not end, stub that call or set horizon"
+                " part of the state; if the search does not end, set clock_limit"
             )

@@ -6,7 +6,7 @@ it is idle, and turns what the program wrote and scheduled into sends and timers
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Collection, Mapping
 from functools import partial
 from inspect import iscoroutinefunction
 from typing import Any, ClassVar, TypeVar
@@ -23,7 +23,7 @@ from .runtime.discarded import COPIES
 from .runtime.loop import Loop
 from .runtime.object_ids import stable_id
 from .runtime.randomness import fresh_random, random_number
-from .runtime.settings import changed_setting, setting_errors, settings_of
+from .runtime.settings import bounds_of, changed_setting, setting_errors, settings_of
 from .runtime.sockets import Kernel
 
 T = TypeVar("T")
@@ -53,6 +53,8 @@ class Program(Node):
     patient: bool = False  # timers wait until no message is in flight, bar `early_timeouts`
     horizon: float | None = None  # a timer of more seconds never fires
     tick: float | None = None  # the clock also advances between timers, in steps of this size
+    clock_limit: float | None = None  # the clock ends after this many seconds in all
+    dormant_timers: Collection[str] = ()  # the names of functions whose timers never fire
     hosts: Mapping[str, str] = {}  # node names by the host names that the program uses
 
     stubs: ClassVar[Mapping[str, Callable[..., Any]]] = {}
@@ -99,7 +101,7 @@ class Program(Node):
         self._settings = settings = settings_of(self)
         self._overlaps = settings.overlaps  # what is left of that budget
         loop.kernel.set_hosts(settings.hosts, effects)
-        clock.configure(settings.tick, settings.horizon, settings.patient)
+        clock.configure(settings.tick, settings.horizon, settings.patient, bounds_of(self))
         return result
 
     def _require_own(self, effects: Effects, **expected: object) -> None:
@@ -164,7 +166,7 @@ class Program(Node):
         loop.clock.inspect([*loop.errors, self._unretrieved_error()])
         for error in loop.errors:
             raise error
-        if name := changed_setting(self, self._settings):
+        if name := changed_setting(self, self._settings, loop.clock.bounds):
             effects.refuse(f"changes the setting self.{name}: set it in __init__, or rename it")
         loop.kernel.flush(effects)
         loop.clock.finish_step(self, effects, resume)

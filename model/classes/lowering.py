@@ -163,6 +163,10 @@ class ClassNodes:
     def initial_state(self, name: str, blueprint: Blueprint) -> LocalState:
         return self.table.initial_state(self.define(name, blueprint))
 
+    def idle_settings(self) -> Iterable[str]:
+        """Return a warning for each setting of a node that has had no effect so far."""
+        return ()
+
     def all_refusals(
         self, build: Callable[[], Model], learn: Callable[[RebuildModel], None]
     ) -> str | None:

@@ -14,7 +14,7 @@ from roamcheck.checker.core.traces.elapsed import format_seconds
 from roamcheck.model.network import ALL, Network
 from roamcheck.nodes.analysis.origins import Origin, module_origin
 from roamcheck.nodes.class_node import Blueprint
-from roamcheck.programs.runtime.settings import Settings
+from roamcheck.programs.runtime.settings import Bounds, Settings
 
 from .nodes import BUILT_PROGRAMS, BuiltProgram, ProgramNodes
 
@@ -35,6 +35,7 @@ class ProgramFacts(RuntimeFacts):
             ProgramNodes(network, merges_dicts=False).initial_states  # noqa: B018
         built = [(name, BUILT_PROGRAMS[node][name]) for name, node in blueprints]
         self.settings: list[tuple[str, Settings]] = [(name, each.settings) for name, each in built]
+        self.bounds = [each.bounds for _, each in built]  # in the same order
         self.by_history = {  # the class that could not be read, by node
             name: each.by_history[name].replace(":", ".")
             for name, each in built
@@ -51,8 +52,9 @@ class ProgramFacts(RuntimeFacts):
     def lines(self) -> Iterator[str]:
         """Yield a line for each group of programs with the same settings, and the releases."""
         groups: dict[str, dict[str, None]] = {}
-        for name, settings in self.settings:
-            groups.setdefault("; ".join(setting_phrases(settings)), {})[name] = None
+        for (name, settings), bounds in zip(self.settings, self.bounds, strict=True):
+            phrases = *setting_phrases(settings), *bound_phrases(bounds)
+            groups.setdefault("; ".join(phrases), {})[name] = None
         for text, names in groups.items():
             yield f"program{'s' * (len(names) > 1)} {', '.join(names)}: {text}"
         untimed = dict.fromkeys(name for name, each in self.settings if not each.tick)
@@ -78,7 +80,10 @@ class ProgramFacts(RuntimeFacts):
 
     def to_json(self) -> dict[str, Any]:
         return {
-            "programs": {name: settings._asdict() for name, settings in self.settings},
+            "programs": {
+                name: settings._asdict() | {k: v for k, v in bounds._asdict().items() if v}
+                for (name, settings), bounds in zip(self.settings, self.bounds, strict=True)
+            },
             "compared_by_history": self.by_history,
             "clock_stand_ins": self.exposed,
             "program_assumptions": self.assumed,
@@ -107,6 +112,13 @@ def setting_phrases(settings: Settings) -> Iterator[str]:
         yield f"tick={format_seconds(settings.tick)}"
     if settings.hosts:
         yield f"hosts {', '.join(f'{host} = {node}' for host, node in settings.hosts.items())}"
+
+
+def bound_phrases(bounds: Bounds) -> Iterator[str]:
+    if bounds.clock_limit not in (None, ALL):
+        yield f"clock_limit={format_seconds(bounds.clock_limit or 0)} (later timers never fire)"
+    if bounds.dormant_timers:
+        yield f"dormant_timers {', '.join(bounds.dormant_timers)} (their timers never fire)"
 
 
 def library_versions(packages: Iterable[str]) -> dict[str, str]:

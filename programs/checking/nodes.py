@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 from collections import ChainMap
-from collections.abc import Callable
+from collections.abc import Callable, Collection, Iterator
+from difflib import SequenceMatcher
 from typing import Any, NamedTuple
 from weakref import WeakKeyDictionary
 
@@ -14,9 +15,10 @@ from roamcheck.model.interface import Model
 from roamcheck.nodes.class_node import Blueprint, Node
 from roamcheck.nodes.errors import RebuildModel
 from roamcheck.programs.runtime.discarded import COPIES
+from roamcheck.programs.runtime.frames import is_any_named
 from roamcheck.programs.runtime.guards import ProgramGuards
 from roamcheck.programs.runtime.object_ids import recording_addresses
-from roamcheck.programs.runtime.settings import Settings
+from roamcheck.programs.runtime.settings import Bounds, Settings
 
 from .dry_run import dry_run
 
@@ -25,6 +27,7 @@ class BuiltProgram(NamedTuple):
     """What a verdict states about a program, and only building it reveals."""
 
     settings: Settings
+    bounds: Bounds
     packages: set[str]
     by_history: ChainMap[str, str]  # those of its tables, which the searches go on to fill
     stream_servers: list[set[str]]  # likewise
@@ -78,6 +81,7 @@ class ProgramNodes(ClassNodes):
         earlier = known.get(name)
         known[name] = BuiltProgram(
             settings=program._settings,
+            bounds=program._loop.clock.bounds,
             packages=self.findings.packages,
             by_history=ChainMap(
                 *(earlier.by_history.maps if earlier else ()), self.table.by_history
@@ -94,7 +98,33 @@ class ProgramNodes(ClassNodes):
         )
         return state
 
+    def idle_settings(self) -> Iterator[str]:
+        """A misspelt name in `dormant_timers` leaves its timers running."""
+        # Programs may share a class, of whose functions each runs only some.
+        seen: dict[str, set[str]] = {}
+        for nodes in self.network.initial_nodes():
+            for node, blueprint in nodes.items():
+                if isinstance(blueprint, Blueprint) and blueprint in BUILT_PROGRAMS:
+                    functions = self.precision.timer_functions.get(node, ())
+                    for name in BUILT_PROGRAMS[blueprint][node].bounds.dormant_timers:
+                        seen.setdefault(name, set()).update(functions)
+        for name, functions in seen.items():
+            if not is_any_named(functions, [name]):
+                yield unmatched_warning(name, functions)
+
     def all_refusals(
         self, build: Callable[[], Model], learn: Callable[[RebuildModel], None]
     ) -> str | None:
         return dry_run(self.guards, build, learn) if self.guards.needs_dry_run() else None
+
+
+def unmatched_warning(name: str, functions: Collection[str]) -> str:
+    def likeness(function: str) -> float:
+        end = ".".join(function.split(".")[-1 - name.count(".") :])
+        return SequenceMatcher(None, name, end).ratio()
+
+    start = f"{name!r} in dormant_timers had no effect, as"
+    if not functions:
+        return f"{start} the program set no timer"
+    closest = max(sorted(functions), key=likeness)
+    return f"{start} no function of that name set a timer; the closest that did is {closest!r}"

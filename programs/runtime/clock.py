@@ -3,6 +3,10 @@
 Without `latency`, the program moves its own clock: to the next deadline, or by one `tick`. With it,
 the model's ticks move all clocks together, and a timeout only releases the timers that are due.
 `clock_readings.py` explains how much of the time is part of a state.
+
+Housekeeping, such as a loop that counts its rounds, makes new states forever. So `Bounds` can
+silence timers. That leaves out executions, and adds some that real time forbids, so the clock tells
+the verdict if it has cut anything off, and a trace if it relies on the silence.
 """
 
 from __future__ import annotations
@@ -10,14 +14,14 @@ from __future__ import annotations
 import math
 import sys
 from asyncio import TimerHandle
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 from os.path import basename
 from types import FrameType
 from typing import Any, NamedTuple
 
 from roamcheck.nodes.class_node import Effects, Node
 from roamcheck.nodes.learned import ClockSetting
-from roamcheck.nodes.timing import CLOCK, PATIENT_CLOCK, RESUMING, Precision
+from roamcheck.nodes.timing import CLOCK, PATIENT_CLOCK, PAUSED, RESUMING, Precision
 
 from .clock_readings import (
     CHECKER,
@@ -35,6 +39,8 @@ from .clock_readings import (
     revealed,
 )
 from .detection import names_stand_in, watch
+from .frames import is_any_named, running_functions
+from .settings import NO_BOUNDS, Bounds
 
 # How much of the current time a state has. At the last level, readings are of type `float` itself.
 RELATIVE, PHASE, ABSOLUTE, PLAIN = range(4)
@@ -47,6 +53,8 @@ class Timer(NamedTuple):
     # For a warning only. Without ticks, the time that passes between two eras is not explored.
     era: int
     place: str
+    functions: tuple[str, ...]  # that were running when it was set, the innermost first
+    is_on_time: bool  # as the clock was then
 
 
 class Clock:
@@ -71,9 +79,21 @@ class Clock:
         self.due: list[TimerHandle] = []  # these run in the loop's next iteration
         self.pending: list[Timer] = []  # in order of creation
         self.distant: list[TimerHandle] = []  # beyond the horizon
+        self.bounds = NO_BOUNDS
+        self.end = math.inf
+        self.late: list[Timer] = []  # beyond the end
+        self.dormant: list[Timer] = []
+        self.overtaken: Timer | None = None  # for a trace: the first dormant one that became due
+        # Whether only the start and timers have led to this step, so that `now` is the real time.
+        self.is_on_time = True
 
-    def configure(self, tick: float | None, horizon: float | None, patient: bool) -> None:
+    def configure(
+        self, tick: float | None, horizon: float | None, patient: bool, bounds: Bounds
+    ) -> None:
         self.step += 1
+        self.bounds = bounds
+        if bounds.clock_limit is not None and bounds.clock_limit * SECOND < LATEST:
+            self.end = EPOCH + nanoseconds(bounds.clock_limit)
         self.is_still = False
         self.is_patient = patient and not self.is_timed
         if patient and self.is_timed:
@@ -83,8 +103,9 @@ class Clock:
         self.tick = None if tick is None else max(MICROSECOND, nanoseconds(tick))
         self.horizon = math.inf if horizon in (None, math.inf) else nanoseconds(horizon or 0)
         self.reach = math.inf if self.limit("reach") else self.horizon
-        if self.tick is not None:
+        if self.tick is not None or self.is_reading_exact():
             self.precision.warnings.pop(f"reading in __init__ of {self.name}", None)
+        if self.tick is not None:
             self.need_tick(self.tick)
         # `__init__` may have set timers.
         self.distant += [t.handle for t in self.pending if t.deadline - self.now > self.horizon]
@@ -96,7 +117,15 @@ class Clock:
         if self.tick is not None and not self.is_timed and self.level < ABSOLUTE:
             idle = self.idle_time_left()
         pending = [(timer.deadline - self.now, timer.handle) for timer in self.pending]
-        return time, idle, tuple(self.due), tuple(pending), tuple(self.distant)
+        parts = time, idle, tuple(self.due), tuple(pending), tuple(self.distant)
+        if self.bounds == NO_BOUNDS:
+            return parts
+        silent = [tuple(timer.handle for timer in each) for each in (self.late, self.dormant)]
+        # If these were left out, one state could hide the warning that another is due.
+        on_time = self.is_on_time, *(timer.is_on_time for timer in self.pending)
+        may_warn = self.tick is None and not self.is_timed
+        time_left = None if self.end == math.inf else self.end - self.now
+        return *parts, self.bounds, time_left, *silent, may_warn and on_time
 
     def phase(self) -> int | None:
         return self.now % SECOND if self.level == PHASE else None
@@ -123,9 +152,17 @@ class Clock:
             return in_unit(EPOCH, unit)
         if not module.startswith(LIBRARY):
             self.expose()
-            if self.tick is None:
+            if self.tick is None and not self.is_reading_exact() and not self.is_dormant(frame):
                 self.warn_of_reading(frame)
         return self.read(unit)
+
+    def is_reading_exact(self) -> bool:
+        """Return whether a `tick` would add nothing to a reading, as far as the state can tell."""
+        return self.is_on_time and self.bounds != NO_BOUNDS and not self.is_timed
+
+    def is_dormant(self, frame: FrameType) -> bool:
+        names = self.bounds.dormant_timers
+        return bool(names) and is_any_named(running_functions(frame), names)
 
     @property
     def has_stand_ins(self) -> bool:
@@ -209,6 +246,8 @@ class Clock:
             self.due.append(handle)
             self.due.sort(key=TimerHandle.when)  # stable: ties run in order of creation
             return
+        functions = running_functions(sys._getframe(1))
+        self.precision.timer_functions.setdefault(self.name, set()).update(functions)
         if type(when) is Instant and when.clock is self and when.unit == SECOND:
             deadline: float = when.exact()
         elif (seconds := revealed(when)) * SECOND < LATEST:
@@ -218,7 +257,9 @@ class Clock:
         if deadline == math.inf or deadline - self.now > self.horizon:
             self.distant.append(handle)
         else:
-            self.pending.append(Timer(int(deadline), handle, self.era, place_of(sys._getframe(1))))
+            place = place_of(sys._getframe(1))
+            timer = Timer(int(deadline), handle, self.era, place, functions, self.is_on_time)
+            self.pending.append(timer)
 
     def next_timer(self) -> Timer | None:
         return min(self.pending, key=lambda timer: timer.deadline, default=None)
@@ -230,6 +271,41 @@ class Clock:
         self.due = []
         self.pending = []
         self.distant = []
+        self.late = []
+        self.dormant = []
+        self.is_on_time = not self.step  # a restart may come at any time
+
+    # ---- bounds ----------------------------------------------------------------------------------
+
+    def silence_timers(self) -> None:
+        """Set aside the timers that the bounds cut off. None can fire in the step that sets it."""
+        pending = self.pending
+        self.pending = []
+        self.late = [timer for timer in self.late if not timer.handle.cancelled()]
+        self.dormant = [timer for timer in self.dormant if not timer.handle.cancelled()]
+        for timer in pending:
+            if is_any_named(timer.functions, self.bounds.dormant_timers):
+                self.dormant.append(timer)
+            elif timer.deadline > self.end:
+                self.late.append(timer)
+            else:
+                self.pending.append(timer)
+        for setting, _ in self.silenced():
+            self.precision.cuts.add(f"{setting} of {self.name}")
+
+    def silenced(self) -> Iterator[tuple[str, Timer | None]]:
+        """Yield each setting that holds the clock back now, with its first timer if it has one."""
+        if self.late or self.has_ended():
+            yield "clock_limit", min(self.late, key=lambda timer: timer.deadline, default=None)
+        if self.dormant:
+            yield "dormant_timers", self.dormant[0]
+
+    def has_ended(self) -> bool:
+        """Return whether the limit stops a tick that would make a difference."""
+        tick = (self.precision.tick or 0) * MICROSECOND or self.tick
+        if tick is None or self.pending or self.now + tick <= self.end:
+            return False
+        return bool(self.late) or self.level >= ABSOLUTE or self.idle_time_left() > 0
 
     # ---- the passing of time ---------------------------------------------------------------------
 
@@ -250,7 +326,9 @@ class Clock:
         """Return whether `tick` keeps the clock going. It ends, so that the node can terminate."""
         if self.tick is None or self.is_timed:
             return False
-        if self.pending:
+        if self.has_ended():
+            return False
+        if self.pending or self.late:
             return True
         return self.idle_time_left() > 0 if self.level < ABSOLUTE else not self.has_stopped()
 
@@ -268,11 +346,14 @@ class Clock:
         """Let time pass, without firing a timer."""
         self.is_still = not self.pending and self.now > self.latest + self.memory
         self.is_still |= not self.pending and self.level >= ABSOLUTE
-        if not self.has_stopped():
-            self.now += duration
-            idles_forever = not self.pending and not self.may_stop
-            if self.level >= ABSOLUTE and (idles_forever or self.step > LONG):
-                self.precision.endless.add(self.name)
+        if self.now + duration > self.end or self.has_stopped():
+            return
+        self.now += duration
+        if self.dormant and self.overtaken is None:
+            self.overtaken = next((t for t in self.dormant if t.deadline <= self.now), None)
+        may_go_on = self.step > LONG or (not self.pending and not self.may_stop)
+        if self.level >= ABSOLUTE and may_go_on and self.end == math.inf:
+            self.precision.endless.add(self.name)
 
     def advance(self) -> None:
         """Handle a timeout: move the clock, unless the model does, and release what is due."""
@@ -282,6 +363,7 @@ class Clock:
             self.elapse(int(min(wait, self.tick or math.inf)))
         if first is not None and first.deadline <= self.now:
             self.era = first.era
+            self.is_on_time = all(t.is_on_time for t in self.pending if t.deadline <= self.now)
             self.due += [timer.handle for timer in self.pending if timer.deadline <= self.now]
             self.pending = [timer for timer in self.pending if timer.deadline > self.now]
 
@@ -289,6 +371,8 @@ class Clock:
         """Handle a tick of a timed model."""
         self.elapse(microseconds * MICROSECOND)
         self.step += 1
+        if self.end < math.inf:
+            self.silence_timers()
 
     # ---- steps -----------------------------------------------------------------------------------
 
@@ -322,6 +406,9 @@ class Clock:
         self.due = [handle for handle in self.due if not handle.cancelled()]
         self.pending = [timer for timer in self.pending if not timer.handle.cancelled()]
         self.distant = [handle for handle in self.distant if not handle.cancelled()]
+        if self.bounds != NO_BOUNDS:
+            self.silence_timers()
+        self.is_on_time &= resume == PAUSED  # a pause takes no time
         for name in RESUMING:
             if name != resume:
                 Node.cancel_timer(node, name)

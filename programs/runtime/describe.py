@@ -13,6 +13,7 @@ import threading
 from collections import Counter
 from collections.abc import Iterator
 from contextlib import contextmanager
+from math import inf
 from typing import Any, NamedTuple
 
 from roamcheck.nodes.segments import Segment
@@ -44,6 +45,9 @@ class Scene(NamedTuple):
     is_paused: bool = False  # whether the loop has more to do
     fired: tuple[Timer, ...] = ()  # the timers that became due in the step
     seconds: float = 0  # by which the step advanced the clock
+    silenced: tuple[tuple[str, Pending | None], ...] = ()  # see `Clock.silenced`
+    overtaken: Pending | None = None  # a dormant timer that has been due
+    clock_limit: float = inf
 
 
 class Current(threading.local):
@@ -142,6 +146,9 @@ class Witness:
             is_paused=self.program._loop.is_busy(),
             fired=self.fired,
             seconds=self.seconds,
+            silenced=tuple(self.program._loop.clock.silenced()),
+            overtaken=self.program._loop.clock.overtaken,
+            clock_limit=self.program._loop.clock.bounds.clock_limit or inf,
         )
 
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import gc
-from collections.abc import Iterable, Iterator
+from collections.abc import Collection, Iterable, Iterator
 from os.path import basename
 from types import FrameType
 from typing import Any, NamedTuple
@@ -25,6 +25,8 @@ WRAPPERS = {
     "async_generator_athrow",
     "anext_awaitable",
 }
+ENTRANCES = {"Handle._run", "Loop.create_task", "Program._construct", "Program._step"}
+RUNTIME_MODULES = ("asyncio.", "contextlib", "roamcheck.programs.", "roamcheck.nodes.")
 
 
 class Line(NamedTuple):
@@ -96,3 +98,21 @@ def running_frames(innermost: FrameType | None) -> list[FrameType]:
         frames.append(innermost)
         innermost = innermost.f_back
     return frames[::-1]
+
+
+def running_functions(frame: FrameType | None) -> tuple[str, ...]:
+    """Return the dotted names of the running task's or callback's functions, innermost first."""
+    names = []
+    # An eager task begins inside its creator's call, but is no part of it.
+    while frame is not None and (function := frame.f_code.co_qualname) not in ENTRANCES:
+        module = module_of(frame)
+        if not module.startswith(RUNTIME_MODULES):
+            names.append(f"{module}.{function}".replace(".<locals>", ""))
+        frame = frame.f_back
+    return tuple(names)
+
+
+def is_any_named(functions: Iterable[str], names: Collection[str]) -> bool:
+    """Return whether one of the names is that of a function, or an end of it such as `C.f`."""
+    ends = tuple(f".{name}".replace(".<locals>", "") for name in names)
+    return any(f".{function}".endswith(ends) for function in functions)

@@ -18,7 +18,7 @@ from roamcheck.nodes.objects.text import Verbatim
 from roamcheck.nodes.values.identity import SCALARS, attributes
 
 from .clock_readings import Elapsed, Instant
-from .settings import Settings
+from .settings import RULES
 from .waits import peer_of
 
 MAX_VISITS = 5_000  # objects behind one value; a larger one is summarized too
@@ -34,7 +34,7 @@ def outline(program: Any) -> Outline:
     copier = Copier(program)
     result = Outline()
     vars(result).update(copier.public_attributes(program))
-    for name in Settings._fields:  # the verdict states them
+    for name in RULES:  # the verdict states them
         vars(result).pop(name, None)
     return result
 

@@ -17,12 +17,28 @@ class Settings(NamedTuple):
     hosts: Mapping[str, str]
 
 
+class Bounds(NamedTuple):
+    """The settings that silence timers. Stored digests cover `Settings`, so the clock has these."""
+
+    clock_limit: float | None = None
+    dormant_timers: tuple[str, ...] = ()
+
+
+NO_BOUNDS = Bounds()
+
+
 def is_count(value: Any) -> bool:
     return value == inf or (type(value) is int and value >= 0)
 
 
 def is_duration(value: Any) -> bool:
     return type(value) in (int, float) and value > 0
+
+
+def is_function_list(value: Any) -> bool:
+    return isinstance(value, tuple | list | set | frozenset) and all(
+        isinstance(name, str) and all(name.split(".")) for name in value
+    )
 
 
 def is_host_table(value: Any) -> bool:
@@ -37,6 +53,8 @@ RULES: dict[str, tuple[Callable[[Any], bool], str]] = {
         lambda value: value is None or (is_duration(value) and value < inf),
         "positive seconds or None",
     ),
+    "clock_limit": (lambda value: value is None or is_duration(value), "positive seconds or None"),
+    "dormant_timers": (is_function_list, 'a tuple of names, such as ("Server.heartbeat",)'),
     "hosts": (is_host_table, 'a dict of node names, such as {"db.example.com": "db"}'),
 }
 
@@ -54,8 +72,19 @@ def settings_of(program: object) -> Settings:
     return settings._replace(hosts=dict(settings.hosts))
 
 
-def changed_setting(program: object, settings: Settings) -> str | None:
+def bounds_of(program: Any) -> Bounds:
+    """Return a copy of a program's valid bounds."""
+    return Bounds(program.clock_limit, tuple(sorted(program.dormant_timers)))
+
+
+def changed_setting(program: Any, settings: Settings, bounds: Bounds) -> str | None:
     """Return the name of a setting that no longer has its value from `__init__`."""
+    if program.clock_limit != bounds.clock_limit:
+        return "clock_limit"
+    if (names := program.dormant_timers) != bounds.dormant_timers and (
+        not is_function_list(names) or {*names} != {*bounds.dormant_timers}
+    ):
+        return "dormant_timers"
     changed = (
         n
         for n, value in zip(Settings._fields, settings, strict=True)

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import Any
 
-from roamcheck.checker.core.presenter.presenter import EVENTS, NodePresenter, node_lines
+from roamcheck.checker.core.presenter.presenter import NodePresenter, node_lines
 from roamcheck.checker.core.traces.connection_events import served_request
 from roamcheck.checker.core.traces.connection_names import ConnectionNames
 from roamcheck.checker.core.traces.trace import Trace, TraceStep
@@ -18,7 +18,15 @@ from roamcheck.nodes.outcomes import HandlerCall
 from roamcheck.nodes.segments import Post
 from roamcheck.programs.runtime.describe import segment_text
 
-from .steps import programs_in, task_changes, timeout_badge, timeout_headline, wait_records
+from .silence import silence_notes
+from .steps import (
+    is_loop_timeout,
+    programs_in,
+    task_changes,
+    timeout_badge,
+    timeout_headline,
+    wait_records,
+)
 
 
 class ProgramPresenter(NodePresenter):
@@ -67,6 +75,12 @@ class ProgramPresenter(NodePresenter):
         with self.rerunning():
             return [*wait_records(trace, position)]
 
+    def silenced_timers(self, trace: Trace) -> Sequence[str]:
+        if not trace.has_tasks:
+            return ()
+        with self.rerunning():
+            return [*silence_notes(trace)]
+
     def request_changes(
         self, step: TraceStep, slot: str, old: Any, new: Any
     ) -> Iterator[SlotChange]:
@@ -86,12 +100,6 @@ class ProgramPresenter(NodePresenter):
         if label.startswith("(links of ") and not isinstance(value, NodeState):
             return [*pending_requests(value, self.format_message)]
         return super().labelled_slot_lines(label, value, connection_text)
-
-
-def is_loop_timeout(step: TraceStep) -> bool:
-    if EVENTS.get(step.action) != "timeout" or step.step.serves is None:
-        return False
-    return slot_runtime(step.before[step.step.serves]).has_event_loop
 
 
 def program_requests(step: TraceStep, node: str, old: Any, new: Any) -> Iterator[SlotChange]:

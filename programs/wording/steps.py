@@ -6,8 +6,9 @@ from collections.abc import Iterator, Mapping
 from typing import Any
 
 from roamcheck.checker.core.presenter.choices import handler_calls, sent_by
+from roamcheck.checker.core.presenter.presenter import EVENTS
 from roamcheck.checker.core.traces.trace import Trace, TraceStep
-from roamcheck.checker.core.wording.changes import OVERLAP, PAUSE, SlotChange
+from roamcheck.checker.core.wording.changes import OVERLAP, PAUSE, SlotChange, slot_runtime
 from roamcheck.model.classes.merging import MergedSnapshot
 from roamcheck.model.interface import Model, State
 from roamcheck.nodes.interface import NodeState
@@ -68,6 +69,12 @@ def firing_text(timer: Timer, early: str = "") -> str:
     place = f" from {timer.place.line}" if timer.place else ""
     wakes = f"{',' * bool(early)} and wakes {timer.wakes}" if timer.wakes else ""
     return f"the {timer.seconds:g} s timer{place} fires{early}{wakes}"
+
+
+def is_loop_timeout(step: TraceStep) -> bool:
+    if EVENTS.get(step.action) != "timeout" or step.step.serves is None:
+        return False
+    return slot_runtime(step.before[step.step.serves]).has_event_loop
 
 
 def timeout_scene(step: TraceStep) -> Scene | None:

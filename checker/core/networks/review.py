@@ -49,6 +49,9 @@ class NetworkReview(Review):
         yield from map(as_caveat, self.guards.warnings())
         yield from network_warnings(model, exploration, self.compiler, self.lowering)
 
+    def node_bounds(self) -> list[str]:
+        return [] if self.lowering is None else sorted(self.lowering.nodes.precision.cuts)
+
     def doubts(self) -> Iterator[str]:
         self.verify()
         class_guards = [] if self.lowering is None else [self.lowering.nodes.guards]

@@ -56,6 +56,9 @@ def network_warnings(
                 yield f"{name} was {scope}"
     if lowering is not None:
         yield from lowering.cost_notes()
+        # A search that ends at its first trace may not have got that far.
+        if exploration is None or exploration.complete or not exploration.paths:
+            yield from lowering.nodes.idle_settings()
         # These warn of missed violations, which is moot if every property has a trace.
         if not verdicts or not all(map(path_of, verdicts.values())):
             yield from map(as_caveat, lowering.warnings())

@@ -74,6 +74,8 @@ def make_result(
     """
     system = builder.system
     review = builder.review()
+    if exploration is not None and (cuts := review.node_bounds()):
+        stats = replace(stats, bounds=" and ".join(filter(None, [stats.bounds, *cuts])))
     properties = {}
     disagreements = []
     seed = None if stats.sampling is None else stats.sampling.seed

@@ -187,6 +187,8 @@ class PropertyResult:
         details = (
             reason,
             self.capacity_note,
+            "a bound silences a timer in this trace"
+            * bool(self.trace and self.trace.silenced_timers),
             "excludes executions that raise" * self.excludes_exceptions,
         )
         verdict = display_status(self.status) + " (bounded)" * self.bounded
@@ -220,6 +222,8 @@ class PropertyResult:
         }
         if trace is not None and violation and (tasks := trace.waiting_tasks):
             record["waiting"] = [*tasks]
+        if trace is not None and (silenced := trace.silenced_timers):
+            record["silenced_timers"] = [*silenced]
         if self.failure is not None:
             record["exception"] = str(self.failure)
         if self.excludes_exceptions:

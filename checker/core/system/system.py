@@ -284,6 +284,10 @@ class Review(ABC):
         """Yield the code and the faults that a complete search did not exercise."""
         return iter(())
 
+    def node_bounds(self) -> list[str]:
+        """Return the bounds by which nodes have left out steps of their own accord."""
+        return []
+
     def doubts(self) -> Iterator[str]:
         """Yield those `warnings` that any further call of the user's code may add to."""
         return iter(())

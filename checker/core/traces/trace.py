@@ -251,11 +251,21 @@ class Trace:
         return self.system.presenter.tasks(self, position)
 
     @builtins.property
-    def waiting_tasks(self) -> Sequence[Mapping[str, Any]]:
-        """The tasks at the end of a hang: a violation of liveness, or in a quiescent state."""
+    def is_hang(self) -> bool:
+        """Whether it shows a violation of liveness, or one in a quiescent state."""
         kinds = [p.kind for p in self.model.properties if p.name == self.property]
-        is_hang = self.violation is not None and not HANGS.isdisjoint(kinds)
-        return self.tasks(self.length) if is_hang else ()
+        raises = bool(self.steps) and self.steps[-1].error is not None
+        return self.violation is not None and not HANGS.isdisjoint(kinds) and not raises
+
+    @builtins.property
+    def waiting_tasks(self) -> Sequence[Mapping[str, Any]]:
+        """The tasks at the end of a hang."""
+        return self.tasks(self.length) if self.is_hang else ()
+
+    @builtins.property
+    def silenced_timers(self) -> Sequence[str]:
+        """A sentence on each timer that would fire in this execution, if a bound let it."""
+        return () if self.violation is None else self.system.presenter.silenced_timers(self)
 
     def waiting_lines(self) -> list[str]:
         """Return who waits for what in a hang."""
@@ -469,8 +479,8 @@ class Trace:
     def notes(self) -> Sequence[str]:
         """What in a counterexample may be a mistake of the model, rather than of the protocol."""
         if self.violation is None or self.is_witness:
-            return ()
-        return self.system.presenter.notes(self)
+            return self.silenced_timers
+        return [*self.system.presenter.notes(self), *self.silenced_timers]
 
     def conclusion(self) -> list[str]:
         """Return the lines that state the violation, with its values or traceback."""
@@ -597,6 +607,10 @@ class Presenter(ABC):
 
     def notes(self, trace: Trace) -> Sequence[str]:
         """Return the remarks below a counterexample."""
+        return ()
+
+    def silenced_timers(self, trace: Trace) -> Sequence[str]:
+        """Return what a trace owes to the bounds of programs; see `Trace.silenced_timers`."""
         return ()
 
     def tasks(self, trace: Trace, position: int) -> Sequence[Mapping[str, Any]]:

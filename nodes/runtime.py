@@ -57,6 +57,8 @@ class Runtime:
     assumptions: Sequence[str] = ()  # phrases for the heading of a verdict
     unrepeatable_advice = ""  # for a step that does something else when it runs again
     stubs: Mapping[str, Callable[..., Any]] = {}  # as `Node.stubs`, but part of the semantics
+    # More of them, by the library that needs them. They apply once the model has imported it.
+    library_stubs: Mapping[str, Mapping[str, Callable[..., Any]]] = {}
     readers: Mapping[type, Reader] = {}  # they apply to all nodes of the network
     hashes: Callable[[Any], Hashes] | None = None  # takes the network's `References`
 

@@ -12,6 +12,7 @@ PATIENT_CLOCK = "<patient clock>"  # waits until no message is in flight anywher
 PAUSED = "<paused loop>"  # resumes a loop that stopped for an overlap; that takes no time
 SPINNING = "<spinning loop>"  # resumes a loop that never becomes idle; that may take a tick
 RESUMING = (PAUSED, SPINNING)
+JOB = "<job "  # begins the name of each timer that runs an executor's job; that takes no time
 
 # In timed mode, each tick calls this method of a node with its length in microseconds.
 ELAPSE = "_elapse"

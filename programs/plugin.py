@@ -11,6 +11,7 @@ from roamcheck.nodes.runtime import Runtime
 from .runtime.discarded import COPIES
 from .runtime.environment import ENVIRONMENT
 from .runtime.hashes import ORDERED_FUNCTIONS, ConstantHashes
+from .runtime.jobs import ANYIO_STUBS, EXECUTOR_STUBS
 from .runtime.outline import outline
 from .runtime.readers import READERS
 from .runtime.refusals import REFUSED_FUNCTIONS
@@ -41,6 +42,8 @@ class ProgramRuntime(Runtime):
         ' computes with id(), add "builtins.id": Program.stable_id to its stubs'
     )
     stubs = ENVIRONMENT | TIME_STUBS | REFUSED_FUNCTIONS | ORDERED_FUNCTIONS
+    stubs |= EXECUTOR_STUBS
+    library_stubs = {"anyio": ANYIO_STUBS}  # noqa: RUF012
     readers = READERS
     hashes = ConstantHashes
 

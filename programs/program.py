@@ -15,11 +15,12 @@ from roamcheck.nodes.class_caches import class_cache
 from roamcheck.nodes.class_node import Effects, Node, handler_effects
 from roamcheck.nodes.errors import ModelError
 from roamcheck.nodes.handlers import HANDLERS, has_method
-from roamcheck.nodes.timing import PAUSED, RESUMING, SPINNING
+from roamcheck.nodes.timing import JOB, PAUSED, RESUMING, SPINNING
 
 from .plugin import ProgramRuntime
 from .runtime.clock import Clock
 from .runtime.discarded import COPIES
+from .runtime.jobs import job_position, set_job_timers
 from .runtime.loop import Loop
 from .runtime.object_ids import stable_id
 from .runtime.randomness import fresh_random, random_number
@@ -145,6 +146,8 @@ class Program(Node):
     def timeout(self, name: str) -> None:
         if name in RESUMING:
             self._step(lambda: None, may_pause=False)
+        elif name.startswith(JOB):
+            self._step(self._loop.jobs[job_position(name)].run)
         else:
             self._step(self._loop.clock.advance)
 
@@ -157,6 +160,7 @@ class Program(Node):
         loop = self._loop
         settings = self._settings
         effects = handler_effects("step")
+        had_jobs = bool(loop.jobs)
         loop.clock.begin_step(effects)
         with loop.running(effects), effects.references.hashes.applied(loop):
             loop.context.run(apply_input)
@@ -170,6 +174,8 @@ class Program(Node):
             effects.refuse(f"changes the setting self.{name}: set it in __init__, or rename it")
         loop.kernel.flush(effects)
         loop.clock.finish_step(self, effects, resume)
+        if had_jobs or loop.jobs:
+            set_job_timers(self, effects, loop.jobs)
 
     def _iterate(self, effects: Effects, may_pause: bool) -> str | None:
         """Run the loop until it is idle, or choose to stop earlier so that an input can overlap.

@@ -10,7 +10,7 @@ from roamcheck.model.compiler.faults.timer_resets import FlippedName
 from roamcheck.model.interface import Disabled, Footprint, Step, StepKind
 from roamcheck.nodes.errors import HandlerError
 from roamcheck.nodes.interface import NodeState
-from roamcheck.nodes.timing import ELAPSE, PATIENT_CLOCK, PAUSED
+from roamcheck.nodes.timing import ELAPSE, JOB, PATIENT_CLOCK, PAUSED
 from roamcheck.nodes.values.identity import memoize
 
 from .execution import Outcome
@@ -156,9 +156,9 @@ class UntimedTimeouts:
         return is_busy
 
     def is_underway(self, slots: SlotValues, name: SlotName) -> bool:
-        """Return whether this loopback has a message, or this program's loop has paused."""
+        """Return whether this loopback has a message, or this program a paused loop or a job."""
         if isinstance(name, str):
-            return PAUSED in self.timers(slots[name])
+            return any(timer.startswith((PAUSED, JOB)) for timer in self.timers(slots[name]))
         return bool(slots[name])
 
     def act(self, slots: SlotValues, _: object) -> Iterator[Outcome | Disabled]:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import sys
 from collections.abc import Callable, Iterable, Mapping
+from contextlib import suppress
 from functools import partial
 from importlib import import_module
 from inspect import getattr_static
@@ -104,6 +105,10 @@ class Stubs:
         ]
 
     def search_new_modules(self) -> None:
+        for library, stubs in self.kind.__runtime__.library_stubs.items():
+            if library in sys.modules and self.paths.isdisjoint(stubs):
+                with suppress(ModelError):  # another release, whose calls are then refused
+                    self.add(stubs)
         loaded = set(sys.modules)
         excluded = {*sys.stdlib_module_names, "roamcheck"}
         names = [name for name in loaded - self.searched if top_level(name) not in excluded]

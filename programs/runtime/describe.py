@@ -22,6 +22,7 @@ from .clock import Timer as Pending
 from .clock_readings import SECOND
 from .discarded import COPIES
 from .frames import Place, place_in, running_frames, suspended_frames
+from .jobs import job_name
 from .waits import Wait, Waits
 
 MAX_BYTES = 48  # characters of one payload
@@ -48,6 +49,7 @@ class Scene(NamedTuple):
     silenced: tuple[tuple[str, Pending | None], ...] = ()  # see `Clock.silenced`
     overtaken: Pending | None = None  # a dormant timer that has been due
     clock_limit: float = inf
+    jobs: tuple[str, ...] = ()  # the functions of its executors' jobs, in order of submission
 
 
 class Current(threading.local):
@@ -149,6 +151,7 @@ class Witness:
             silenced=tuple(self.program._loop.clock.silenced()),
             overtaken=self.program._loop.clock.overtaken,
             clock_limit=self.program._loop.clock.bounds.clock_limit or inf,
+            jobs=tuple(job_name(job.call) for job in self.program._loop.jobs),
         )
 
 

@@ -9,6 +9,7 @@ import sys
 from collections.abc import Callable, Coroutine, Iterator
 from contextlib import contextmanager, nullcontext
 from contextvars import Context
+from functools import partial
 from typing import TYPE_CHECKING, Any
 
 from roamcheck.nodes.class_node import CURRENT, Effects, refers_to
@@ -20,8 +21,9 @@ from .discarded import COPIES
 from .environment import own_finalizers
 from .hang_ups import excuse, is_excused, is_hang_up, note_handler
 from .hashes import Future, Task
+from .jobs import Job, Workers
 from .refusals import RUNNING, RefusingLoop, refusing
-from .sockets import STAND_INS, Kernel
+from .sockets import STAND_INS, Kernel, may_happen
 from .time_functions import serving_dates
 
 if TYPE_CHECKING:  # the stubs of asyncio omit the private methods that a loop must override
@@ -62,6 +64,7 @@ class Loop(RefusingLoop, SelectorLoop):  # type: ignore[misc]
     """
 
     draws = 0  # see `randomness.py`; a program that draws nothing has no such attribute
+    jobs: tuple[Job, ...] = ()  # likewise; those that have not finished, in order of submission
 
     def __init__(self, kernel: Kernel, clock: Clock) -> None:
         self.kernel = kernel
@@ -212,10 +215,38 @@ class Loop(RefusingLoop, SelectorLoop):  # type: ignore[misc]
         if "exception" in context and not is_finalizer and asyncio._get_running_loop() is self:
             self.errors.append(context["exception"])
 
-    # ---- names -----------------------------------------------------------------------------------
+    # ---- executors and names ---------------------------------------------------------------------
 
-    async def getaddrinfo(self, host: Any, port: Any, **options: int) -> list[Any]:
-        return self.kernel.resolver.getaddrinfo(host, port, **options)
+    def run_in_executor(self, executor: Any, func: Any, *args: Any) -> Any:
+        if executor is None:
+            self._check_default_executor()
+        return super().run_in_executor(executor or self._default_executor or Workers(), func, *args)
 
-    async def getnameinfo(self, sockaddr: Any, flags: int = 0) -> tuple[str, str]:
-        return self.kernel.resolver.getnameinfo(sockaddr, flags)
+    async def shutdown_default_executor(self, timeout: float | None = None) -> None:
+        self._executor_shutdown_called = True
+        while jobs := [job for job in self.jobs if self.is_default(job.executor)]:
+            await asyncio.wait([asyncio.wrap_future(jobs[0])])
+
+    def is_default(self, executor: object) -> bool:
+        return executor is self._default_executor or isinstance(executor, Workers)
+
+    async def getaddrinfo(self, host: Any, port: Any, **options: int) -> Any:
+        lookup = partial(self.kernel.resolver.getaddrinfo, host, port, **options)
+        # asyncio's own callers go on to wait anyway, mostly for a dial that may take any time.
+        if sys._getframe(1).f_code.co_name == "_ensure_resolved" or not is_slow_lookup():
+            return lookup()
+        return await self.look_up(lookup)
+
+    async def getnameinfo(self, sockaddr: Any, flags: int = 0) -> Any:
+        lookup = partial(self.kernel.resolver.getnameinfo, sockaddr, flags)
+        return await self.look_up(lookup) if is_slow_lookup() else lookup()
+
+    def look_up(self, lookup: Callable[[], object]) -> asyncio.Future[Any]:
+        job = Workers().submit(lookup)
+        job.is_lookup = True
+        return asyncio.wrap_future(job, loop=self)
+
+
+def is_slow_lookup() -> bool:
+    """Return both answers. In the traces that release 0.3 stored, each name resolves at once."""
+    return may_happen("name resolves later", "name resolves at once")

@@ -2,7 +2,7 @@
 
 There are three barriers, because no single one sees everything:
 
-* `RefusingLoop` overrides the methods of the loop that need a thread, a process, a pipe or TLS.
+* `RefusingLoop` overrides the methods of the loop that need a process, a pipe or TLS.
 * `REFUSED_FUNCTIONS` are stubs for functions that block, or start another loop.
 * The audit hook of `guards/barrier.py` sees each real socket, thread and process, under whatever
   name it is reached, and even if C code asks for it.
@@ -25,11 +25,12 @@ from roamcheck.nodes.progress import PROGRESS
 
 from .obstacles import Obstacle
 
-THREAD = "threads and executors are not modelled; call the function directly, or stub it"
+THREAD = "threads are not modelled; use asyncio.to_thread or an executor, or stub the call"
 PROCESS = "subprocesses are not modelled; make it another Program, or stub the call"
 PIPE = "pipes and Unix sockets are not modelled; use TCP, or stub the call"
 TLS = "TLS is not modelled; turn it off for the check"
 BLOCKING = "it blocks the event loop; await its counterpart in asyncio"
+JOB_WAITS = "an executor job runs in one piece, so it cannot wait; use asyncio, or stub the call"
 OTHER_LOOP = "a Program already runs in an event loop; await the coroutine"
 REAL_SOCKET = "a Program cannot use a real socket; use asyncio, or socket.socket() under that name"
 RESOLVER = "it blocks on the real network; use asyncio.open_connection or loop.getaddrinfo"
@@ -60,8 +61,6 @@ FUNCTIONS = {
     **dict.fromkeys(("time.sleep", "select.select", "threading.Condition.wait"), BLOCKING),
     "os.pipe": PIPE,
     **dict.fromkeys(("ssl.SSLContext.wrap_bio", "ssl.SSLContext.wrap_socket"), TLS),
-    # An executor that has an idle thread starts none.
-    "concurrent.futures.ThreadPoolExecutor.submit": THREAD,
     "concurrent.futures.ProcessPoolExecutor.submit": PROCESS,
     "asyncio.run": OTHER_LOOP,
     "asyncio.Runner.run": OTHER_LOOP,
@@ -79,6 +78,7 @@ class Refused(BaseException):
 class Running(threading.local):
     effects: Effects | None = None  # of the program that this thread runs
     obstacles: dict[object, Obstacle] | None = None  # where a guarded run collects its refusals
+    job: Any = None  # the `Run` of an executor's job, while its function runs
 
 
 RUNNING = Running()
@@ -106,6 +106,8 @@ def refuse(name: str, advice: str) -> NoReturn:
     caller = find_caller(sys._getframe(1))
     if caller.function.startswith(PROCESS_MODULES) or "ProcessPool" in caller.function:
         advice = PROCESS
+    elif advice == BLOCKING and RUNNING.job is not None:
+        advice = JOB_WAITS
     effects: Any = RUNNING.effects
     for path in () if effects is None else effects.definition.stubs.idle_namesakes(name):
         advice += f"; the stub {path!r} has no effect on this call, so stub its caller"
@@ -141,6 +143,8 @@ def refusing_stub(name: str, advice: str) -> Callable[..., Any]:
     def stub(_node: object, /, *arguments: object, **options: object) -> Any:
         if not is_forbidden():
             return original(*arguments, **options)
+        if name == "time.sleep" and RUNNING.job is not None:
+            return RUNNING.job.sleep(*arguments)
         close_coroutines(arguments)
         refuse(name, advice)
 
@@ -168,7 +172,6 @@ def refusing_method(name: str, advice: str) -> Any:
 class RefusingLoop:
     """The methods of an event loop that a program may not call. List it before the loop's base."""
 
-    run_in_executor = refusing_method("run_in_executor", THREAD)
     subprocess_exec = refusing_method("subprocess_exec", PROCESS)
     subprocess_shell = refusing_method("subprocess_shell", PROCESS)
     connect_read_pipe = refusing_method("connect_read_pipe", PIPE)

@@ -26,7 +26,7 @@ from roamcheck.nodes.segments import ANSWERS, ENDINGS, Kind, Post, Segment, Surr
 from roamcheck.nodes.sends import Close, Send
 
 from .addresses import WILDCARD, Address, Resolver, is_own_machine, parsed, with_port
-from .refusals import PIPE, refuse
+from .refusals import JOB_WAITS, PIPE, RUNNING, refuse
 
 FIRST_FD = 1_000_000  # no process has a real descriptor with such a number
 FIRST_PORT = 50_000
@@ -57,7 +57,8 @@ def may_happen(event: str, otherwise: str) -> bool:
 
 
 def running_kernel() -> Kernel:
-    kernel: Kernel = get_running_loop().kernel  # type: ignore[attr-defined]
+    loop: Any = get_running_loop() if RUNNING.job is None else RUNNING.job.job.loop
+    kernel: Kernel = loop.kernel
     return kernel
 
 
@@ -244,12 +245,39 @@ class Socket:
         node = self.kernel.route(host)
         if is_stream and node is None:
             raise OSError(errno.EHOSTUNREACH, f"No route to host: {host} is not in `hosts`")
+        may_block = is_stream and self.getblocking() and RUNNING.job is not None
+        if may_block and node != self.kernel.name:
+            RUNNING.job.connect(self, address)
+            return
         self._bind_any()
         self.peer = with_port(self.family, host, port)
         self.phase = "connecting" if is_stream else "connected"
         if is_stream and node is not None:
             self.kernel.dial(self, node, port)
-            self._wait("connect", errno.EINPROGRESS)
+            if not may_block:
+                self._wait("connect", errno.EINPROGRESS)
+            self._report_error()
+
+    def begin_dial(self, address: Address) -> Socket:
+        """Return another socket that dials for this one, which a job is about to lose."""
+        dial = Socket(self.family, self.type, self.proto)
+        dial.timeout = 0.0
+        dial.port = self.port
+        dial.connect_ex(address)
+        return dial
+
+    def finish_dial(self, dial: Socket) -> int:
+        """Take over the connection of that socket, or else return why it has none."""
+        is_refused = dial.phase == "broken" and dial.error in (errno.ECONNREFUSED, errno.ETIMEDOUT)
+        if is_refused or dial.phase == "connecting":
+            code = dial.error or errno.EINPROGRESS
+            dial.close()
+            return code
+        del self.kernel.sockets[dial.fd]
+        vars(self).update(vars(dial), fd=self.fd, timeout=self.timeout)
+        if self.connection in self.kernel.streams:
+            self.kernel.streams[self.connection] = self
+        return 0
 
     def connect_ex(self, address: Address) -> int:
         try:
@@ -474,10 +502,8 @@ class Socket:
 
     def _wait(self, call: str, code: int = errno.EAGAIN, flags: int = 0) -> NoReturn:
         if self.getblocking() and not flags & getattr(socket, "MSG_DONTWAIT", 0):
-            refuse(
-                f"socket.{call}",
-                f"it blocks the event loop; use setblocking(False) and loop.sock_{call}",
-            )
+            advice = f"it blocks the event loop; use setblocking(False) and loop.sock_{call}"
+            refuse(f"socket.{call}", advice if RUNNING.job is None else JOB_WAITS)
         raise failure(code)
 
 

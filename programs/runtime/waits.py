@@ -16,6 +16,7 @@ from roamcheck.nodes.analysis.origins import top_level
 from roamcheck.nodes.values.identity import attributes
 
 from .frames import Place, is_program_code, is_program_module, module_of, place_in, suspended_frames
+from .jobs import Job, job_name
 
 # By the asyncio function that a task is suspended in. `{}` names the object that is its `self`.
 PRIMITIVES = {
@@ -71,6 +72,15 @@ def peer_of(holder: Any) -> str | None:
         holder = attributes(holder).get(name) or holder
     peer = getattr(holder, "peer", None) if type(holder).__name__ == "Socket" else None
     return holder.kernel.resolver.node_at(peer[0]) or peer[0] if peer else None
+
+
+def job_behind(future: Any) -> Job | None:
+    """Return the job whose result `wrap_future` will copy to a future."""
+    for callback, _ in future._callbacks or ():
+        for cell in getattr(callback, "__closure__", None) or ():
+            if callback.__module__ == "asyncio.futures" and isinstance(cell.cell_contents, Job):
+                return None if cell.cell_contents.done() else cell.cell_contents
+    return None
 
 
 def joined(words: Iterable[str]) -> str:
@@ -140,6 +150,8 @@ class Waits:
                 return f"task {self.names[id(future)]}"
             # The program did not write this task, so it waits for whatever the task does.
             return (depth < MAX_DEPTH and self.target(future, depth + 1)) or "a task"
+        if job := job_behind(future):
+            return f"the job {job_name(job.call)}"
         children = getattr(future, "_children", ()) if depth < MAX_DEPTH else ()  # of `gather`
         if text := self.futures_text(children, callers, depth + 1):
             return text

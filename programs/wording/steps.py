@@ -13,8 +13,9 @@ from roamcheck.model.classes.merging import MergedSnapshot
 from roamcheck.model.interface import Model, State
 from roamcheck.nodes.interface import NodeState
 from roamcheck.nodes.outcomes import HandlerCall
-from roamcheck.nodes.timing import PAUSED, RESUMING
+from roamcheck.nodes.timing import JOB, PAUSED, RESUMING
 from roamcheck.programs.runtime.describe import Scene, Timer
+from roamcheck.programs.runtime.jobs import job_position
 
 from .reruns import Life
 
@@ -88,8 +89,18 @@ def timeout_scene(step: TraceStep) -> Scene | None:
     return before[name].failing(HandlerCall(name, "timeout", (step.consumed,))).scene
 
 
+def job_run_by(step: TraceStep) -> str | None:
+    """Return the function of the executor's job that a timeout runs, if it runs one."""
+    if not str(step.consumed).startswith(JOB):
+        return None
+    scene = lives_around(step)[0][step.arguments["node"]].scene
+    return scene.jobs[job_position(str(step.consumed))]
+
+
 def timeout_headline(step: TraceStep) -> str:
     name = step.arguments["node"]
+    if job := job_run_by(step):
+        return f"{name}: the job {job} runs"
     if (scene := timeout_scene(step)) is None:
         return f"{name} resumes"
     early = " early, while a message is in flight" * (step.action == "timeout too early")
@@ -104,6 +115,8 @@ def timeout_headline(step: TraceStep) -> str:
 
 
 def timeout_badge(step: TraceStep) -> str:
+    if job := job_run_by(step):
+        return f"job {job}"
     if (scene := timeout_scene(step)) is None:
         return "resumes"
     if not scene.fired:

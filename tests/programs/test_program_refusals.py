@@ -4,6 +4,7 @@ import asyncio
 import re
 import socket
 import textwrap
+import threading
 import time
 
 import pytest
@@ -17,8 +18,7 @@ from support.one_program import OneProgram
 FORBIDDEN = [
     ("threading.Thread(target=int).start()", "threading.Thread.start", "threads"),
     ("_thread.start_new_thread(int, ())", "thread.start_new_thread", "threads"),
-    ("await asyncio.to_thread(int)", "asyncio.to_thread", "threads"),
-    ("await loop.run_in_executor(None, int)", "loop.run_in_executor", "threads"),
+    ("await asyncio.to_thread(lambda: threading.Event().wait())", "threading.Event.wait", "job"),
     ("subprocess.run([sys.executable, '-V'])", "subprocess.run", "subprocesses"),
     ("os.system('')", "os.system", "subprocesses"),
     ("await asyncio.create_subprocess_shell('')", "asyncio.create_subprocess_shell", "subproc"),
@@ -170,12 +170,12 @@ def test_the_obstacles_of_several_nodes_are_reported_together():
     class Worker(Program):
         async def main(self):
             await asyncio.sleep(1)
-            await asyncio.to_thread(int)
+            threading.Thread(target=int).start()
 
     with pytest.raises(ModelError, match="2 reasons") as caught:
         check(Network({"a": Sleeper(), "b": Worker()}, transport="tcp"))
     assert "a calls time.sleep()" in str(caught.value)
-    assert "b calls asyncio.to_thread()" in str(caught.value)
+    assert "b calls threading.Thread.start()" in str(caught.value)
 
 
 def test_a_constructor_does_not_hide_later_obstacles(tmp_path):
@@ -202,9 +202,9 @@ def test_the_suggested_identifiers_differ_also_after_a_restart(tmp_path):
 
 @pytest.mark.parametrize("owner", ["AbstractEventLoop", "BaseEventLoop", "SelectorEventLoop"])
 def test_a_refusal_names_the_stub_that_missed_the_call(owner, tmp_path):
-    stubs = f'stubs = {{"asyncio.{owner}.run_in_executor": lambda node, *_: None}}'
-    program = OneProgram("asyncio.get_running_loop().run_in_executor(None, int)", members=stubs)
-    assert f"'asyncio.{owner}.run_in_executor' has no effect" in refusal(program, tmp_path)
+    stubs = f'stubs = {{"asyncio.{owner}.subprocess_shell": lambda node, *_: None}}'
+    program = OneProgram("asyncio.get_running_loop().subprocess_shell(None, '')", members=stubs)
+    assert f"'asyncio.{owner}.subprocess_shell' has no effect" in refusal(program, tmp_path)
 
 
 def test_only_a_stub_that_is_never_called_gets_a_warning(tmp_path):

@@ -35,7 +35,7 @@ from roamcheck.nodes.errors import HandlerError
 from roamcheck.nodes.interface import NodeState
 from roamcheck.nodes.learned import Learned, RebuildWith
 from roamcheck.nodes.recording import LINK_DOWN
-from roamcheck.nodes.timing import ELAPSE, PAUSED, SPINNING
+from roamcheck.nodes.timing import ELAPSE, JOB, PAUSED, SPINNING
 from roamcheck.nodes.values.identity import ExactTuple
 from roamcheck.nodes.violation import Violation
 
@@ -76,7 +76,7 @@ class Time(Fault):
         self, node: str, name: str, duration: object, has_fired: bool
     ) -> tuple[str, int, int]:
         """Return a new clock. `has_fired` says that the timer starts again in its own timeout."""
-        if name in (PAUSED, SPINNING):
+        if name in (PAUSED, SPINNING) or name.startswith(JOB):
             return name, 0, int(name == SPINNING)
         low, high = parse_duration(duration, f"timer {name!r} of {node}")
         self.require_scale_for(low, high)

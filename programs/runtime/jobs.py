@@ -1,0 +1,350 @@
+"""Work that a program hands to a thread, without the thread.
+
+A real thread can be neither copied nor scheduled by the search. So a *job* waits in a list, and
+running it is an input of the node, like a segment or a timer: it comes at any later moment, and in
+one piece. Only `ThreadPoolExecutor` is replaced. What asyncio builds on it is asyncio's own code.
+
+A job cannot be suspended. One that sleeps runs on, and its result is held back for that long. One
+that dials is unwound, and runs again when the answer has come; see `Run.connect`.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import errno
+from collections.abc import Callable
+from concurrent.futures import Future, ThreadPoolExecutor
+from contextvars import Context, copy_context
+from functools import partial
+from importlib import import_module
+from typing import Any
+
+from roamcheck.nodes.class_node import CURRENT, Effects, Node, handler_effects
+from roamcheck.nodes.objects.freezing import freeze
+from roamcheck.nodes.timing import JOB
+
+from .refusals import BLOCKING, JOB_WAITS, RUNNING, Refused, refuse
+from .sockets import Socket, failure, may_happen
+
+MAX_WORKERS = 32  # the default on the largest machine, which allows the most orders
+MAX_WAITS = 1_000  # sleeps of one job, or iterations of the loop while it waits
+ATOMIC = "each executor job of {} runs in one piece, while its loop and other jobs stand still"
+INSTANT = "executor jobs of {} take no time, except in time.sleep"
+REPEATED = "a job of {} that dials runs again from its start when the answer comes"
+INIT_EXECUTOR = ThreadPoolExecutor.__init__
+RESULT = Future.result
+
+
+class Unanswered(BaseException):
+    """Unwinds a job whose dial has no answer yet."""
+
+
+class Job(Future[Any]):
+    """A call that has been submitted to an executor, and its future."""
+
+    # An instance stores only what differs from these.
+    is_lookup = False  # of a name; it touches nothing, so it needs no assumption
+    is_held = False  # it is running now, or sleeps
+    dial: Socket | None = None  # stands in for the job's own socket until the job runs again
+    failed_dials: tuple[int, ...] = ()  # their error codes
+    may_time_out = False  # that dial
+
+    def __init__(self, loop: Any, executor: Any, call: Callable[[], object]) -> None:
+        super().__init__()
+        self.loop = loop
+        self.executor = executor
+        self.call = call
+
+    def __hash__(self) -> int:
+        return 0  # a set of futures must iterate alike in every copy of a node
+
+    def has_worker(self) -> bool:
+        queue = [job for job in self.loop.jobs if job.executor is self.executor]
+        return self in queue and queue.index(self) < self.executor._max_workers
+
+    def is_ready(self) -> bool:
+        is_dialling = self.dial is not None and self.dial.phase == "connecting"
+        return not self.is_held and (self.may_time_out or not is_dialling) and self.has_worker()
+
+    def cancel(self) -> bool:
+        """A thread may have taken the job already, and then nothing stops it."""
+        may_have_begun = RUNNING.effects is not None and not self.is_lookup and self.has_worker()
+        if may_have_begun and not self.running() and may_happen("job has begun", "job not begun"):
+            self.set_running_or_notify_cancel()
+        if not self.running():
+            self.leave_queue()
+        return super().cancel()
+
+    def leave_queue(self) -> None:
+        if others := tuple(job for job in self.loop.jobs if job is not self):
+            self.loop.jobs = others
+        else:
+            vars(self.loop).pop("jobs", None)
+
+    def run(self, may_sleep: bool = True) -> None:
+        if not self.running():
+            self.set_running_or_notify_cancel()
+        if not self.is_lookup:
+            self.assume(ATOMIC)
+            if self.loop.clock.is_timed or self.loop.clock.is_patient:
+                self.assume(INSTANT)
+        self.is_held = True
+        run = Run(self)
+        if (settle := run.attempt()) is None:
+            self.assume(REPEATED)
+            self.require_repeatable()
+            del self.is_held
+        elif run.slept and may_sleep:
+            self.loop.call_later(run.slept, self.finish, settle, context=Context())
+        else:
+            Context().run(self.finish, settle)
+
+    def assume(self, assumption: str) -> None:
+        self.loop.clock.precision.assume(self.loop.clock.name, assumption)
+
+    def require_repeatable(self) -> None:
+        """Refuse a job unless one more run up to its dial leaves the node as it is."""
+        effects: Any = CURRENT.get()
+
+        def state() -> object:
+            return freeze(effects.node, effects.references, lenient=True).form
+
+        before = effects.unguarded(state)
+        if Run(self, is_rehearsal=True).attempt() or effects.unguarded(state) != before:
+            effects.refuse(
+                f"the executor job {job_name(self.call)} dials, so it must run twice, but it"
+                " changes something each time; dial first, or in a job of its own"
+            )
+
+    def finish(self, settle: Callable[[], None]) -> None:
+        self.leave_queue()
+        if self.dial is not None:  # the job has taken another way this time
+            self.dial.close()
+        for name in ("call", "is_held", "dial", "failed_dials", "may_time_out"):
+            vars(self).pop(name, None)
+        settle()
+
+
+class Run:
+    """One run of a job's function, from its start."""
+
+    def __init__(self, job: Job, is_rehearsal: bool = False) -> None:
+        self.job = job
+        self.is_rehearsal = is_rehearsal  # no time has passed since the last run
+        self.dials = 0
+        self.has_connection = False
+        self.sleeps = 0
+        self.slept = 0.0
+
+    def attempt(self) -> Callable[[], None] | None:
+        """Return what settles the job's future, or None if it must wait for a dial."""
+        job = self.job
+        sockets = job.loop.kernel.sockets
+        earlier = [*sockets.values()]
+        outer = RUNNING.job, asyncio._get_running_loop()
+        RUNNING.job = self
+        asyncio._set_running_loop(None)
+        try:
+            return partial(job.set_result, Context().run(self.work))
+        except Unanswered:
+            for sock in [*sockets.values()]:
+                if sock not in earlier and sock is not job.dial:
+                    sock.close()
+            return None
+        except Refused:  # the step reports it
+            return lambda: None
+        except (Exception, SystemExit, asyncio.CancelledError) as error:
+            if isinstance(error, AssertionError | MemoryError):  # as in a task
+                job.loop.errors.append(error)
+            return partial(job.set_exception, error)
+        finally:
+            RUNNING.job = outer[0]
+            asyncio._set_running_loop(outer[1])
+
+    def work(self) -> object:
+        executor = self.job.executor
+        if initializer := initializer_of(executor):
+            executor.is_initialized = True  # all jobs share one thread, and its `threading.local`
+            initializer()
+        return self.job.call()
+
+    def sleep(self, seconds: float) -> None:
+        if seconds < 0:
+            raise ValueError("sleep length must be non-negative")
+        self.sleeps += 1
+        self.slept += seconds
+        if self.sleeps > MAX_WAITS:
+            refuse("time.sleep", JOB_WAITS)
+
+    def connect(self, sock: Socket, address: Any) -> None:
+        """Do a blocking connect to another node. Earlier runs have left their answers."""
+        job = self.job
+        self.dials += 1
+        if self.dials <= len(job.failed_dials):
+            raise dial_error(job.failed_dials[self.dials - 1])
+        if self.has_connection:  # unwinding would lose it
+            refuse("socket.connect", "an executor job can open only one connection; use two jobs")
+        if job.dial is None:
+            job.dial = sock.begin_dial(address)
+            clock = job.loop.clock
+            job.may_time_out = bool(sock.timeout) and not (clock.is_patient or clock.is_timed)
+            raise Unanswered
+        if self.is_rehearsal:
+            raise Unanswered
+        dial, job.dial = job.dial, None
+        if code := sock.finish_dial(dial):
+            job.failed_dials += (code,)
+            raise dial_error(code)
+        self.has_connection = True
+
+    def wait_for(self, future: Future[Any]) -> None:
+        """Let the loop run while the job waits for it, as long as it needs no input."""
+        loop = self.job.loop
+        RUNNING.job = None
+        asyncio._set_running_loop(loop)
+        try:
+            for _ in range(MAX_WAITS):
+                if future.done() or not loop.is_busy():
+                    break
+                loop.iterate()
+        finally:
+            RUNNING.job = self
+            asyncio._set_running_loop(None)
+
+
+def initializer_of(executor: Any) -> Callable[[], object] | None:
+    if isinstance(executor, Workers) or hasattr(executor, "is_initialized"):
+        return None
+    if hasattr(executor, "_create_worker_context"):  # from Python 3.14
+        context = executor._create_worker_context()
+        function, arguments = context.initializer, context.initargs
+    else:
+        function, arguments = executor._initializer, executor._initargs
+    return None if function is None else partial(function, *arguments)
+
+
+def dial_error(code: int) -> OSError:
+    return TimeoutError("timed out") if code == errno.EINPROGRESS else failure(code)
+
+
+def job_name(call: Any) -> str:
+    """Return the name of the user's function, without the wrappers that carry it to a thread."""
+    while isinstance(call, partial):
+        is_context = isinstance(getattr(call.func, "__self__", None), Context)
+        call = call.args[0] if is_context or call.func is in_anyio_worker else call.func
+    return str(getattr(call, "__name__", type(call).__name__))
+
+
+def set_job_timers(node: Node, effects: Effects, jobs: tuple[Job, ...]) -> None:
+    """Give each job that may run a timer, named after its position.
+
+    A job only moves forward in the list, so in the end it keeps one timer, which fairness fires.
+    """
+    wanted = [f"{JOB}{position}>" for position, job in enumerate(jobs) if job.is_ready()]
+    for name in [*effects.timers]:
+        if name.startswith(JOB) and name not in wanted:
+            Node.cancel_timer(node, name)
+    for name in wanted:
+        if name not in effects.timers:
+            Node.set_timer(node, name)
+
+
+def job_position(timer: str) -> int:
+    return int(timer[len(JOB) : -1])
+
+
+# ---- stubs ---------------------------------------------------------------------------------------
+
+
+def init_executor(
+    _node: Node,
+    executor: Any,
+    max_workers: int | None = None,
+    thread_name_prefix: str = "",
+    initializer: Callable[..., object] | None = None,
+    initargs: tuple[Any, ...] = (),
+) -> None:
+    """Leave out what varies: the number of processors, and a counter of the whole process."""
+    workers = MAX_WORKERS if max_workers is None else max_workers
+    INIT_EXECUTOR(executor, workers, thread_name_prefix or "executor", initializer, initargs)
+
+
+def submit(node: Any, executor: Any, function: Any, /, *arguments: Any, **options: Any) -> Job:
+    if executor._shutdown:
+        raise RuntimeError("cannot schedule new futures after shutdown")
+    loop = node._loop
+    job = Job(loop, executor, partial(function, *arguments, **options))
+    loop.jobs += (job,)
+    return job
+
+
+def shutdown(node: Any, executor: Any, wait: bool = True, *, cancel_futures: bool = False) -> None:
+    executor._shutdown = True
+    if cancel_futures:
+        for job in reversed(node._loop.jobs):  # else each would get the worker of the one before
+            if job.executor is executor:
+                job.cancel()
+    if wait:
+        block(node._loop, lambda job: job.executor is executor, "ThreadPoolExecutor.shutdown")
+
+
+def result(node: Any, future: Future[Any], timeout: float | None = None) -> Any:
+    if not future.done() and timeout is None and isinstance(future, Job):
+        block(node._loop, lambda job: job is future, "Future.result")
+    elif not future.done() and RUNNING.job is not None:
+        RUNNING.job.wait_for(future)
+    return RESULT(future, timeout)
+
+
+def block(loop: Any, is_awaited: Callable[[Job], bool], call: str) -> None:
+    """Run jobs, in any order, while the caller blocks its thread until some have finished."""
+    while any(map(is_awaited, loop.jobs)):
+        if not (ready := [job for job in loop.jobs if job.is_ready() and job.dial is None]):
+            refuse(call, BLOCKING)
+        ready[handler_effects(call).pick(len(ready))].run(may_sleep=False)
+
+
+class Workers:
+    """Stands for a pool that the program has no hold of: asyncio's default one, or anyio's."""
+
+    _max_workers = float("inf")
+    _shutdown = False
+
+    def submit(self, function: Any, /, *arguments: Any) -> Job:
+        effects: Any = CURRENT.get()
+        return submit(effects.node, self, function, *arguments)
+
+
+async def run_in_anyio_worker(
+    node: Any, function: Any, arguments: Any, *rest: Any, limiter: Any = None, **options: Any
+) -> Any:
+    """Keep anyio's rules for limiters and cancellation, without its pool of idle threads."""
+    anyio = import_module("anyio")
+    is_abandoned = any((*rest[:1], *options.values()))  # the option's name differs by release
+    await anyio.lowlevel.checkpoint()
+    async with limiter or anyio.to_thread.current_default_thread_limiter():
+        with anyio.CancelScope(shield=not is_abandoned) as scope:
+            visible = scope if is_abandoned else scope._parent_scope or scope
+            call = partial(in_anyio_worker, function, arguments, node._loop, visible)
+            return await asyncio.wrap_future(Workers().submit(copy_context().run, call))
+
+
+def in_anyio_worker(function: Any, arguments: Any, loop: Any, scope: object) -> Any:
+    backend = import_module("anyio._backends._asyncio")
+    with backend.claim_worker_thread(backend.AsyncIOBackend, loop):
+        backend.threadlocals.current_cancel_scope = scope
+        try:
+            return function(*arguments)
+        finally:
+            del backend.threadlocals.current_cancel_scope
+
+
+EXECUTOR_STUBS: dict[str, Callable[..., Any]] = {
+    "concurrent.futures.ThreadPoolExecutor.__init__": init_executor,
+    "concurrent.futures.ThreadPoolExecutor.submit": submit,
+    "concurrent.futures.ThreadPoolExecutor.shutdown": shutdown,
+    "concurrent.futures.Future.result": result,
+}
+ANYIO_STUBS: dict[str, Callable[..., Any]] = {
+    "anyio._backends._asyncio.AsyncIOBackend.run_sync_in_worker_thread": run_in_anyio_worker
+}

@@ -1,0 +1,174 @@
+"""Executor jobs: they run later, in any order that a pool of threads allows."""
+
+import pytest
+
+from roamcheck import ModelError, check
+
+TEMPLATE = """
+import asyncio, contextvars, socket, threading, time
+from concurrent.futures import ThreadPoolExecutor
+from roamcheck import Network, Program
+
+SERIAL = ThreadPoolExecutor(max_workers=1)
+USER = contextvars.ContextVar("user", default="nobody")
+
+class Echo(Program):
+    overlaps = 0
+    async def main(self):
+        await asyncio.start_server(self.serve, port=1)
+    async def serve(self, reader, writer):
+        writer.write(await reader.readline())
+        writer.close()
+
+class Subject(Program):
+    patient = {patient}
+    result = None
+    async def run(self, loop, log):
+{body}
+    async def main(self):
+        log = []
+        await self.run(asyncio.get_running_loop(), log)
+        self.result = "".join(log)
+
+def expected(subject):
+    return subject.result in {results!r}
+
+def seen(result):
+    def reached(subject):
+        return subject.result == result
+    reached.__name__ = f"reaches_{{result}}"
+    return reached
+
+def network():
+    return Network(
+        {{"subject": Subject(), "echo": Echo()}}, transport="tcp", eventually_always=[expected],
+        sometimes=[*map(seen, {results!r})], {options}
+    )
+"""
+BOTH = "await asyncio.gather(*(loop.run_in_executor({}, log.append, x) for x in 'ab'))"
+SLEEPS = """
+try:
+    await asyncio.wait_for(asyncio.to_thread(time.sleep, {}), 2)
+    log += "done"
+except TimeoutError:
+    log += "late"
+"""
+DIALS = """
+def dial():
+    for port in {}:
+        try:
+            sock = socket.create_connection(("echo", port), {})
+        except OSError as error:
+            reason = type(error).__name__
+        else:
+            sock.sendall(b"hi\\n")
+            return sock
+    log.append(reason)
+if sock := await asyncio.to_thread(dial):
+    reader, writer = await asyncio.open_connection(sock=sock)
+    log += (await reader.readline()).decode().strip()
+"""
+# Each body, with all that its log can be in the end.
+CASES = {
+    "any order": (BOTH.format("None"), ["ab", "ba"]),
+    "one worker, made at import": (BOTH.format("SERIAL"), ["ab"]),
+    "own pool": (f"with ThreadPoolExecutor(2) as pool:\n    {BOTH.format('pool')}", ["ab", "ba"]),
+    "default pool": (
+        f"loop.set_default_executor(ThreadPoolExecutor(1))\n{BOTH.format('None')}",
+        ["ab"],
+    ),
+    "blocking shutdown": (
+        "with ThreadPoolExecutor() as pool:\n    pool.map(log.append, 'ab')",
+        ["ab", "ba"],
+    ),
+    "blocking result": ("log += SERIAL.submit(str, 1).result()", ["1"]),
+    "initializer": (
+        f"pool = ThreadPoolExecutor(1, '', log.append, 'i')\n{BOTH.format('pool')}",
+        ["iab"],
+    ),
+    "cancelled": (
+        """
+jobs = [loop.run_in_executor(SERIAL, log.append, x) for x in "abc"]
+jobs[1].cancel(), jobs[0].cancel()
+await jobs[2]
+""",
+        ["c", "ac"],
+    ),
+    "context": (
+        """
+USER.set("ann")
+log += await asyncio.to_thread(USER.get) + await loop.run_in_executor(None, USER.get)
+""",
+        ["annnobody"],
+    ),
+    "exception, and no running loop": (
+        """
+try:
+    await asyncio.to_thread(asyncio.get_running_loop)
+except RuntimeError:
+    log += "none"
+""",
+        ["none"],
+    ),
+    "calls the loop": (
+        """
+self.lock = threading.Lock()
+def work():
+    with self.lock:
+        loop.call_soon_threadsafe(log.append, "a")
+        log.append(asyncio.run_coroutine_threadsafe(asyncio.sleep(0, "b"), loop).result())
+await asyncio.to_thread(work)
+""",
+        ["ab"],
+    ),
+    "short sleep": (SLEEPS.format(1), ["done", "late"]),
+    "long sleep": (SLEEPS.format(3), ["late"]),
+    "lookup": (
+        """
+loop.call_soon(log.append, "a")
+await loop.getaddrinfo("echo", 1)
+log += "b"
+await asyncio.sleep(0)
+""",
+        ["ab", "ba"],
+    ),
+    "refused dial": (DIALS.format([2], None), ["ConnectionRefusedError"]),
+    "second dial": (DIALS.format([2, 1], None), ["hi"]),
+    "dial with a timeout": (DIALS.format([1], 5), ["hi", "TimeoutError"]),
+}
+
+
+def checked(folder, body, results, patient=False, options=""):
+    body = "\n".join(8 * " " + line for line in body.splitlines())
+    path = folder / "jobs.py"
+    path.write_text(TEMPLATE.format(body=body, results=results, patient=patient, options=options))
+    return check(path)
+
+
+@pytest.mark.integration
+@pytest.mark.parametrize("case", CASES)
+def test_jobs_give_exactly_the_results_that_threads_can(case, tmp_path):
+    result = checked(tmp_path, *CASES[case])
+    assert result.ok, result
+    assert ("runs in one piece" in str(result)) == (case != "lookup")
+
+
+@pytest.mark.integration
+@pytest.mark.parametrize("settings", [{"patient": True}, {"options": "latency=(0, 1)"}])
+def test_a_job_takes_no_time_where_durations_decide(settings, tmp_path):
+    result = checked(tmp_path, SLEEPS.format(1), ["done"], **settings)
+    assert result.ok, result
+    assert "take no time" in str(result)
+
+
+@pytest.mark.parametrize(
+    ("work", "reason"),
+    [
+        ("(log.append('x'), socket.create_connection(('echo', 1)))", "must run twice"),
+        ("socket.create_connection(('echo', 1)).recv(1)", "cannot wait"),
+        ("[time.sleep(1) for _ in iter(int, 1)]", "cannot wait"),
+    ],
+)
+def test_a_job_that_cannot_run_in_one_piece_is_refused(work, reason, tmp_path):
+    with pytest.raises(ModelError, match=reason):
+        checked(tmp_path, f"await asyncio.to_thread(lambda: {work})", [""])

@@ -112,6 +112,10 @@ class ObjectLayer:
         """Return whether two states of a node differ in their class or attributes."""
         return node_identity(before) != node_identity(after)
 
+    def with_globals(self, function: Callable[..., Any], call: PropertyCall) -> PropertyCall:
+        """Return a version of `call` in which `function` sees the globals of its live nodes."""
+        return call
+
     def adapt_property(self, function: Callable[..., Any], call: PropertyCall) -> PropertyCall:
         """Return a version of `call`, which evaluates `function`, that accepts snapshots."""
         return call

@@ -86,15 +86,20 @@ class Program(Node):
             effects.unguarded(COPIES.collect_if_due)
         remains = COPIES.hold(self)
         if crashed is not None:
-            remains.earlier_lives.append((crashed, remains.tasks))
+            remains.earlier_lives.append((crashed, remains.tasks, remains.globals))
+            remains.globals = {}
             remains.tasks = {}
         clock = Clock(self.name, effects.precision) if crashed is None else crashed["_loop"].clock
         clock.forget_timers()
         kernel = Kernel(self.name, effects.surroundings)
-        self._loop = loop = Loop(kernel, clock)
+        self._loop = remains.loop = loop = Loop(kernel, clock)
         if crashed is not None and crashed["_loop"].draws:
             loop.draws = crashed["_loop"].draws
-        with loop.running(effects), effects.references.hashes.applied(loop):
+        with (
+            loop.running(effects),
+            effects.references.hashes.applied(loop),
+            effects.references.globals.applied(self),
+        ):
             result = loop.context.run(run_init)
         self._require_own(effects, _loop=loop, _settings=None, _overlaps=None)
         for error in setting_errors(self):
@@ -162,7 +167,11 @@ class Program(Node):
         effects = handler_effects("step")
         had_jobs = bool(loop.jobs)
         loop.clock.begin_step(effects)
-        with loop.running(effects), effects.references.hashes.applied(loop):
+        with (
+            loop.running(effects),
+            effects.references.hashes.applied(loop),
+            effects.references.globals.applied(self),
+        ):
             loop.context.run(apply_input)
             resume = self._iterate(effects, may_pause)
         self._require_own(effects, _loop=loop, _settings=settings)

@@ -125,11 +125,14 @@ class ClassNodes:
             return
         if learned.clocks != self.precision.limits:  # that changes which local states are equal
             self.precision = Precision(learned.clocks, self.precision.reasons)
-            self.table = self.new_table(self.table.may_merge)
-            vars(self).pop("initial_states", None)
+            self.forget_states()
         self.precision.needed = None
         if self.network.latency is not None:
             self.precision.tick = exact_scale(self.network, learned).tick
+
+    def forget_states(self) -> None:
+        self.table = self.new_table(self.table.may_merge)
+        vars(self).pop("initial_states", None)
 
     def validate_class(self, kind: type[Node], *earlier: type[Node]) -> list[str]:
         """Return the warnings about a class, whose nodes had these before. Raises ModelError."""

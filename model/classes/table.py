@@ -353,10 +353,18 @@ class LocalStateTable:
         state, call, script = derivation
         node = allocate(definition.kind) if state is None else state.restore(chooses_set_order=True)
         effects = runner(definition, node, () if state is None else state.timers, script)
+        failure = None
         try:
-            if not effects.run(call, is_guarded):
-                return effects, None
-        except NodeFailure as failure:
+            is_handled = effects.run(call, is_guarded)
+        except NodeFailure as error:
+            is_handled, failure = False, error
+        finally:
+            must_repeat = is_guarded and definition.guards.finish_call(node)
+        if must_repeat:
+            for known in self.states.values():
+                known.spares.clear()
+            return self.run(definition, derivation, is_guarded, runner)
+        if not is_handled:
             return effects, failure
         if state is not None and type(node) is not state.kind:
             note_new_class(definition, type(node), self.may_restart)
@@ -438,7 +446,7 @@ def count_collections() -> int:
 def not_repeatable(
     definition: NodeDefinition, call: HandlerCall, change: str | None = None
 ) -> ModelError:
-    advice = definition.kind.__runtime__.unrepeatable_advice
+    advice = definition.guards.unrepeatable_advice(definition.kind)
     text = f"{call} {NOT_REPEATABLE}{f' ({change})' if change else ''}"
     return ModelError(f"{text}; {advice}" if advice else text)
 

@@ -156,6 +156,10 @@ class Views(ObjectLayer):
     def unordered_form(self, state: LocalState) -> Hashable:
         return freeze_node(state.definition, self.private_copy(state), unordered=True).form
 
+    def with_globals(self, function: Callable[..., Any], call: PropertyCall) -> PropertyCall:
+        shown = self.packer.references.property_globals
+        return call if shown is None else shown.adapt(function, call)
+
     def adapt_property(self, function: Callable[..., Any], call: PropertyCall) -> PropertyCall:
         return ObjectProperty(self, function, call)
 
@@ -175,8 +179,12 @@ class Views(ObjectLayer):
         # (`ignore`), the whole state is the key.
         if fields is None or state.definition.kind.ignore:
             return Projection(state, state.has_order)
-        stored = attributes(self.private_copy(state))
+        node = self.private_copy(state)
+        stored = attributes(node)
         parts = tuple((name, stored[name]) for name in fields if name in stored)
+        shown = self.packer.references.property_globals
+        if shown is not None and shown.may_be_read(node, [value for _, value in parts]):
+            return Projection(state, state.has_order)
         # Simple values have no dict order, and can be encoded without freezing them.
         if all(type(value) in PLAIN for _, value in parts):
             return Projection((state.kind, *map(encode_tuple, parts)), has_order=False)

@@ -419,7 +419,7 @@ def guarded_call(
 ) -> PropertyCall:
     """Return a function that evaluates a property on stored nodes, under the guards."""
     func = reads.func
-    call: PropertyCall = partial(call_property, func, property_kind)
+    call = compiler.objects.with_globals(func, partial(call_property, func, property_kind))
     if reads.identity is not None:
         call = partial(call_on_copies, call, reads.identity, bindings)
     call = partial(call_in_any_order, call, SEEKS_TRUE.get(property_kind, False), bindings)

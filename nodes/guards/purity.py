@@ -63,6 +63,7 @@ class Guards:
     file_advice = "keep the data in the node, or add {}"
     history_advice = "keep it in self"
     all_run_libraries = False
+    shared_class: type[SharedState] = SharedState
 
     def __init__(
         self,
@@ -73,7 +74,7 @@ class Guards:
     ) -> None:
         self.kinds = [*kinds]
         self.refusal: str | None = None  # kept, because a retried step may undo its change
-        self.shared = SharedState(self.kinds, harmless, references, roots)
+        self.shared = self.shared_class(self.kinds, harmless, references, roots)
         self.executed: dict[int, CodeType] = {}  # the code that has run under the hook, by address
         self.is_hooked = False  # whether `run` has installed the profile hook
         self.runs = 0  # counted by `should_repeat`
@@ -145,13 +146,17 @@ class Guards:
                 elif function is id and self.address_use is None and is_protocol_code(frame):
                     self.address_use = location(frame.f_code, frame.f_lineno)
             elif cached and event == "return" and id(frame.f_code) in cached:
-                self.shared.add_result(cached[id(frame.f_code)], function)
-                self.inspect_cache_key(frame)
+                self.note_cached(frame, function)
 
         # Nearly all events are of no interest, and native code can tell that faster.
         if native.is_built():
             return extension.HookFilter(hook, executed, cached, HOOKED_NAMES)
         return hook
+
+    def note_cached(self, frame: FrameType, result: object) -> None:
+        """React to the return of one of the user's cached functions."""
+        self.shared.add_result(self.shared.cached[id(frame.f_code)], result)
+        self.inspect_cache_key(frame)
 
     def inspect_cache_key(self, frame: FrameType) -> None:
         """Note a cached function that takes a mutable object of the state, such as `self`.
@@ -221,6 +226,13 @@ class Guards:
     def begin_import(self, name: str) -> Callable[[], None]:
         """Prepare for the import of a new module, and return what to call after it."""
         return partial(self.shared.add_imported, name, self.shared.unchanged())
+
+    def finish_call(self, node: Any) -> bool:
+        """End a guarded call of a class node, however it went. Return whether to run it again."""
+        return False
+
+    def unrepeatable_advice(self, kind: Any) -> str:
+        return runtime_of(kind).unrepeatable_advice
 
     def after_call(self, where: object) -> None:
         """Raise ModelError if shared state has changed. Large state is compared periodically.

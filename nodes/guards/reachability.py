@@ -98,14 +98,16 @@ class Scan:
         self.queue.append((path, value))
         self.finish()
 
-    def add_running(self, code: CodeType, namespace: dict[str, Any]) -> None:
+    def add_running(
+        self, code: CodeType, namespace: dict[str, Any], may_have_stubs: bool = True
+    ) -> None:
         """Scan code that a running handler is about to execute. `namespace` is its globals.
 
         The top-level function or class that contains the code is scanned too. Meanwhile
         `is_in_handler` keeps callable globals from being watched for rebinding, since a stub may
         have replaced them for the duration of the handler.
         """
-        self.is_in_handler = True
+        self.is_in_handler = may_have_stubs
         try:
             self.visit_code(code, namespace)
             self.add("", namespace.get(top_level(code.co_qualname)))

@@ -204,6 +204,12 @@ class AttributeWatch(Watch):
         return not (is_cached and old is UNSET)
 
     def changes(self) -> Iterator[Change]:
+        for name, old, new in self.differences():
+            if self.is_relevant(str(name), old, new):
+                yield f"{self.path}.{name}", format_change(old, new)
+
+    def differences(self) -> Iterator[tuple[str, object, object]]:
+        """Yield the name, old value and new value of each attribute that has changed."""
         before, after = as_dict(self.recorded), dict(self.attributes())
         for name in before | after:
             old, new = before.get(name, UNSET), after.get(name, UNSET)
@@ -213,8 +219,8 @@ class AttributeWatch(Watch):
                 continue
             # Binding a module on first use is not a change of state.
             is_lazy_import = isinstance(new, ModuleType) and (old is None or old is UNSET)
-            if not is_lazy_import and self.is_relevant(str(name), old, new):
-                yield f"{self.path}.{name}", format_change(old, new)
+            if not is_lazy_import:
+                yield name, old, new
 
     def members(self) -> Iterator[tuple[str, object]]:
         for name, value in as_dict(self.recorded).items():

@@ -70,6 +70,10 @@ class References:
         self.hashes: Hashes | None = None  # likewise
         self.uncollected: Callable[[], AbstractContextManager[None]] = nullcontext  # likewise
         self._stored_name = PLAIN_RUNTIME.stored_name  # likewise
+        # Only a network with programs has these three; see `programs/globals/`.
+        self.globals: Any = None
+        self.property_globals: Any = None
+        self.step_classes: Any = None
         self.local_names: set[str] = set()
         self.is_searching = False  # if so, which constants are added depends on the process
         self._uses: Counter[str] = Counter()  # how many namesakes each name has had
@@ -111,9 +115,21 @@ class References:
         """Return the layout and name of a class."""
         if kind not in self.classes:
             layout = reader_layout(kind, self.readers) or class_layout(kind)
-            self.classes[kind] = layout, self.term(layout.kind)[1]
+            term = self.term(layout.kind)
+            if self.step_classes is not None:
+                layout = self.step_classes.layout(layout, is_step_class=term is None)
+            if term is None:  # the classes that all copies of a program define share one name
+                term = REFERENCE, f"?:{kind.__qualname__}"
+                self.objects.setdefault(term[1], kind)
+                self.local_names.add(term[1])
+            self.classes[kind] = layout, term[1]
             self._add_importable(singletons(layout))
         return self.classes[kind]
+
+    def portable_path(self, dotted: str) -> str:
+        """Return a dotted name that does not depend on how the user's modules were loaded."""
+        module = self._user_module(dotted)
+        return self._aliases.get(module, "") + dotted[len(module) :]
 
     def add_sentinels(self) -> None:
         """Hold by reference the `object()` sentinels of the standard modules imported so far."""
@@ -130,8 +146,7 @@ class References:
         if isinstance(item, Enum):
             return self._enum_term(item)
         if isinstance(item, logging.Logger):
-            module = self._user_module(item.name)
-            name = LOGGER + self._aliases.get(module, "") + item.name[len(module) :]
+            name = LOGGER + self.portable_path(item.name)
             self.objects.setdefault(name, item)
             return REFERENCE, name
         if isinstance(item, ModuleType):
@@ -146,6 +161,11 @@ class References:
     def code_of(self, function: FunctionType) -> FunctionCode:
         """Return the named code of a closure."""
         code = function.__code__
+        if (
+            self.step_classes is not None
+            and (id(code), id(function.__globals__)) not in self._codes
+        ):
+            code = self.step_classes.first_equal(code)
         namespace = function.__globals__
         # Try a walk of its module first. Failing that, "?:" marks a name for this process only.
         if (key := (id(code), id(namespace))) not in self._codes:
@@ -216,6 +236,8 @@ class References:
     def _enum_term(self, member: Enum) -> Term:
         """Return a member's term: by name, or by value for flags. None if neither identifies it."""
         kind = type(member)
+        if self.term(kind) is None:
+            return None
         is_named = not isinstance(member, Flag) and kind.__members__.get(member._name_) is member
         if is_named:
             return self.terms.setdefault(id(member), (ENUM, self.term(kind)[1], member._name_))
@@ -235,7 +257,7 @@ class References:
         if id(item) in self.terms:
             return self.terms[id(item)]
         is_closure = isinstance(item, FunctionType) and "<locals>" in item.__code__.co_qualname
-        if is_closure or isinstance(item, _lru_cache_wrapper):
+        if is_closure or isinstance(item, _lru_cache_wrapper) or item in (self.step_classes or ()):
             return None
         term = self._define(f"?:{qualname}", item)
         self.local_names.add(term[1])

@@ -18,7 +18,7 @@ from roamcheck.programs.runtime.clock import Clock
 from roamcheck.programs.runtime.discarded import COPIES
 
 from .real_floats import entries_of, tells_readings_apart
-from .structure import program_shape
+from .structure import are_redefined, program_shape
 
 STEPS_PER_COLLECTION = 500  # until then, every copy of a program stays in memory
 STEPS_PER_FLOAT_STEP = 4  # of the audit, for each input that is run again with real floats
@@ -85,6 +85,9 @@ class ProgramLockstep(NetworkLockstep):
         self.disabled_on.clear()
         with COPIES.uncollected():
             return super().run(budget, max_length)
+
+    def are_alike(self, live: Any, searched: Any) -> bool:
+        return are_redefined(live, searched)
 
     def compare_object(self, name: str, live: Any, snapshot: Any) -> Difference | None:
         if not live.kind.__runtime__.is_opaque:

@@ -14,6 +14,8 @@ from roamcheck.model.classes.table import Derivation, LocalState, LocalStateTabl
 from roamcheck.model.interface import Model
 from roamcheck.nodes.class_node import Blueprint, Node
 from roamcheck.nodes.errors import RebuildModel
+from roamcheck.nodes.learned import Learned
+from roamcheck.programs.globals.guards import OwningGuards
 from roamcheck.programs.runtime.discarded import COPIES
 from roamcheck.programs.runtime.frames import is_any_named
 from roamcheck.programs.runtime.guards import ProgramGuards
@@ -66,10 +68,16 @@ class ProgramTable(LocalStateTable):
 
 
 class ProgramNodes(ClassNodes):
-    guards_class = ProgramGuards
+    guards_class = OwningGuards
     table_class = ProgramTable
-    guards: ProgramGuards
+    guards: OwningGuards
     table: ProgramTable
+
+    def set_precision(self, learned: Learned) -> None:
+        if self.guards.shared.is_outdated:
+            self.guards.shared.is_outdated = False
+            self.forget_states()
+        super().set_precision(learned)
 
     def initial_state(self, name: str, blueprint: Blueprint) -> LocalState:
         state = super().initial_state(name, blueprint)

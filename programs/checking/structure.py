@@ -73,6 +73,12 @@ READERS: dict[type, Callable[[Any], dict[str, Any]]] = {
 }
 
 
+def are_redefined(*values: Any) -> bool:
+    """Return whether two copies have each defined the class that these values are, or have."""
+    one, other = (value if isinstance(value, type) else type(value) for value in values)
+    return one is not other and one.__qualname__ == other.__qualname__
+
+
 @class_cache
 def program_shape(kind: Any) -> Shape:
     """Return `shape_of(kind)`, extended by what a program's objects hide from it."""

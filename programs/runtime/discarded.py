@@ -45,6 +45,10 @@ class Remains:
         self.earlier_lives: list[object] = []
         # The unfinished tasks. One that nothing refers to would otherwise end at a random moment.
         self.tasks: dict[int, asyncio.Task[Any]] = {}  # by address
+        # See `programs/globals/`: the network's `OwnGlobals`, and what it keeps for this life.
+        self.shared: Any = None
+        self.globals: dict[str, Any] = {}
+        self.loop: Any = None  # the program's code could replace its `_loop`
         self.has_run_handler = False  # of `start_server`; see `hang_ups.py`
 
 
@@ -88,7 +92,9 @@ class Copies:
     def collect(self, is_full: bool = True) -> None:
         if not self.held and not self.unawaited:
             return
-        with unobserved():
+        with unobserved(), ExitStack() as undo:
+            for shared in {remains.shared for _, remains in self.held.values()} - {None}:
+                undo.enter_context(shared.preserved())
             references = [self.let_go(address) for address in [*self.held]]
             self.unawaited += collect_garbage(2 if is_full else 1)
             if is_full and self.unawaited:

@@ -90,6 +90,8 @@ if hasattr(os, "uname"):
     REAL_SYSTEM = os.uname()
     ANSWERS["os.uname"] = system_names
 ENVIRONMENT = {name: for_programs(name, answer) for name, answer in ANSWERS.items()}
+# A program has an `os.environ` of its own, and no subprocess that could inherit the real one.
+ENVIRONMENT |= dict.fromkeys(("os.putenv", "os.unsetenv"), lambda node, *_: None)
 ENVIRONMENT["logging.LogRecord.__init__"] = make_log_record
 
 

@@ -19,7 +19,7 @@ from roamcheck.nodes.class_node import CURRENT
 from roamcheck.nodes.errors import ModelError
 from roamcheck.nodes.guards.barrier import find_caller
 from roamcheck.nodes.guards.external import uses_files
-from roamcheck.nodes.guards.purity import ALIASES, Guards, skip_frame
+from roamcheck.nodes.guards.purity import Guards, skip_frame
 from roamcheck.nodes.guards.stubs import Stubs
 from roamcheck.nodes.guards.watches import Watch
 from roamcheck.nodes.runtime import runtime_of
@@ -81,8 +81,6 @@ class ProgramGuards(Guards):
             stop(Obstacle(f"{call}, which is random", class_name=stubs.kind.__name__, stub=path))
         if uses_files(name):
             stop(Obstacle(f"{call}: files are not modelled", harmless="open"))
-        if name in ALIASES:
-            stop(Obstacle(f"{call}: all nodes share the environment", harmless=ALIASES[name]))
         stop(Obstacle(f"{call}, whose result varies: add {path!r} to its stubs"))
 
     def tolerates(self, name: str) -> bool:
@@ -94,7 +92,9 @@ class ProgramGuards(Guards):
             super().enter(frame)
         elif str(frame.f_globals.get("__name__")).startswith(INSTALLATION_MODULES):
             skip_frame(frame, lambda: None)
-        elif origin_of(frame.f_globals).is_checked:
+        elif (
+            origin_of(frame.f_globals).is_checked and id(frame.f_code) not in self.shared.scan.code
+        ):
             with leave_program():  # the scan imports the modules that this code may import
                 super().enter(frame)
         else:
@@ -105,7 +105,7 @@ class ProgramGuards(Guards):
         if RUNNING.effects is None:
             return super().begin_import(name)
         outside = leave_program()
-        outside.callback(super().begin_import(name))
+        outside.callback(self.shared.add_imported, name, ())
         return outside.close
 
     # ---- addresses -------------------------------------------------------------------------------
@@ -181,6 +181,7 @@ def leave_program() -> ExitStack:
     undo.callback(vars(socket).update, {name: getattr(socket, name) for name in REAL_MEMBERS})
     vars(socket).update(REAL_MEMBERS)
     undo.callback(CURRENT.reset, CURRENT.set(None))
+    undo.enter_context(effects.references.globals.suspended())
     return undo
 
 

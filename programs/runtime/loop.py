@@ -6,7 +6,7 @@ import asyncio
 import gc
 import socket
 import sys
-from collections.abc import Callable, Coroutine, Iterator
+from collections.abc import Callable, Coroutine, Iterator, Mapping
 from contextlib import contextmanager, nullcontext
 from contextvars import Context
 from functools import partial
@@ -65,6 +65,8 @@ class Loop(RefusingLoop, SelectorLoop):  # type: ignore[misc]
 
     draws = 0  # see `randomness.py`; a program that draws nothing has no such attribute
     jobs: tuple[Job, ...] = ()  # likewise; those that have not finished, in order of submission
+
+    globals: Mapping[str, Any] = {}  # those that differ from the import's; see `programs/globals/`
 
     def __init__(self, kernel: Kernel, clock: Clock) -> None:
         self.kernel = kernel

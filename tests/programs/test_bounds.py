@@ -123,7 +123,9 @@ def test_with_a_latency_other_clocks_outrun_an_ended_one():
 
 
 def test_a_search_on_live_objects_keeps_to_the_bound():
-    assert not search(Network({"a": Counter(clock_limit=3)}, always=[few]), seed=0, examples=3).traces
+    assert not search(
+        Network({"a": Counter(clock_limit=3)}, always=[few]), seed=0, examples=3
+    ).traces
 
 
 def test_a_timer_from_the_constructor_can_be_dormant():

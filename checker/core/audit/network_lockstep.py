@@ -111,7 +111,9 @@ class NetworkLockstep(Lockstep):
         if snapshot not in self.thawed:
             self.thawed[snapshot] = self.searched(name, snapshot.restore)
         ignore = live.live.definition.kind.ignore
-        comparison = Comparison(ignore, has_order=not snapshot.is_merged, shapes=self.shapes)
+        comparison = Comparison(
+            ignore, has_order=not snapshot.is_merged, shapes=self.shapes, are_alike=self.are_alike
+        )
         found = comparison.difference(name, live.restore(), self.thawed[snapshot])
         if found is not None:
             return found
@@ -120,6 +122,10 @@ class NetworkLockstep(Lockstep):
         if timers != expected:
             return Difference(f"the timers of {name}", short.repr(timers), short.repr(expected))
         return None
+
+    def are_alike(self, live: Any, searched: Any) -> bool:
+        """Return whether two classes, or instances of two classes, count as the same."""
+        return False
 
     def require_repeated(self, live: LiveState) -> None:
         """Give up an execution if a node that was built anew is not what it was before.

@@ -21,7 +21,7 @@ from roamcheck.model.network import Network
 from roamcheck.nodes.class_node import Blueprint
 from roamcheck.nodes.objects.references import References
 from roamcheck.nodes.outcomes import HandlerCall, Outcome
-from roamcheck.nodes.snapshot import ObjectLayer, Snapshot, unpack
+from roamcheck.nodes.snapshot import ObjectLayer, PropertyCall, Snapshot, unpack
 
 from .executor import Unrepeatable
 from .structure import Comparison, Difference
@@ -104,6 +104,10 @@ class LiveObjects(ObjectLayer):
             return node
         self.lent.append(node)
         return node.restore()
+
+    def with_globals(self, function: Callable[..., Any], call: PropertyCall) -> PropertyCall:
+        shown = self.classes.references.property_globals
+        return call if shown is None else shown.adapt(function, call)
 
     def take_back(self, may_be_changed: bool) -> None:
         """End the evaluation of a property."""

@@ -39,7 +39,8 @@ class Function(NamedTuple):
     ) -> Function:
         parameters = required_parameters(func)
         identity = PropertyReads(layout, func, parameters, function_label(func)).identity
-        return cls(partial(call_property, func, kind), parameters, identity)
+        call = layout.objects.with_globals(func, partial(call_property, func, kind))
+        return cls(call, parameters, identity)
 
 
 class BoundCall:
@@ -184,7 +185,8 @@ class DirectStepProperty:
                 return False
         elif Comparison(before.kind.ignore).difference(name, old, new) is None:
             return False
-        call = partial(call_property, function.func, PropertyKind.EVERY_STEP)
+        call: PropertyCall = partial(call_property, function.func, PropertyKind.EVERY_STEP)
+        call = objects.with_globals(function.func, call)
         if function.reads.identity is not None:
             call = partial(call_on_copies, call, function.reads.identity, function.bindings(name))
         return call(function.arguments(old, new)) is not True

@@ -247,7 +247,7 @@ class Comparison:
         elif shape.is_value:
             return bool(left == right) or repr(left) == repr(right)  # the latter for NaN
         elif isinstance(left, SINGLETONS):
-            return False
+            return self.are_alike(left, right)
         if type(left) is not base or shape.readers:
             mine = parts_of(left, shape)
             theirs = parts_of(right, shape)

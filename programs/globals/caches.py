@@ -1,0 +1,102 @@
+"""Read and replace the entries of a `functools.lru_cache`, which has no methods for that.
+
+A cached function often makes a singleton, or returns a stale result. So its entries are state.
+Only those of a plain memo table are not: they would tell states apart that behave alike.
+"""
+
+from __future__ import annotations
+
+import builtins
+import ctypes
+import re
+from functools import lru_cache
+from inspect import CO_VARARGS, CO_VARKEYWORDS
+from types import FunctionType
+from typing import Any
+
+from roamcheck.model.classes.packets import is_immutable
+from roamcheck.nodes.analysis.bytecode import global_names, imports, nested_code
+from roamcheck.nodes.analysis.origins import Origin, origin_of, top_level
+from roamcheck.nodes.guards.reachability import CachedFunction
+from roamcheck.nodes.objects.interpreter import WORD
+
+from .containers import words
+
+Entries = tuple[tuple[Any, Any], ...]  # (key, result), the least recently used first
+# Positions in CPython's structs, as in `containers.py`. A cache begins with the root of its links.
+NEXT, KEY, RESULT, TYPED, TABLE, FUNCTION = 1, 3, 4, 6, 7, 9
+PURE_MODULES = frozenset(
+    {"base64", "binascii", "hashlib", "itertools", "json", "math", "operator", "re", "struct"}
+    | {"_operator", "_struct", "string", "zlib"}
+)
+IMPURE_BUILTINS = frozenset({"__import__", "eval", "exec", "globals", "id", "open"})
+
+
+def object_at(address: int) -> Any:
+    return ctypes.cast(address, ctypes.py_object).value
+
+
+def read_entries(cache: Any) -> Entries:
+    fields = words(cache)
+    if cache.cache_info().maxsize is None:
+        return tuple(object_at(fields[TABLE]).items())
+    entries = []
+    while fields[NEXT] != id(cache):
+        fields = words(object_at(fields[NEXT]))
+        entries.append((object_at(fields[KEY]), object_at(fields[RESULT])))
+    return tuple(entries)
+
+
+def write_entries(cache: Any, entries: Entries) -> None:
+    """Call the cache with each key, while it wraps a function that returns the results in turn."""
+    cache.cache_clear()
+    results = (result for _, result in entries)
+
+    def supply(*_: object) -> object:
+        return next(results)
+
+    fields = words(cache)
+    saved = fields[TYPED], fields[FUNCTION]
+    fields[TYPED], fields[FUNCTION] = 0, id(supply)  # an untyped key is the tuple of the arguments
+    try:
+        for key, _ in entries:
+            cache(*key) if type(key) is tuple else cache(key)
+    finally:
+        fields[TYPED], fields[FUNCTION] = saved
+
+
+def has_known_layout() -> bool:
+    cache = lru_cache(typed=True)(len)
+    is_large = type(cache).__basicsize__ > object.__basicsize__ + FUNCTION * WORD
+    return is_large and words(cache)[FUNCTION] == id(len) and words(cache)[NEXT] == id(cache)
+
+
+def may_hold_state(cache: Any) -> bool:
+    """Return False for a library's function with parameters, which is taken for a memo table."""
+    function = vars(cache).get("__wrapped__")
+    if type(function) is not FunctionType:  # such as `cache(Settings)`
+        return isinstance(function, type)
+    code = function.__code__
+    has_parameters = code.co_argcount or code.co_flags & (CO_VARARGS | CO_VARKEYWORDS)
+    origin = origin_of(function.__globals__)
+    return origin is Origin.USER or (origin is Origin.LIBRARY and not has_parameters)
+
+
+def is_pure(function: Any, seen: tuple[object, ...] = ()) -> bool:
+    """Return whether a function plainly uses nothing but its arguments."""
+    if type(function) is CachedFunction:
+        function = vars(function).get("__wrapped__")
+    if type(function) is not FunctionType or not origin_of(function.__globals__).is_checked:
+        module = getattr(function, "__module__", None) or getattr(function, "__name__", "")
+        return type(function) is re.Pattern or top_level(str(module)) in PURE_MODULES
+    if function in seen:
+        return True
+    codes = [*nested_code(function.__code__)]
+    names = {name for code in codes for name in global_names(code)}
+    if function.__closure__ or not is_immutable(function.__defaults__):
+        return False
+    if names & IMPURE_BUILTINS or any(any(imports(code)) for code in codes):
+        return False
+    namespace = function.__globals__
+    names -= vars(builtins).keys() - namespace.keys()
+    return all(is_pure(namespace.get(name), (*seen, function)) for name in names)

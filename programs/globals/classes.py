@@ -1,0 +1,78 @@
+"""Compare the classes that a step defines by what they are.
+
+States hold a class by its name. But each copy of a program runs a `class` statement anew, and the
+methods may capture that copy's variables. So such a class is data, like a closure: its bases and
+members are part of the state, and each instance refers to it.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from dataclasses import replace
+from types import CodeType, GetSetDescriptorType, MemberDescriptorType
+from typing import Any
+from weakref import WeakValueDictionary
+
+from roamcheck.nodes.guards.reachability import TupleField
+from roamcheck.nodes.guards.watches import INTERPRETER_CACHES
+from roamcheck.nodes.objects.adapters import Adapter
+from roamcheck.nodes.objects.class_layout import HEAP_TYPE, ClassLayout
+from roamcheck.nodes.objects.definitions import WRAPPERS
+from roamcheck.nodes.objects.forms import OPAQUE
+
+IMMUTABLE_TYPE = 1 << 8  # CPython's Py_TPFLAGS_IMMUTABLETYPE
+# The module's name depends on how the model was loaded. The others describe the rest of the class.
+METADATA = INTERPRETER_CACHES | {
+    *("__module__", "__doc__", "__annotate_func__", "__orig_bases__", "__parameters__"),
+    "__dataclass_params__",
+}
+FIELDS = (GetSetDescriptorType, MemberDescriptorType, TupleField)
+
+
+class StepClasses:
+    """Tells the classes that steps have made from those that existed before the first."""
+
+    def __init__(self) -> None:
+        self.earlier: WeakValueDictionary[int, type] = WeakValueDictionary()
+        self.codes: dict[CodeType, CodeType] = {}
+        queue = [object]
+        for kind in queue:  # the queue grows during the loop
+            if id(kind) not in self.earlier:
+                self.earlier[id(kind)] = kind
+                queue += type.__subclasses__(kind)
+
+    def __contains__(self, item: object) -> bool:
+        if not isinstance(item, type) or id(item) in self.earlier:
+            return False
+        return item.__flags__ & (HEAP_TYPE | IMMUTABLE_TYPE) == HEAP_TYPE
+
+    def layout(self, layout: ClassLayout, is_step_class: bool) -> ClassLayout:
+        """Return how to read a class, if `layout` is a metaclass's, or an instance of one."""
+        if issubclass(layout.kind, type):
+            adapter = Adapter(OPAQUE, read_class)
+            layout = replace(layout, adapter=adapter, slots={}, has_dict=False, has_identity=True)
+        if is_step_class:
+            layout = replace(
+                layout, slots={**layout.slots, ".__class__": vars(object)["__class__"]}
+            )
+        return layout
+
+    def first_equal(self, code: CodeType) -> CodeType:
+        """Return one object for the equal codes that `dataclass` generates for each copy."""
+        return self.codes.setdefault(code, code) if code.co_filename.startswith("<") else code
+
+
+def read_class(kind: Any) -> Iterator[object]:
+    yield from (kind.__name__, kind.__qualname__, kind.__bases__)
+    for name, member in vars(kind).items():
+        if name in METADATA:
+            continue
+        yield name
+        if name == "__dataclass_fields__":
+            yield tuple((f.name, f.default, f.default_factory) for f in member.values())
+        elif name == "__new__" and "_fields" in vars(kind):  # `namedtuple` has generated it
+            yield kind.__new__.__defaults__
+        elif type(member) in WRAPPERS:
+            yield type(member), *(getattr(member, part) for part in WRAPPERS[type(member)])
+        elif type(member) not in FIELDS:
+            yield member

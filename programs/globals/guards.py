@@ -1,0 +1,74 @@
+"""The guards of a network with programs, for which a change to a global is no fault."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from types import FrameType
+from typing import Any
+
+from roamcheck.nodes.guards.watches import Watch
+from roamcheck.nodes.learned import NOTHING_LEARNED, RebuildWith
+from roamcheck.programs.runtime.guards import ProgramGuards
+from roamcheck.programs.runtime.refusals import RUNNING
+
+from .classes import StepClasses
+from .ownership import OwnGlobals
+from .properties import PropertyGlobals
+
+
+class OwningGuards(ProgramGuards):
+    """Gives a program the globals that it changes. Other nodes are still refused for that."""
+
+    shared_class = OwnGlobals
+    shared: OwnGlobals
+
+    def __init__(self, kinds: Any, harmless: Any, references: Any, roots: Any) -> None:
+        roots = [*roots]
+        super().__init__(kinds, harmless, references, roots)
+        self.properties = PropertyGlobals(self.shared, self.kinds, [*filter(callable, roots)])
+        self.suspects: list[Watch] | None = None  # all that may still differ after the last call
+        references.globals = self.shared
+        references.property_globals = self.properties
+        references.step_classes = StepClasses()
+
+    def finish_call(self, node: Any) -> bool:
+        if not node.__runtime__.has_event_loop:
+            return False
+        shared = self.shared
+        shared.own_changes(node)
+        self.suspects = shared.unswappable
+        must_repeat, shared.is_undiscovered = shared.is_undiscovered, False
+        if shared.is_outdated:
+            raise RebuildWith(NOTHING_LEARNED)
+        return must_repeat
+
+    def after_call(self, where: object) -> None:
+        suspects, self.suspects = self.suspects, None
+        self.require_unchanged(self.shared.scan.watches if suspects is None else suspects, where)
+
+    def note_cached(self, frame: FrameType, result: object) -> None:
+        if RUNNING.effects is None:  # a program has a cache of its own
+            super().note_cached(frame, result)
+
+    def rebase(self) -> None:
+        super().rebase()
+        self.shared.is_outdated = False
+
+    def verify(self, *others: Any) -> None:
+        super().verify(*others)
+        self.properties.verify()
+
+    def observed_warnings(self) -> Iterator[str]:
+        yield from super().observed_warnings()
+        yield from self.properties.warnings()
+
+    def unrepeatable_advice(self, kind: Any) -> str:
+        if not self.declared:
+            return super().unrepeatable_advice(kind)
+        changed = ", ".join(self.shared.changed_harmless)
+        names = ", ".join(self.declared)
+        cause = f"{changed} changes, and " if changed else ""
+        return (
+            f"{cause}all copies of a program share what harmless lists ({names}); remove a"
+            " variable from it, and each program gets its own"
+        )

@@ -1,0 +1,264 @@
+"""All programs run in one interpreter, yet each must see only its own changes to a global.
+
+To copy every global of every library would be too slow. So a global is *owned* only once a step
+has changed it. From then on each step swaps its program's version in, and out again (`applied`).
+
+Everything is compared after each new step, so the step that is found to change a global is the
+first to do so. All earlier states therefore remain right, and only that step is run again. A state
+does not depend on when a global was found, so `replay` and `search` need not be told.
+"""
+
+from __future__ import annotations
+
+import sys
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from functools import cached_property, partial
+from itertools import islice
+from operator import call
+from types import CodeType
+from typing import Any
+
+from roamcheck.model.classes.packets import is_immutable
+from roamcheck.nodes.analysis.origins import is_user_code
+from roamcheck.nodes.guards.reachability import CachedFunction
+from roamcheck.nodes.guards.shared_state import SharedState
+from roamcheck.nodes.guards.watches import (
+    UNSET,
+    AttributeWatch,
+    Watch,
+    is_same,
+    is_stand_in,
+    touched,
+)
+from roamcheck.programs.runtime.discarded import COPIES
+from roamcheck.programs.runtime.refusals import RUNNING
+
+from .caches import has_known_layout, may_hold_state
+from .variables import Cache, Environment, Global, Store, Variable, changed_global, native_variable
+
+
+class ImportAlarm:
+    """An entry for `sys.meta_path` that finds nothing, and calls `ring` before the first import."""
+
+    def __init__(self, ring: Callable[[], object]) -> None:
+        self.ring = ring
+        self.has_rung = False
+
+    def find_spec(self, *_: object, **__: object) -> None:
+        if not self.has_rung:
+            self.has_rung = True
+            self.ring()
+
+
+class OwnGlobals(SharedState):
+    """The shared state of a network with programs, and which parts of it each program owns.
+
+    A program's versions are in `Loop.globals`, by *label*: a name that any process gives alike.
+    """
+
+    def __init__(self, *arguments: Any) -> None:
+        self.owned: dict[str, Global] = {}  # by label
+        self.keys: set[tuple[int, str | None]] = set()  # the targets' addresses, and the names
+        self.changers: dict[str, set[str]] = {}  # by label, the nodes that have changed it
+        self.changed_harmless: dict[str, None] = {}  # the paths that were seen to change
+        self.running: Any = None  # the program whose versions are swapped in
+        self.is_outdated = False  # whether an import has changed what programs start from
+        self.is_undiscovered = False  # whether the running step has changed a shared global
+        self.watches_seen = 0
+        self.unswappable: list[Watch] = []  # those with a change that no program can own
+        super().__init__(*arguments)
+        if not self.is_harmless(Environment.label):
+            self.own(Environment.label, Environment())
+
+    # ---- swapping --------------------------------------------------------------------------------
+
+    @contextmanager
+    def applied(self, program: Any) -> Iterator[None]:
+        """Give the globals the values that they have in this program, and store its changes."""
+        outer = self.running
+        # The profile hook would suspend a swap that is half done.
+        unguarded = call if RUNNING.effects is None else RUNNING.effects.unguarded
+        unguarded(self.switch_to, program)
+        try:
+            yield
+        finally:
+            unguarded(self.switch_to, outer)
+
+    def switch_to(self, program: Any) -> None:
+        if self.running is not None:
+            self.swap_out()
+        if program is not None:
+            self.swap_in(program)
+
+    def swap_in(self, program: Any) -> None:
+        remains = COPIES.hold(program)
+        remains.shared = self
+        self.running = program
+        changed = vars(remains.loop).pop("globals", {})
+        for each in self.owned.values():
+            each.swap_in(changed, remains.globals)
+
+    def swap_out(self) -> None:
+        program, self.running = self.running, None
+        changed: Store = {}
+        kept = COPIES.hold(program).globals
+        for each in self.owned.values():
+            each.swap_out(changed, kept)
+        self.store(program, changed)
+
+    def store(self, program: Any, changed: Store) -> None:
+        if changed:
+            loop = COPIES.hold(program).loop
+            loop.globals = dict(sorted({**loop.globals, **changed}.items()))
+            for label in changed:
+                self.changers.setdefault(label, set()).add(loop.clock.name)
+
+    @contextmanager
+    def suspended(self) -> Iterator[None]:
+        """Leave a step, to scan or import. What an import changes is changed for all programs."""
+        program = self.running
+        self.switch_to(None)
+        alarm: Any = ImportAlarm(partial(self.own_changes, program))
+        sys.meta_path.insert(0, alarm)
+        try:
+            yield
+        finally:
+            if alarm in sys.meta_path:
+                sys.meta_path.remove(alarm)
+            if alarm.has_rung:
+                self.accept_changes([w for w in self.scan.watches if w not in self.unswappable])
+            self.switch_to(program)
+
+    # ---- finding what to own ---------------------------------------------------------------------
+
+    def own(self, label: str, found: Global) -> None:
+        found.label = label
+        self.owned[label] = found
+        self.keys.add((id(found.target), found.name))
+
+    def new_label(self, path: str) -> str:
+        assert self.references is not None
+        label = self.references.portable_path(path)
+        while label in self.owned:
+            label += "'"
+        return label
+
+    def own_changes(self, program: Any) -> None:
+        """Move what a program's step has changed in shared globals into that program."""
+        changed: Store = {}
+        kept = COPIES.hold(program).globals
+        self.unswappable = []
+        for watch in touched(self.scan.watches):
+            is_settled = True
+            for path, name in changes(watch):
+                if self.is_declared(path, watch):
+                    self.changed_harmless[path] = None
+                    if name is None:
+                        self.remove(watch)
+                    continue
+                label = self.new_label(path)
+                if (found := changed_global(watch, name, label, kept)) is None:
+                    is_settled = False
+                    continue
+                self.is_undiscovered = True
+                if (id(found.target), found.name) not in self.keys:
+                    self.own(label, found)
+                    found.swap_out(changed, kept)
+                else:  # it was changed between steps, as by a property, and is only put back
+                    found.label = label
+                    found.swap_out({}, kept)
+                    kept.pop(label, None)
+            if is_settled:
+                watch.record()
+            else:
+                self.unswappable.append(watch)
+        self.store(program, changed)
+
+    def is_declared(self, path: str, watch: Watch) -> bool:
+        if not self.harmless:
+            return False
+        return self.is_harmless(path) or self.is_in_harmless_object(watch.target)
+
+    def update(self) -> None:
+        """Also own the new C objects. A watch could not tell what they held before a change."""
+        for watch in self.scan.watches[self.watches_seen :]:
+            is_new = (
+                not isinstance(watch, AttributeWatch) and (id(watch.target), None) not in self.keys
+            )
+            found = is_new and native_variable(watch.target)
+            if found and not self.is_declared(watch.path, watch):
+                self.own(self.new_label(watch.path), found)
+        self.watches_seen = len(self.scan.watches)
+        super().update()
+
+    def find_caches(self) -> None:
+        for cache in [*islice(self.scan.visited.values(), self.inspected, None)]:
+            if type(cache) is CachedFunction and may_hold_state(cache) and has_known_layout():
+                path = f"{cache.__module__}.{cache.__qualname__}"
+                if not self.is_harmless(path):
+                    self.own(self.new_label(f"{path}()"), Cache(cache))
+        super().find_caches()
+
+    def add_running(self, code: CodeType, namespace: dict[str, Any]) -> None:
+        if id(code) not in self.scan.code:
+            self.scan.add_running(code, namespace, may_have_stubs=RUNNING.effects is None)
+            self.update()
+
+    def remove(self, watch: Watch) -> None:
+        super().remove(watch)
+        self.watches_seen -= 1
+
+    def schedule(self) -> None:
+        """Compare everything after each call. A change that is noticed late has no culprit."""
+        self.frequent = self.scan.watches
+        self.deferred = self.inert = []
+
+    def assign_turn(self, watch: Watch) -> None:
+        pass
+
+    # ---- changes outside steps -------------------------------------------------------------------
+
+    def accept_changes(self, watches: Any) -> None:
+        for watch in touched(watches):
+            for _, name in changes(watch):
+                self.is_outdated |= (id(watch.target), name) in self.keys
+        for each in self.owned.values():
+            each.rebase()
+        super().accept_changes(watches)
+
+    @contextmanager
+    def preserved(self) -> Iterator[None]:
+        """Undo what happens meanwhile. The finalizers of discarded copies change globals too."""
+        before = {watch: watch.contents() for watch in touched(self.scan.watches)}
+        variables = [
+            (each, each.read()) for each in self.owned.values() if isinstance(each, Variable)
+        ]
+        environment = Environment()
+        environment.swap_in({}, {})
+        try:
+            yield
+        finally:
+            environment.swap_out({}, {})
+            for watch in {*touched(self.scan.watches), *before}:
+                watch.restore(before.get(watch, watch.recorded))
+            for variable, value in variables:
+                if not is_same(variable.read(), value):
+                    variable.write(value)
+
+
+def changes(watch: Watch) -> Iterator[tuple[str, str | None]]:
+    """Yield the path of each change, and the attribute's name unless the content has changed."""
+    if not isinstance(watch, AttributeWatch):
+        yield from ((path, None) for path, _ in [*watch.changes()])
+        return
+    kind = type(watch.target)
+    for name, old, new in [*watch.differences()]:
+        # A package's lazy `__getattr__` may set `__module__`, as its import would have.
+        if name == "__module__" or is_stand_in(new):
+            continue
+        # A `cached_property` may hold a connection, or a stale value.
+        is_cached = old is UNSET and isinstance(getattr(kind, str(name), None), cached_property)
+        is_state = is_cached and (is_user_code(kind) or not is_immutable(new))
+        if is_state or watch.is_relevant(str(name), old, new):
+            yield f"{watch.path}.{name}", name

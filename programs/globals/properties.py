@@ -1,0 +1,211 @@
+"""Which program's globals does a property see?
+
+A property of one program sees that program's. With several, each global that the property can
+reach must have one candidate: the program whose attributes lead to it or, if the property names
+it, the one that has changed it. Otherwise the property is refused. The import's values would make
+it hold for no reason.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from contextlib import contextmanager
+from typing import Any
+
+from roamcheck.model.compiler.properties import function_label
+from roamcheck.nodes.class_node import Node
+from roamcheck.nodes.errors import ModelError
+from roamcheck.nodes.guards.reachability import Scan
+from roamcheck.nodes.guards.watches import ATOMS
+from roamcheck.nodes.snapshot import PropertyCall
+from roamcheck.nodes.values.identity import attributes
+from roamcheck.programs.runtime.discarded import COPIES
+
+from .ownership import OwnGlobals
+from .variables import Global
+
+# Methods that an operator or a built-in function calls, so that no code names them.
+OPERATORS = (
+    *("__bool__", "__call__", "__contains__", "__eq__", "__getattr__", "__getitem__"),
+    *("__iter__", "__len__", "__str__"),
+)
+REFLECTION = ("attrgetter", "getattr", "vars", "__dict__")
+
+
+class Reach(Scan):
+    """What some code or data may lead a property to.
+
+    Of a class or a node, only the members that the code names count. Its other methods are the
+    program itself, which leads to all of its globals.
+    """
+
+    def __init__(self, names: Iterable[str] = ()) -> None:
+        super().__init__(lambda _: False)
+        self.attributes = dict.fromkeys(names)
+        self.members: list[tuple[str, object]] = []  # of classes and nodes; not named so far
+
+    def visit_class(self, kind: type) -> None:
+        self.members += vars(kind).items()
+        self.queue.extend(("", base) for base in kind.__bases__ if base is not object)
+
+    def visit_data(self, path: str, value: object) -> None:
+        if isinstance(value, Node):
+            self.members += [item for item in attributes(value).items() if item[0] != "_loop"]
+            self.queue.append((path, type(value)))
+        elif not type(value).__module__.startswith(("asyncio.", "_asyncio")) or is_queue(value):
+            super().visit_data(path, value)
+
+    def finish(self) -> None:
+        while self.queue:
+            super().finish()
+            members, self.members = self.members, []
+            for name, value in members:
+                if self.is_named(name) or name in OPERATORS:
+                    self.queue.append((name, value))
+                else:
+                    self.members.append((name, value))
+
+    def is_named(self, name: str) -> bool:
+        if name in self.attributes:
+            return True
+        return not name.startswith("_") and not self.attributes.keys().isdisjoint(REFLECTION)
+
+    def includes(self, owned: Global) -> bool:
+        address = id(owned.target)
+        if (namespace := self.namespaces.get(address)) is not None and owned.name is not None:
+            return owned.name in namespace.names
+        if isinstance(owned.target, type):
+            return address in self.visited and self.is_named(str(owned.name))
+        if owned.label == "os.environ":
+            return address in self.visited or any("env" in name for name in self.attributes)
+        return address in self.visited
+
+
+def is_queue(value: object) -> bool:
+    """Tell asyncio's queues and locks, which may be globals, from its tasks and transports."""
+    return type(value).__module__ in ("asyncio.queues", "asyncio.locks")
+
+
+def reach_of(values: Iterable[object], names: Iterable[str] = ()) -> Reach:
+    reach = Reach(names)
+    for value in values:
+        reach.add("", value)
+    return reach
+
+
+class PropertyGlobals:
+    """Shows the globals of programs to the property `functions` of one network."""
+
+    def __init__(
+        self, shared: OwnGlobals, kinds: Sequence[object], functions: Sequence[object]
+    ) -> None:
+        self.shared = shared
+        self.roots = [*functions, *kinds]
+        self.reach: Reach | None = None  # of all the properties
+        # By the address of a property: itself, what it names, and the programs that it has got.
+        self.known: dict[int, tuple[Any, Reach, set[str]]] = {}
+
+    def may_be_read(self, node: Any, values: Iterable[object]) -> bool:
+        """Return whether a property that reads these values of a node may see its globals."""
+        if not is_program(node) or not node._loop.globals:
+            return False
+        self.reach = self.reach or reach_of(self.roots)
+        owned = [self.shared.owned[label] for label in node._loop.globals]
+        if any(map(self.reach.includes, owned)):
+            return True
+        if not (objects := [value for value in values if type(value) not in ATOMS]):
+            return False
+        with self.shared.applied(node):
+            return any(map(reach_of(objects, self.reach.attributes).includes, owned))
+
+    def adapt(self, function: Callable[..., Any], call: PropertyCall) -> PropertyCall:
+        """Return a version of `call`, which evaluates `function` on live nodes, that swaps."""
+        if id(function) not in self.known:
+            self.known[id(function)] = function, reach_of([function]), set()
+        _, named, given = self.known[id(function)]
+
+        def call_with_globals(arguments: dict[str, Any]) -> bool | str:
+            nodes = [value for name, value in arguments.items() if name != "net"]
+            if "net" in arguments and named.is_named("nodes"):
+                nodes += arguments["net"].nodes.values()
+            programs = [*{id(node): node for node in nodes if is_program(node)}.values()]
+            given.update(program._loop.clock.name for program in programs)
+            if not any(program._loop.globals for program in programs):
+                return call(arguments)
+            if len(programs) == 1:
+                with self.shared.applied(programs[0]):
+                    return call(arguments)
+            with self.mixed(self.candidates(function, named, programs)):
+                return call(arguments)
+
+        return call_with_globals
+
+    def candidates(self, function: Any, named: Reach, programs: list[Any]) -> dict[Global, Any]:
+        """Return the program whose version of each global the property is to see."""
+        reaches = []
+        for program in programs:
+            with self.shared.applied(program):
+                reaches.append(reach_of([program], named.attributes))
+        chosen = {}
+        for label in {label: None for program in programs for label in program._loop.globals}:
+            owned = self.shared.owned[label]
+            holders = [
+                p for p, reach in zip(programs, reaches, strict=True) if reach.includes(owned)
+            ]
+            if named.includes(owned):
+                holders += [p for p in programs if label in p._loop.globals]
+            if len({*map(id, holders)}) > 1:
+                raise ambiguity(function, owned)
+            if holders:
+                chosen[owned] = holders[0]
+        return chosen
+
+    @contextmanager
+    def mixed(self, chosen: dict[Global, Any]) -> Iterator[None]:
+        stores = {
+            owned: (dict(program._loop.globals), COPIES.hold(program).globals)
+            for owned, program in chosen.items()
+        }
+        for owned, (changed, kept) in stores.items():
+            owned.swap_in(changed, kept)
+        try:
+            yield
+        finally:
+            for owned, (changed, kept) in stores.items():
+                owned.swap_out(changed, kept)
+
+    def unseen(self) -> Iterator[tuple[Any, Global, set[str]]]:
+        """Yield each property that names a global which only other programs than its own change."""
+        for function, named, given in self.known.values():
+            for label, changers in self.shared.changers.items():
+                if given.isdisjoint(changers) and named.includes(self.shared.owned[label]):
+                    yield function, self.shared.owned[label], given
+
+    def verify(self) -> None:
+        for function, owned, given in self.unseen():
+            if not given and "nodes" not in self.known[id(function)][1].attributes:
+                raise ambiguity(function, owned)
+
+    def warnings(self) -> Iterator[str]:
+        for function, owned, given in self.unseen():
+            if given:
+                changer = min(self.shared.changers[owned.label])
+                yield (
+                    f"{function_label(function)} does not see how {changer} changes"
+                    f" {shown(owned)}, since each program has its own; let it take {changer}"
+                )
+
+
+def is_program(node: object) -> bool:
+    return isinstance(node, Node) and node.__runtime__.has_event_loop
+
+
+def shown(owned: Global) -> str:
+    return owned.label.partition(">.")[2] if owned.label.startswith("<") else owned.label
+
+
+def ambiguity(function: Any, owned: Global) -> ModelError:
+    return ModelError(
+        f"{function_label(function)} may read {shown(owned)}, of which each program has its own;"
+        " let it take exactly one program, or keep a copy of the value in self"
+    )

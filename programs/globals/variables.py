@@ -1,0 +1,241 @@
+"""The kinds of global that a program can have a copy of, and how each is swapped in and out.
+
+Between steps, every global has its value from after the import. A program stores only those that
+differ from that, so its state does not depend on which globals other programs have changed.
+"""
+
+from __future__ import annotations
+
+import _random
+import itertools
+import os
+from array import array
+from ast import literal_eval
+from collections import deque
+from collections.abc import Callable
+from functools import partial
+from io import BytesIO, StringIO
+from operator import is_
+from types import CellType
+from typing import Any
+
+from roamcheck.model.classes.packets import is_immutable
+from roamcheck.nodes.guards.watches import (
+    UNSET,
+    AttributeWatch,
+    GlobalsWatch,
+    Watch,
+    as_dict,
+    is_same,
+    native_base,
+    read_cell,
+    read_dict,
+)
+
+from .caches import is_pure, read_entries, write_entries
+from .containers import EXCHANGES, exchange_fields
+
+DELETED = ("<deleted>",)  # stands for UNSET in a state
+COUNT_FIELDS = range(3)  # cnt, long_cnt, long_step
+Store = dict[str, Any]  # by label
+
+
+class Global:
+    """An attribute `name` of `target` or, without a name, the content of `target`.
+
+    `changed` is the part of a program's state. `kept` lasts as long, but is not compared.
+    """
+
+    label: str
+    target: Any
+    name: str | None = None
+
+    def swap_in(self, changed: Store, kept: Store) -> None:
+        raise NotImplementedError
+
+    def swap_out(self, changed: Store, kept: Store) -> None:
+        raise NotImplementedError
+
+    def rebase(self) -> None:
+        """Take the present value for the one after the import."""
+
+
+class Variable(Global):
+    """A global whose whole value `read` returns and `write` replaces."""
+
+    def __init__(
+        self, target: object, read: Callable[[], Any], write: Callable[[Any], object]
+    ) -> None:
+        self.target = target
+        self.read = read
+        self.write = write
+        self.initial = read()
+
+    def swap_in(self, changed: Store, kept: Store) -> None:
+        if self.label in changed:
+            value = changed.pop(self.label)
+            self.write(UNSET if value is DELETED else value)
+
+    def swap_out(self, changed: Store, kept: Store) -> None:
+        if (value := self.read()) is self.initial:
+            return
+        if not is_same(value, self.initial):
+            changed[self.label] = DELETED if value is UNSET else value
+        self.write(self.initial)
+
+    def rebase(self) -> None:
+        self.initial = self.read()
+
+
+class Cache(Variable):
+    """The entries of an `lru_cache`. Properties and other nodes may fill it between steps."""
+
+    def __init__(self, cache: Any) -> None:
+        super().__init__(cache, partial(read_entries, cache), partial(write_entries, cache))
+        self.is_pure = is_pure(cache)
+
+    def swap_in(self, changed: Store, kept: Store) -> None:
+        entries = changed.pop(self.label, kept.pop(self.label, self.initial))
+        if not is_same(self.read(), entries):
+            self.write(entries)
+
+    def swap_out(self, changed: Store, kept: Store) -> None:
+        if not is_same(entries := self.read(), self.initial):
+            is_memo = self.is_pure and is_immutable(entries)
+            (kept if is_memo else changed)[self.label] = entries
+            self.write(self.initial)
+
+    def rebase(self) -> None:
+        """Entries that were added outside the programs belong to none of them."""
+
+
+class Container(Global):
+    """A list, dict, set or deque. Each program has a *body*: a plain one with its own content.
+
+    During a step, the target and the body have exchanged their contents. A body that equals the
+    import's is kept too, since an iterator may point into its memory.
+    """
+
+    def __init__(self, target: Any, kind: Any) -> None:
+        self.target = target
+        self.kind = kind
+        self.exchange = partial(EXCHANGES[kind], target)
+
+    def members(self, container: Any) -> tuple[Any, ...]:
+        if issubclass(self.kind, dict):
+            return read_dict(container)
+        return tuple(self.kind.__iter__(container))
+
+    def body(self, members: tuple[Any, ...]) -> Any:
+        if self.kind is deque:
+            return deque(members, self.target.maxlen)
+        return self.kind(as_dict(members) if issubclass(self.kind, dict) else members)
+
+    def swap_in(self, changed: Store, kept: Store) -> None:
+        changed.pop(self.label, None)
+        if self.label not in kept:
+            kept[self.label] = self.body(self.members(self.target))
+        self.exchange(kept[self.label])
+
+    def swap_out(self, changed: Store, kept: Store) -> None:
+        self.exchange(body := kept[self.label])
+        own, initial = self.members(body), self.members(self.target)
+        is_untouched = len(own) == len(initial) and all(map(is_, own, initial))
+        if self.kind is set and len(own) == len(initial):  # a copy may have another order
+            is_untouched = {*map(id, own)} == {*map(id, initial)}
+        if not (is_untouched or is_same(own, initial)):
+            changed[self.label] = body
+
+
+class Environment(Global):
+    """`os.environ`. Only what differs is stored, so that a state does not depend on the machine."""
+
+    label = "os.environ"
+    target = os.environ
+
+    def __init__(self) -> None:
+        self.data = vars(os.environ)["_data"]
+
+    def swap_in(self, changed: Store, kept: Store) -> None:
+        self.initial = self.data.copy()
+        for key, value in changed.pop(self.label, ()):
+            if value is None:
+                self.data.pop(key, None)
+            else:
+                self.data[key] = value
+
+    def swap_out(self, changed: Store, kept: Store) -> None:
+        if self.data != self.initial:
+            keys = {key for key, _ in self.data.items() ^ self.initial.items()}
+            changed[self.label] = tuple((key, self.data.get(key)) for key in sorted(keys))
+            self.data.clear()
+            self.data.update(self.initial)
+
+
+def changed_global(watch: Watch, name: str | None, label: str, kept: Store) -> Global | None:
+    """Return what has changed under a watch, ready for `swap_out`; None if it cannot be swapped."""
+    target = watch.target
+    found: Variable
+    if isinstance(watch, AttributeWatch) and name is not None:
+        attributes = (lambda: target) if isinstance(watch, GlobalsWatch) else watch.attributes
+        found = Variable(target, lambda: attributes().get(name, UNSET), partial(watch.assign, name))
+        found.name = name
+        found.initial = as_dict(watch.recorded).get(name, UNSET)
+        return found
+    if type(target) is CellType:
+        found = Variable(target, lambda: read_cell(target)[0], partial(write_cell, target))
+        found.initial = watch.recorded[0]
+        return found
+    if kind := next((kind for kind in EXCHANGES if issubclass(type(target), kind)), None):
+        container = Container(target, kind)
+        kept[label] = container.body(watch.recorded)
+        return container
+    return None
+
+
+def write_cell(cell: CellType, value: object) -> None:
+    if value is UNSET:
+        del cell.cell_contents
+    else:
+        cell.cell_contents = value
+
+
+def write_count(counter: object, text: str) -> None:
+    exchange_fields(COUNT_FIELDS, counter, itertools.count(*count_arguments(text)))
+
+
+def count_arguments(text: str) -> Any:
+    return literal_eval(f"[{text.partition('(')[2][:-1]}]")
+
+
+def write_stream(stream: Any, state: tuple[Any, int]) -> None:
+    stream.seek(0)
+    stream.truncate()
+    stream.write(state[0])
+    stream.seek(state[1])
+
+
+# How to read and write the C objects of which a watch keeps no more than a checksum or a text.
+ACCESSORS: dict[type, tuple[Callable[[Any], Any], Callable[[Any, Any], object]]] = {
+    itertools.count: (itertools.count.__repr__, write_count),
+    _random.Random: (_random.Random.getstate, _random.Random.setstate),
+    bytearray: (bytes, lambda data, content: data.__setitem__(slice(None), content)),
+    array: (tuple, lambda data, items: data.__setitem__(slice(None), array(data.typecode, items))),
+    **dict.fromkeys(
+        (BytesIO, StringIO), (lambda file: (file.getvalue(), file.tell()), write_stream)
+    ),
+}
+
+
+def native_variable(target: object) -> Variable | None:
+    """Return the state of a C object as a variable, if it can be read and written."""
+    kind: type = type(target)
+    if (accessors := ACCESSORS.get(native_base(kind))) is None:
+        return None
+    try:
+        variable = Variable(target, *(partial(accessor, target) for accessor in accessors))
+        if isinstance(target, itertools.count):
+            count_arguments(variable.initial)
+    except (ValueError, SyntaxError):  # a closed stream, or a count of fractions
+        return None
+    return variable

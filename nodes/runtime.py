@@ -7,7 +7,7 @@ cannot clash with the attributes of a user's subclass.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Container, Iterable, Mapping, Sequence
 from contextlib import AbstractContextManager, nullcontext
 from typing import Any, Protocol, TypeVar
 
@@ -65,6 +65,13 @@ class Runtime:
     def uncollected(self) -> AbstractContextManager[None]:
         """Return a context in which no garbage collection changes a live node."""
         return nullcontext()
+
+    def holding_rest(self, node: Any, met: Container[int]) -> AbstractContextManager[None] | None:
+        """Return a context in which a node refers to all of its state, unless it does already.
+
+        `met` has the addresses of the objects to which it refers.
+        """
+        return None
 
     def outline(self, node: object) -> object:
         """Return what traces show of an opaque node."""

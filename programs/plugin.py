@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Container
 from contextlib import AbstractContextManager
 from functools import cache
 from typing import Any, TypeVar
@@ -49,6 +50,11 @@ class ProgramRuntime(Runtime):
 
     def uncollected(self) -> AbstractContextManager[None]:
         return COPIES.uncollected()
+
+    def holding_rest(self, node: Any, met: Container[int]) -> AbstractContextManager[None] | None:
+        """`all_tasks` can still wake a task that nothing refers to."""
+        parked = [task for address, task in COPIES.tasks_of(node).items() if address not in met]
+        return node._loop.holding(parked) if parked else None
 
     def outline(self, node: object) -> object:
         return outline(node)

@@ -20,6 +20,7 @@ from roamcheck.nodes.timing import JOB, PAUSED, RESUMING, SPINNING
 from .plugin import ProgramRuntime
 from .runtime.clock import Clock
 from .runtime.discarded import COPIES
+from .runtime.ending import warn_of_pending_tasks
 from .runtime.jobs import job_position, set_job_timers
 from .runtime.loop import Loop
 from .runtime.object_ids import stable_id
@@ -56,6 +57,7 @@ class Program(Node):
     tick: float | None = None  # the clock also advances between timers, in steps of this size
     clock_limit: float | None = None  # the clock ends after this many seconds in all
     dormant_timers: Collection[str] = ()  # the names of functions whose timers never fire
+    exits_with_main: bool | None = None  # the process ends as under `asyncio.run`; None may warn
     hosts: Mapping[str, str] = {}  # node names by the host names that the program uses
 
     stubs: ClassVar[Mapping[str, Callable[..., Any]]] = {}
@@ -106,6 +108,8 @@ class Program(Node):
             effects.refuse(error)
         self._settings = settings = settings_of(self)
         self._overlaps = settings.overlaps  # what is left of that budget
+        if self.exits_with_main is not None:
+            loop.exits_with_main = self.exits_with_main
         loop.kernel.set_hosts(settings.hosts, effects)
         clock.configure(settings.tick, settings.horizon, settings.patient, bounds_of(self))
         return result
@@ -140,10 +144,7 @@ class Program(Node):
     # ---- inputs ----------------------------------------------------------------------------------
 
     def start(self) -> None:
-        def begin() -> None:
-            self._loop.main = self._loop.create_task(self.main())
-
-        self._step(begin, may_pause=False)
+        self._step(lambda: self._loop.start(self.main()), may_pause=False)
 
     def receive(self, sender: str, message: Any, *, connection: int) -> None:
         self._step(partial(self._loop.kernel.deliver, sender, connection, message))
@@ -173,6 +174,7 @@ class Program(Node):
             effects.references.globals.applied(self),
         ):
             loop.context.run(apply_input)
+            had_main = loop.main is not None
             resume = self._iterate(effects, may_pause)
         self._require_own(effects, _loop=loop, _settings=settings)
         loop.report_lost_tasks(self)
@@ -181,6 +183,8 @@ class Program(Node):
             raise error
         if name := changed_setting(self, self._settings, loop.clock.bounds):
             effects.refuse(f"changes the setting self.{name}: set it in __init__, or rename it")
+        if had_main and loop.main is None and resume is None and self.exits_with_main is None:
+            warn_of_pending_tasks(loop)
         loop.kernel.flush(effects)
         loop.clock.finish_step(self, effects, resume)
         if had_jobs or loop.jobs:

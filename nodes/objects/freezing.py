@@ -5,6 +5,8 @@ from __future__ import annotations
 from collections.abc import Collection
 from typing import NamedTuple
 
+from roamcheck.nodes.runtime import runtime_of
+
 from .forms import Form, UnsupportedState, digest
 from .references import References
 from .text import path_to
@@ -42,6 +44,9 @@ def freeze(
     """
     options = FreezeOptions(unordered=unordered, ignore=ignore, copies_containers=copies_containers)
     freezer, form = run_freezer(value, references, options)
+    if freezer.holds_node and (rest := runtime_of(type(value)).holding_rest(value, freezer.links)):
+        with rest:
+            freezer, form = run_freezer(value, references, options)
     if freezer.unreadable and not lenient:
         record, reason = freezer.unreadable[0]
         raise UnsupportedState(reason, path_to(record, form, references))

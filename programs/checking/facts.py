@@ -36,6 +36,7 @@ class ProgramFacts(RuntimeFacts):
         built = [(name, BUILT_PROGRAMS[node][name]) for name, node in blueprints]
         self.settings: list[tuple[str, Settings]] = [(name, each.settings) for name, each in built]
         self.bounds = [each.bounds for _, each in built]  # in the same order
+        self.exiting = {name for name, each in built if each.exits_with_main}
         self.by_history = {  # the class that could not be read, by node
             name: each.by_history[name].replace(":", ".")
             for name, each in built
@@ -54,6 +55,7 @@ class ProgramFacts(RuntimeFacts):
         groups: dict[str, dict[str, None]] = {}
         for (name, settings), bounds in zip(self.settings, self.bounds, strict=True):
             phrases = *setting_phrases(settings), *bound_phrases(bounds)
+            phrases += ("exits_with_main",) * (name in self.exiting)
             groups.setdefault("; ".join(phrases), {})[name] = None
         for text, names in groups.items():
             yield f"program{'s' * (len(names) > 1)} {', '.join(names)}: {text}"
@@ -81,7 +83,9 @@ class ProgramFacts(RuntimeFacts):
     def to_json(self) -> dict[str, Any]:
         return {
             "programs": {
-                name: settings._asdict() | {k: v for k, v in bounds._asdict().items() if v}
+                name: settings._asdict()
+                | {k: v for k, v in bounds._asdict().items() if v}
+                | ({"exits_with_main": True} if name in self.exiting else {})
                 for (name, settings), bounds in zip(self.settings, self.bounds, strict=True)
             },
             "compared_by_history": self.by_history,

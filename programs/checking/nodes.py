@@ -30,6 +30,7 @@ class BuiltProgram(NamedTuple):
 
     settings: Settings
     bounds: Bounds
+    exits_with_main: bool
     packages: set[str]
     by_history: ChainMap[str, str]  # those of its tables, which the searches go on to fill
     stream_servers: list[set[str]]  # likewise
@@ -90,6 +91,7 @@ class ProgramNodes(ClassNodes):
         known[name] = BuiltProgram(
             settings=program._settings,
             bounds=program._loop.clock.bounds,
+            exits_with_main=bool(program.exits_with_main),
             packages=self.findings.packages,
             by_history=ChainMap(
                 *(earlier.by_history.maps if earlier else ()), self.table.by_history

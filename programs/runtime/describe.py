@@ -21,6 +21,7 @@ from roamcheck.nodes.segments import Segment
 from .clock import Timer as Pending
 from .clock_readings import SECOND
 from .discarded import COPIES
+from .ending import ENDED
 from .frames import Place, place_in, running_frames, suspended_frames
 from .jobs import job_name
 from .waits import Wait, Waits
@@ -49,6 +50,7 @@ class Scene(NamedTuple):
     silenced: tuple[tuple[str, Pending | None], ...] = ()  # see `Clock.silenced`
     overtaken: Pending | None = None  # a dormant timer that has been due
     clock_limit: float = inf
+    has_exited: bool = False
     jobs: tuple[str, ...] = ()  # the functions of its executors' jobs, in order of submission
 
 
@@ -151,6 +153,7 @@ class Witness:
             silenced=tuple(self.program._loop.clock.silenced()),
             overtaken=self.program._loop.clock.overtaken,
             clock_limit=self.program._loop.clock.bounds.clock_limit or inf,
+            has_exited=self.program._loop.stage == ENDED,
             jobs=tuple(job_name(job.call) for job in self.program._loop.jobs),
         )
 

@@ -38,7 +38,7 @@ AWAITABLE_TYPES = ("coroutine", "async_generator_asend", "async_generator_athrow
 
 
 class Remains:
-    """What must live as long as a copy, but is no part of its state."""
+    """What must live as long as a copy, without the copy referring to it."""
 
     def __init__(self) -> None:
         # The attributes from before each crash. A crash runs no `finally` block.
@@ -67,6 +67,9 @@ class Copies:
         if id(program) not in self.held:
             self.held[id(program)] = program, Remains()
         return self.held[id(program)][1]
+
+    def tasks_of(self, program: object) -> dict[int, asyncio.Task[Any]]:
+        return self.held[id(program)][1].tasks if id(program) in self.held else {}
 
     @contextmanager
     def uncollected(self) -> Iterator[None]:

@@ -15,18 +15,24 @@ set. The step that led there is then run again. Tasks and futures always get tha
 from __future__ import annotations
 
 import asyncio
+import sys
 import weakref
 from abc import ABCMeta
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager
+from itertools import count
 from typing import Any
 
+from roamcheck.nodes.class_node import CURRENT
 from roamcheck.nodes.objects.class_layout import TWIN_OF
 from roamcheck.nodes.objects.forms import ATOMS
 from roamcheck.nodes.objects.references import References
 
+from .frames import is_program_code, is_users
+
 IMMUTABLE_TYPE = 1 << 8  # CPython's Py_TPFLAGS_IMMUTABLETYPE
 UNSET = object()
+DEFAULT_NAMES = ("Task", "")  # from `create_task`, and from `Task(...)`
 Objects = dict[int, "weakref.ref[Any]"]  # by address
 set_class = vars(object)["__class__"].__set__  # bypasses `__setattr__`
 
@@ -50,12 +56,34 @@ class Future(asyncio.Future[Any], metaclass=StandsForBase):
 
 
 class Task(asyncio.Task[Any], metaclass=StandsForBase):
+    name_number = 0
+
     def __init__(self, coro: Any, **options: Any) -> None:
         # asyncio's weak set of all tasks takes the hash now. It has the tasks of every copy, and
         # equal hashes would slow it down. But an eager task runs now too, and may use its own hash.
         self.is_new = not options.get("eager_start")
+        if options.get("name") is None:  # asyncio would count the tasks of all copies
+            options["name"] = ""
         super().__init__(coro, **options)
         self.is_new = False
+
+    def get_name(self) -> str:
+        """Number a default name when it is first read: a counter keeps cycles from closing.
+
+        The standard library reads names only to show them. Other libraries do so in passing, so
+        their numbers are used again once the task has ended.
+        """
+        name = super().get_name()
+        if name not in DEFAULT_NAMES:
+            return name
+        caller = sys._getframe(1)
+        if not self.name_number and CURRENT.get() is not None and is_program_code(caller):
+            loop: Any = self.get_loop()
+            used = {getattr(task, "name_number", 0) for task in loop.unfinished_tasks().values()}
+            self.name_number = next(n for n in count(loop.named_tasks + 1) if n not in used)
+            if is_users(caller):
+                loop.named_tasks = self.name_number
+        return f"Task-{self.name_number}" if self.name_number else "Task"
 
     def __hash__(self) -> int:
         return object.__hash__(self) if self.is_new else 0

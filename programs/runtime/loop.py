@@ -6,6 +6,7 @@ import asyncio
 import gc
 import socket
 import sys
+import weakref
 from collections.abc import Callable, Coroutine, Iterator, Mapping
 from contextlib import contextmanager, nullcontext
 from contextvars import Context
@@ -18,6 +19,7 @@ from .clock import Clock
 from .describe import note_timer
 from .detection import watchable
 from .discarded import COPIES
+from .ending import ENDED, wind_down
 from .environment import own_finalizers
 from .hang_ups import excuse, is_excused, is_hang_up, note_handler
 from .hashes import Future, Task
@@ -65,6 +67,11 @@ class Loop(RefusingLoop, SelectorLoop):  # type: ignore[misc]
 
     draws = 0  # see `randomness.py`; a program that draws nothing has no such attribute
     jobs: tuple[Job, ...] = ()  # likewise; those that have not finished, in order of submission
+    named_tasks = 0  # likewise; see `Task.get_name`
+    # Likewise; see `ending.py`.
+    exits_with_main: bool | None = None
+    stage = 0
+    generators: tuple[weakref.ref[Any], ...] = ()  # the asynchronous ones, if it exits with `main`
 
     globals: Mapping[str, Any] = {}  # those that differ from the import's; see `programs/globals/`
 
@@ -98,7 +105,8 @@ class Loop(RefusingLoop, SelectorLoop):  # type: ignore[misc]
         was_collecting = gc.isenabled()
         gc.disable()  # the moment of a collection is no part of the state
         vars(socket).update(STAND_INS)
-        sys.set_asyncgen_hooks(None, self._asyncgen_finalizer_hook)
+        on_first_use = self.note_generator if self.exits_with_main else None
+        sys.set_asyncgen_hooks(on_first_use, self._asyncgen_finalizer_hook)
         try:
             with (
                 as_running_loop(self),
@@ -139,7 +147,9 @@ class Loop(RefusingLoop, SelectorLoop):  # type: ignore[misc]
     # ---- iterations ------------------------------------------------------------------------------
 
     def is_busy(self) -> bool:
-        return bool(self._ready) or self.clock.has_due() or self.kernel.is_ready()
+        if self.stage == ENDED:
+            return False
+        return self._stopping or bool(self._ready) or self.clock.has_due() or self.kernel.is_ready()
 
     def iterate(self) -> None:
         """Like `_run_once`: sockets, then due timers, join the callbacks that are ready."""
@@ -153,6 +163,38 @@ class Loop(RefusingLoop, SelectorLoop):  # type: ignore[misc]
                     self.watch(owner)
                 handle._run()
         self.inspect_finished_tasks()
+        if self.generators:
+            self.generators = tuple(filter(is_unfinished, self.generators))
+        if self._stopping:
+            self._stopping = False
+            Context().run(wind_down, self)
+
+    # ---- the end ---------------------------------------------------------------------------------
+
+    def start(self, main: Coroutine[Any, Any, Any]) -> None:
+        self.main = self.create_task(main)
+        if self.exits_with_main:
+            self.main.add_done_callback(self.stop_after)
+
+    def stop_after(self, _future: object) -> None:
+        self.stop()
+
+    def note_generator(self, generator: object) -> None:
+        self.generators += (weakref.ref(generator),)
+
+    def exit(self) -> None:
+        """Do what the system does when a process ends. The kernel goes on to refuse dials."""
+        for sock in [*self.kernel.sockets.values()]:
+            sock.close()
+        self.kernel._fd_to_key.clear()
+        self.clock.forget_timers()
+        # Code that was still to run must not be finalized within this step.
+        tasks = self.unfinished_tasks()
+        effects: Any = CURRENT.get()
+        COPIES.hold(effects.node).earlier_lives.append(({**tasks}, [*self._ready], self.jobs))
+        tasks.clear()
+        self._ready.clear()
+        vars(self).pop("jobs", None)
 
     # ---- tasks and their exceptions --------------------------------------------------------------
 
@@ -178,6 +220,14 @@ class Loop(RefusingLoop, SelectorLoop):  # type: ignore[misc]
         effects: Any = CURRENT.get()
         # A finalizer or a property may create a task, which will never run.
         return {} if effects is None else COPIES.hold(effects.node).tasks
+
+    @contextmanager
+    def holding(self, tasks: list[asyncio.Task[Any]]) -> Iterator[None]:
+        self.parked = tasks
+        try:
+            yield
+        finally:
+            del self.parked
 
     def inspect_finished_tasks(self) -> None:
         """Note their exceptions. A done callback would add an iteration that asyncio has not."""
@@ -212,10 +262,15 @@ class Loop(RefusingLoop, SelectorLoop):  # type: ignore[misc]
     def call_exception_handler(self, context: dict[str, Any]) -> None:
         # The finalizer of a future reports with that key. Only the exceptions of tasks count.
         is_finalizer = "future" in context and not isinstance(context["future"], asyncio.Task)
-        if is_excused(context):
+        if asyncio._get_running_loop() is not self:
             return
-        if "exception" in context and not is_finalizer and asyncio._get_running_loop() is self:
+        if "exception" in context and not is_finalizer and not is_excused(context):
             self.errors.append(context["exception"])
+        if self._exception_handler is not None:
+            try:
+                self._exception_handler(self, context)
+            except Exception as error:
+                self.errors.append(error)
 
     # ---- executors and names ---------------------------------------------------------------------
 
@@ -247,6 +302,10 @@ class Loop(RefusingLoop, SelectorLoop):  # type: ignore[misc]
         job = Workers().submit(lookup)
         job.is_lookup = True
         return asyncio.wrap_future(job, loop=self)
+
+
+def is_unfinished(reference: weakref.ref[Any]) -> bool:
+    return getattr(reference(), "ag_frame", None) is not None
 
 
 def is_slow_lookup() -> bool:

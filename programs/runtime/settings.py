@@ -55,6 +55,7 @@ RULES: dict[str, tuple[Callable[[Any], bool], str]] = {
     ),
     "clock_limit": (lambda value: value is None or is_duration(value), "positive seconds or None"),
     "dormant_timers": (is_function_list, 'a tuple of names, such as ("Server.heartbeat",)'),
+    "exits_with_main": (lambda value: value is None or isinstance(value, bool), "True or False"),
     "hosts": (is_host_table, 'a dict of node names, such as {"db.example.com": "db"}'),
 }
 
@@ -79,6 +80,8 @@ def bounds_of(program: Any) -> Bounds:
 
 def changed_setting(program: Any, settings: Settings, bounds: Bounds) -> str | None:
     """Return the name of a setting that no longer has its value from `__init__`."""
+    if program.exits_with_main is not program._loop.exits_with_main:
+        return "exits_with_main"
     if program.clock_limit != bounds.clock_limit:
         return "clock_limit"
     if (names := program.dormant_timers) != bounds.dormant_timers and (

@@ -138,6 +138,8 @@ def task_changes(step: TraceStep) -> Iterator[SlotChange]:
         texts = [] if is_in_headline else [*map(firing_text, scene.fired)]
         texts += [f"{task} ends" for task in old if task not in new]
         texts += [f"{task} {text}" for task, text in new.items() if old.get(task) != text]
+        if scene.has_exited and not (name in were_up and before[name].scene.has_exited):
+            texts.append("exits")
         if scene.is_paused:
             texts.append(OVERLAP if PAUSED in dict(after[name].state.timers) else PAUSE)
         yield from (SlotChange(name, text) for text in texts)

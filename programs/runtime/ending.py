@@ -1,0 +1,84 @@
+"""The end of a program's process, as `asyncio.run` brings it about.
+
+Left alone, a program outlives its `main`: a task that nobody awaits still finishes, and a socket
+that nobody closes stays open. That suits a server, but hides the bugs of a client.
+
+`asyncio.run` runs the loop three more times, each until a future is done. Here each may take many
+steps, so the loop calls `wind_down` whenever it has been stopped.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import socket
+from typing import Any
+
+from .frames import place_in, suspended_frames
+
+CLOSING_TASKS, CLOSING_GENERATORS, AWAITING_JOBS, ENDED = range(1, 5)
+
+
+def wind_down(loop: Any) -> None:
+    """Begin the next stage of the end."""
+    if loop.stage and not loop.awaited.done():  # the program has called `stop` again
+        return
+    loop.stage += 1
+    if loop.stage == CLOSING_TASKS:
+        loop.awaited = cancel_tasks(loop)
+    elif loop.stage == CLOSING_GENERATORS:
+        generators = filter(None, (reference() for reference in loop.generators))
+        loop.awaited = asyncio.gather(*(generator.aclose() for generator in generators))
+        loop.awaited.add_done_callback(report_failure)
+    elif loop.stage == AWAITING_JOBS:  # the interpreter joins the threads of every executor
+        loop.awaited = asyncio.gather(*map(asyncio.wrap_future, loop.jobs), return_exceptions=True)
+    else:
+        del loop.awaited
+        loop.exit()
+        return
+    loop.awaited.add_done_callback(loop.stop_after)
+
+
+def cancel_tasks(loop: Any) -> asyncio.Future[Any]:
+    if loop.main is not None:
+        warn(
+            loop,
+            "stopped",
+            "calls loop.stop() before main returns, which ends its process; under asyncio.run that"
+            " also raises RuntimeError, so let main return instead",
+        )
+        loop.main = None  # so that its cancellation is no failure
+    tasks = [*loop.unfinished_tasks().values()]
+    for task in tasks:
+        task.cancel()
+        task.add_done_callback(report_failure)
+    return asyncio.gather(*tasks, return_exceptions=True)
+
+
+def report_failure(future: asyncio.Future[Any]) -> None:
+    if not future.cancelled() and (error := future.exception()) is not None:
+        message = "unhandled exception during asyncio.run() shutdown"
+        future.get_loop().call_exception_handler({"message": message, "exception": error})
+
+
+def warn_of_pending_tasks(loop: Any) -> None:
+    """Warn if `main` has just left tasks behind, in a program that is evidently no server."""
+    if loop.stage or any(map(is_listening, loop.kernel.sockets.values())):
+        return
+    for task in loop.unfinished_tasks().values():
+        if place := place_in(suspended_frames(task.get_coro())):
+            warn(
+                loop,
+                "pending tasks",
+                f"returns from main while a task still waits at {place.line}, which asyncio.run"
+                " would cancel; set exits_with_main = True to check that, or False to let it run",
+            )
+            return
+
+
+def is_listening(sock: Any) -> bool:
+    is_bound = sock.type == socket.SOCK_DGRAM and sock.port and sock.peer is None
+    return bool(is_bound or sock.phase == "listening")
+
+
+def warn(loop: Any, kind: str, text: str) -> None:
+    loop.clock.precision.warnings.setdefault(f"end: {kind}", f"{loop.clock.name} {text}")

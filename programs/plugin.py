@@ -9,6 +9,8 @@ from typing import Any, TypeVar
 
 from roamcheck.nodes.runtime import Runtime
 
+from .disk.libraries import DISK_STUBS
+from .disk.mounting import DISK_READERS
 from .runtime.discarded import COPIES
 from .runtime.environment import ENVIRONMENT
 from .runtime.hashes import ORDERED_FUNCTIONS, ConstantHashes
@@ -42,10 +44,10 @@ class ProgramRuntime(Runtime):
         "if it iterates over a set of functions or other objects, use a list or a dict; if it"
         ' computes with id(), add "builtins.id": Program.stable_id to its stubs'
     )
-    stubs = ENVIRONMENT | TIME_STUBS | REFUSED_FUNCTIONS | ORDERED_FUNCTIONS
+    stubs = ENVIRONMENT | TIME_STUBS | REFUSED_FUNCTIONS | ORDERED_FUNCTIONS | DISK_STUBS
     stubs |= EXECUTOR_STUBS
     library_stubs = {"anyio": ANYIO_STUBS}  # noqa: RUF012
-    readers = READERS
+    readers = READERS | DISK_READERS
     hashes = ConstantHashes
 
     def uncollected(self) -> AbstractContextManager[None]:

@@ -17,6 +17,7 @@ from roamcheck.nodes.errors import ModelError
 from roamcheck.nodes.handlers import HANDLERS, has_method
 from roamcheck.nodes.timing import JOB, PAUSED, RESUMING, SPINNING
 
+from .disk.mounting import mounted
 from .plugin import ProgramRuntime
 from .runtime.clock import Clock
 from .runtime.discarded import COPIES
@@ -97,10 +98,14 @@ class Program(Node):
         self._loop = remains.loop = loop = Loop(kernel, clock)
         if crashed is not None and crashed["_loop"].draws:
             loop.draws = crashed["_loop"].draws
+        if crashed is not None and crashed["_loop"].disk:
+            loop.disk = crashed["_loop"].disk
+            loop.disk.crash()
         with (
             loop.running(effects),
             effects.references.hashes.applied(loop),
             effects.references.globals.applied(self),
+            mounted(effects),
         ):
             result = loop.context.run(run_init)
         self._require_own(effects, _loop=loop, _settings=None, _overlaps=None)
@@ -172,6 +177,7 @@ class Program(Node):
             loop.running(effects),
             effects.references.hashes.applied(loop),
             effects.references.globals.applied(self),
+            mounted(effects),
         ):
             loop.context.run(apply_input)
             had_main = loop.main is not None

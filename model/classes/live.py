@@ -65,6 +65,7 @@ class LiveCall(Effects):
 
     def __init__(self, live: LiveNode, chooser: Chooser) -> None:
         super().__init__(live.definition.name, live.timers)
+        self.definition = live.definition
         self.node = live.node  # passed to stubs
         # Makes an immutable copy of each message that the handler sends.
         self.packer = live.definition.packer

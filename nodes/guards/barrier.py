@@ -65,6 +65,7 @@ ADVICE = {
     Harm.FILE: f"keep the data in the node, or add {declaration('open')}",
     Harm.EXIT: "raise an exception instead",
 }
+OPEN_IN_PROGRAM = "a program has its own disk, if it calls open() or sqlite3.connect() itself"
 
 
 class Stopped(Interruption):
@@ -234,6 +235,8 @@ def decide(path: str, frame: FrameType | None, arguments: tuple[Any, ...]) -> ob
         return len(arguments[1])
     caller = find_caller(frame)
     advice = ADVICE.get(rule.harm, "model it as a message or a node, or stub the call")
+    if rule.harm is Harm.FILE and THIS_THREAD.program_rule is not None:
+        advice = OPEN_IN_PROGRAM
     if any(str(each.f_globals.get("__name__")).startswith(IMPORTERS) for each in frames):
         advice = "import that module at the top of the model, or move the call out of its top level"
     text = f"calls {caller.function or rule.name}() {caller.place}, which would {rule.harm.value}"

@@ -104,7 +104,7 @@ def is_file(stream: object) -> bool:
         return is_file(stream.buffer)
     if isinstance(stream, io.BufferedReader | io.BufferedRandom):
         return is_file(stream.raw)
-    return isinstance(stream, io.FileIO)
+    return issubclass(type(stream), io.FileIO)  # a file on a program's disk poses as one
 
 
 def external_call(frame: FrameType, function: Any) -> str | None:

@@ -16,6 +16,7 @@ WRITE_FLAGS = os.O_WRONLY | os.O_RDWR | os.O_CREAT | os.O_TRUNC | os.O_APPEND
 OUTPUT_PATHS = (os.devnull, "/dev/stdout", "/dev/stderr", "/dev/tty")
 UNSHARED_MAPPINGS = (1, 3)  # mmap.ACCESS_READ and ACCESS_COPY
 POOLS = ("concurrent.futures.thread", "concurrent.futures.process", "multiprocessing.pool")
+FIRST_VIRTUAL_DESCRIPTOR = 2**30  # of a program's disk; no real one is that large
 SYSTEM = "nt" if os.name == "nt" else "posix"
 # These are compiled on first use, as most checks meet no database.
 READING_STATEMENT = r"""(?isx) (\s | --[^\n]*\n | /\*.*?\*/)*+
@@ -49,9 +50,13 @@ def rules(
     return {owner + name: Rule((public or owner) + name, harm, **test) for name in names.split()}
 
 
+def is_real(descriptor: int) -> bool:
+    return descriptor < FIRST_VIRTUAL_DESCRIPTOR
+
+
 def is_outside(descriptor: int, *_: object) -> bool:
     """Return whether a file descriptor leads elsewhere than to the check's own output."""
-    if descriptor in (1, 2) or os.isatty(descriptor):
+    if descriptor in (1, 2) or not is_real(descriptor) or os.isatty(descriptor):
         return False
     status = os.fstat(descriptor)
     for stream in (sys.stdout, sys.stderr, sys.__stdout__, sys.__stderr__):
@@ -65,11 +70,11 @@ def writes_outside(stream: Any, *_: object) -> bool:
     """Return whether a file or a socket lies behind a stream, through any number of wrappers."""
     streams = [stream]
     for each in streams:
-        if isinstance(each, io.FileIO) or type(each).__name__ == "SocketIO":
+        if issubclass(type(each), io.FileIO) or type(each).__name__ == "SocketIO":
             if each.writable() and is_outside(each.fileno()):
                 return True
         elif type(each).__name__ == "_LowLevelFile":  # of `tarfile`
-            return True
+            return is_real(each.fd)
         inner = [*gc.get_referents(each), *getattr(each, "__dict__", {}).values()]
         streams += [s for s in inner if is_stream(s) and not any(s is seen for seen in streams)]
     return False
@@ -96,7 +101,11 @@ def maps_a_file(mapping: Any, *_: object) -> bool:
 
 
 def has_a_file(shelf: Any, *_: object) -> bool:
-    return not isinstance(shelf.dict, dict)
+    return not isinstance(shelf.dict, dict) and is_real_database(shelf.dict)
+
+
+def is_real_database(database: object, *_: object) -> bool:
+    return not hasattr(type(database), "is_on_own_disk")
 
 
 def is_in_use(socket: Any, *_: object) -> bool:
@@ -177,7 +186,7 @@ FUNCTIONS = {
     },
     **{f"{kind}.write": Rule("file.write", Harm.FILE, writes_outside) for kind in COMPRESSORS},
     **rules(Harm.FILE, "__setitem__ __delitem__", "shelve.Shelf.", "Shelf.", applies=has_a_file),
-    "dbm.dumb._Database.__delitem__": Rule("dbm.delete", Harm.FILE),
+    "dbm.dumb._Database.__delitem__": Rule("dbm.delete", Harm.FILE, is_real_database),
     "_io.FileIO.truncate": Rule("file.truncate", Harm.FILE),
     **rules(Harm.FILE, "write writev pwrite pwritev", f"{SYSTEM}.", "os.", applies=is_outside),
     **rules(Harm.FILE, "mkfifo mknod posix_fallocate", f"{SYSTEM}.", "os."),

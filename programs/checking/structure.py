@@ -19,6 +19,7 @@ from roamcheck.checker.core.live.structure import Shape, shape_of
 from roamcheck.nodes.class_caches import class_cache
 from roamcheck.nodes.objects.adapters import frame_variables
 from roamcheck.nodes.runtime import Reader
+from roamcheck.programs.disk.mounting import DISK_READERS
 from roamcheck.programs.runtime.readers import READERS as FREEZER_READERS
 
 LOOP_PACKAGES = ("asyncio", "_asyncio", "_contextvars")
@@ -84,7 +85,7 @@ def program_shape(kind: Any) -> Shape:
     """Return `shape_of(kind)`, extended by what a program's objects hide from it."""
     shape = shape_of(kind)
     for base in kind.__mro__:
-        if (reader := FREEZER_READERS.get(base)) and reader.is_whole:
+        if (reader := FREEZER_READERS.get(base) or DISK_READERS.get(base)) and reader.is_whole:
             return Shape(
                 container=None,
                 readers=(partial(read_whole, reader),),

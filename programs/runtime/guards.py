@@ -8,6 +8,7 @@ no use of files or of the environment: only the user can declare those harmless.
 
 from __future__ import annotations
 
+import os
 import socket
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import ExitStack
@@ -17,7 +18,7 @@ from typing import Any, TypeVar
 from roamcheck.nodes.analysis.origins import Origin, module_origin, origin_of, top_level
 from roamcheck.nodes.class_node import CURRENT
 from roamcheck.nodes.errors import ModelError
-from roamcheck.nodes.guards.barrier import find_caller
+from roamcheck.nodes.guards.barrier import OPEN_IN_PROGRAM, find_caller
 from roamcheck.nodes.guards.external import uses_files
 from roamcheck.nodes.guards.purity import Guards, skip_frame
 from roamcheck.nodes.guards.stubs import Stubs
@@ -46,6 +47,8 @@ class ProgramGuards(Guards):
         super().__init__(*arguments)
         self.all_run_libraries = all(runtime_of(kind).runs_libraries for kind in self.kinds)
         self.declared = self.shared.harmless  # a dry run adds to those of `shared`
+        # A model that declares files harmless has asked for the real ones.
+        self.has_disks = os.name == "posix" and not any(map(names_real_files, self.declared))
         self.obstacles: dict[object, Obstacle] = {}
         self.missing_stubs: list[tuple[Stubs, str]] = []
         self.is_dry_run = False
@@ -80,7 +83,8 @@ class ProgramGuards(Guards):
             self.missing_stubs.append((stubs, path))
             stop(Obstacle(f"{call}, which is random", class_name=stubs.kind.__name__, stub=path))
         if uses_files(name):
-            stop(Obstacle(f"{call}: files are not modelled", harmless="open"))
+            advice = OPEN_IN_PROGRAM if self.has_disks else "files are not modelled"
+            stop(Obstacle(f"{call}: {advice}", harmless="open"))
         stop(Obstacle(f"{call}, whose result varies: add {path!r} to its stubs"))
 
     def tolerates(self, name: str) -> bool:
@@ -170,6 +174,10 @@ class ProgramGuards(Guards):
 
     def report(self) -> str:
         return report([*self.obstacles.values()], self.declared)
+
+
+def names_real_files(harmless: str) -> bool:
+    return uses_files(harmless) or harmless.startswith("sqlite3.")
 
 
 def leave_program() -> ExitStack:

@@ -66,6 +66,7 @@ class Loop(RefusingLoop, SelectorLoop):  # type: ignore[misc]
     """
 
     draws = 0  # see `randomness.py`; a program that draws nothing has no such attribute
+    disk: Any = None  # likewise; see `programs/disk`
     jobs: tuple[Job, ...] = ()  # likewise; those that have not finished, in order of submission
     named_tasks = 0  # likewise; see `Task.get_name`
     # Likewise; see `ending.py`.

@@ -83,6 +83,11 @@ WAYS = {
     ),
     "swallowed": ("", "try: list(map(os.remove, [OLD]))\nexcept BaseException: pass"),
 }
+# A program does these on its own disk.
+ON_OWN_DISK = {
+    *("create", "overwrite", "truncate", "rename", "delete", "delete a tree", "link", "chmod"),
+    *("touch", "temporary file", "dbm", "new database", "delete rows", "swallowed"),
+}
 NETWORK = """
 class Idle(Node):
     def __init__(self): self.got = 0
@@ -208,6 +213,9 @@ pytestmark = pytest.mark.filterwarnings(
 def test_no_way_changes_the_outside_from_any_kind_of_code(way, kind, outside):
     done = use(kind, outside.model(kind, *WAYS[way]))
     outside.assert_unchanged()
+    if kind == "program" and way in ON_OWN_DISK:
+        assert done.returncode == 0, done.stderr
+        return
     # A `describe` that fails does not cost the user the counterexample.
     assert done.returncode == (1 if kind == "describe" else 2), done.stderr
     assert "describe raised" in done.stdout or "harmful.py:" in done.stderr
@@ -310,16 +318,19 @@ def test_a_module_that_is_imported_during_the_check_changes_nothing(
     assert "cleans_up.py:2" in done.stderr
 
 
-def test_the_user_can_declare_files_harmless(outside):
-    source = KINDS["class node"].replace("], )", "], harmless=['open'])")
+@pytest.mark.parametrize("kind", ["class node", "program"])
+def test_the_user_can_declare_files_harmless(kind, outside):
+    source = KINDS[kind].replace("], )", "], harmless=['open'])")
     assert check(outside.model(source, *WAYS["overwrite"])).ok
     assert (outside.folder / "old").read_text() == "x"
 
 
-@pytest.mark.parametrize("kind", ["frozen node", "program"])
-def test_the_advice_says_that_real_files_will_change(kind, outside):
+@pytest.mark.parametrize(
+    ("kind", "way"), [("frozen node", WAYS["overwrite"]), ("program", ("", "open('/dev/zero')"))]
+)
+def test_the_advice_says_that_real_files_will_change(kind, way, outside):
     with pytest.raises(ModelError, match=r"really\s+changes\s+files"):
-        check(outside.model(kind, *WAYS["overwrite"]))
+        check(outside.model(kind, *way))
 
 
 def test_the_caller_keeps_its_files_and_functions(outside):

@@ -1,0 +1,79 @@
+"""Tell a program's own use of files from that of the machinery around it.
+
+An import, a traceback or the checker may need a file in the middle of a step. Whether they do
+depends on their caches, so they get the real files, and leave no trace in the state.
+"""
+
+from __future__ import annotations
+
+import sys
+from enum import Enum, auto
+from types import FrameType
+from typing import Any
+
+from roamcheck.nodes.analysis.origins import OWN_PROGRAMS, Origin, origin_of, top_level
+from roamcheck.nodes.guards.barrier import IMPORTERS
+from roamcheck.programs.runtime.environment import INSTALLATION_MODULES
+from roamcheck.programs.runtime.refusals import RUNNING
+
+LOGGERS = ("logging", "loguru", "structlog")
+STEP_MODULE = "roamcheck.programs.program"
+
+
+class Role(Enum):
+    PROGRAM = auto()
+    HELPER = auto()  # it acts for its caller
+    MACHINERY = auto()
+    LOGGER = auto()
+    IMPORTER = auto()  # also the top level of the module is outside the program
+    STEP = auto()  # the frames beyond are the checker's
+
+
+ROLES: dict[object, Role] = {}  # by the file of a module, or else its name
+
+
+def role_of(frame: FrameType) -> Role:
+    namespace = frame.f_globals
+    key = namespace.get("__file__") or namespace.get("__name__")
+    return ROLES.get(key) or ROLES.setdefault(key, module_role(namespace))
+
+
+def module_role(namespace: dict[str, Any]) -> Role:
+    name = str(namespace.get("__name__"))
+    origin = origin_of(namespace)
+    if origin is Origin.USER or name.startswith(OWN_PROGRAMS):
+        return Role.PROGRAM
+    if name == STEP_MODULE:
+        return Role.STEP
+    if name.startswith(IMPORTERS):
+        return Role.IMPORTER
+    if top_level(name) in LOGGERS:
+        return Role.LOGGER
+    if origin is Origin.DIAGNOSTIC or name.startswith((*INSTALLATION_MODULES, "inspect")):
+        return Role.MACHINERY
+    if origin is Origin.CHECKER:  # the loop calls the function of a callback or a job directly
+        return Role.PROGRAM if name.startswith("roamcheck.programs.") else Role.MACHINERY
+    return Role.HELPER if origin is Origin.STANDARD else Role.PROGRAM
+
+
+def is_called_by_program(depth: int = 2) -> bool:
+    """Return whether the frame at this depth of the stack acts for the running program."""
+    if RUNNING.effects is None:
+        return False
+    frame: FrameType | None = sys._getframe(depth - 1).f_back
+    is_program = False
+    while frame is not None and (role := role_of(frame)) is not Role.STEP:
+        if role is Role.PROGRAM:
+            is_program = True
+        elif role is Role.IMPORTER or not (is_program or role is Role.HELPER):
+            return False
+        frame = frame.f_back
+    return True
+
+
+def is_logging(frame: FrameType | None) -> bool:
+    while frame is not None and (role := role_of(frame)) is not Role.STEP:
+        if role is Role.LOGGER:
+            return True
+        frame = frame.f_back
+    return False

@@ -1,0 +1,399 @@
+"""The system calls on files, served from the running program's disk.
+
+`pathlib`, `shutil`, `glob` and the rest are written in terms of these. Each has the signature of
+its namesake in `os` or `fcntl`, and fails as on Linux. Permissions are kept, but not enforced.
+"""
+
+from __future__ import annotations
+
+import errno
+import os
+from collections.abc import Callable, Iterable
+from stat import S_IFDIR, S_IFLNK, S_IFMT, S_IFREG, S_IMODE, S_ISDIR, S_ISLNK, S_ISREG
+from typing import Any, TypeVar
+
+from roamcheck.nodes.guards.outside import is_real
+from roamcheck.programs.runtime.clock_readings import SECOND, revealed
+from roamcheck.programs.runtime.refusals import refuse
+
+from .redirection import copy_of
+from .status import Entries, Entry, Status
+from .tree import (
+    REAL,
+    Detail,
+    Folder,
+    Inode,
+    OpenFile,
+    Place,
+    fail,
+    own_disk,
+    refuse_real,
+    running_disk,
+)
+
+try:
+    import fcntl
+except ImportError:  # on Windows, where programs have no disk
+    fcntl = None  # type: ignore[assignment]
+
+F = TypeVar("F", bound=Callable[..., Any])
+UMASK = 0o022
+ACCESS_MODE = os.O_WRONLY | os.O_RDWR
+UNNAMED = getattr(os, "O_TMPFILE", -1)
+CHANGING_FOLDERS = ("/proc/", "/sys/")
+SORTED = "a folder of {} lists its names in sorted order"
+HELD = "it would wait for a lock that this program holds; add fcntl.LOCK_NB, and retry"
+CALLS: list[tuple[Any, Any]] = []  # each real function, with its replacement
+
+
+def replaces(*names: str, module: Any = os, by_descriptor: bool = False) -> Callable[[F], F]:
+    """With `by_descriptor`, a call for a real descriptor, such as a terminal's, stays real."""
+
+    def register(function: F) -> F:
+        for original in filter(None, (getattr(module, name, None) for name in names)):
+            replacement = unless_real(copy_of(original), function) if by_descriptor else function
+            CALLS.append((original, replacement))
+        return function
+
+    return register
+
+
+def unless_real(original: Any, function: Any) -> Any:
+    def call(fd: Any, *arguments: Any, **options: Any) -> Any:
+        number = fd if isinstance(fd, int) else fd.fileno()
+        return (original if is_real(number) else function)(number, *arguments, **options)
+
+    return call
+
+
+def like(path: Any, text: str) -> Any:
+    """Return text as bytes if the path was given so."""
+    is_bytes = not isinstance(path, int) and isinstance(os.fspath(path), bytes)
+    return os.fsencode(text) if is_bytes else text
+
+
+# ---- reading folders -----------------------------------------------------------------------------
+
+
+@replaces("stat")
+def stat(path: Any, *, dir_fd: int | None = None, follow_symlinks: bool = True) -> Status:
+    return Status(own_disk().find(path, dir_fd, follow_symlinks))
+
+
+@replaces("lstat")
+def lstat(path: Any, *, dir_fd: int | None = None) -> Status:
+    return stat(path, dir_fd=dir_fd, follow_symlinks=False)
+
+
+replaces("fstat", by_descriptor=True)(stat)
+
+
+@replaces("access")
+def access(path: Any, mode: int, *, effective_ids: bool = False, **options: Any) -> bool:
+    try:
+        return bool(stat(path, **options).st_mode & 0o111 or not mode & os.X_OK)
+    except OSError:
+        return False
+
+
+@replaces("listdir")
+def listdir(path: Any = None) -> list[Any]:
+    disk = own_disk()
+    path = "." if path is None else path
+    names = disk.folder(path).names()
+    if len(names) > 1:
+        disk.clock.precision.assume(disk.clock.name, SORTED)
+    return [like(path, name) for name in names]
+
+
+@replaces("scandir")
+def scandir(path: Any = None) -> Entries:
+    path = "." if path is None else path
+    folder = own_disk().folder(path)
+    dir_fd, prefix = (path, "") if isinstance(path, int) else (None, path)
+    inodes = ((name, folder.get(os.fsdecode(name))) for name in listdir(path))
+    return Entries([Entry(n, os.path.join(prefix, n), i, dir_fd) for n, i in inodes if i])
+
+
+@replaces("readlink")
+def readlink(path: Any, *, dir_fd: int | None = None) -> Any:
+    inode = own_disk().find(path, dir_fd, follow=False)
+    return (
+        like(path, os.fsdecode(inode.read())) if S_ISLNK(inode.mode) else fail(errno.EINVAL, path)
+    )
+
+
+@replaces("getcwd")
+def getcwd() -> str:
+    disk = running_disk()
+    return str(REAL.getcwd()) if disk is None else disk.working.path()
+
+
+replaces("getcwdb")(lambda: os.fsencode(getcwd()))
+
+
+@replaces("chdir", "fchdir")
+def chdir(path: Any) -> None:
+    disk = own_disk()
+    disk.working = disk.folder(path)
+
+
+# ---- changing folders ----------------------------------------------------------------------------
+
+
+def create(path: Any, dir_fd: int | None, inode: Inode) -> None:
+    disk = own_disk()
+    disk.create(disk.locate(path, dir_fd, follow=False), inode, path)
+
+
+def drop(place: Place, inode: Inode) -> None:
+    place.folder.remove(place.name)
+    inode.links -= 1
+    own_disk().touch(place.folder)
+
+
+@replaces("mkdir")
+def mkdir(path: Any, mode: int = 0o777, *, dir_fd: int | None = None) -> None:
+    create(path, dir_fd, Folder(S_IFDIR | mode & ~UMASK))
+
+
+@replaces("symlink")
+def symlink(src: Any, dst: Any, target_is_directory: bool = False, *, dir_fd: Any = None) -> None:
+    inode = Inode(S_IFLNK | 0o777)
+    inode.data = os.fsencode(src) or fail(errno.ENOENT, src, dst)
+    create(dst, dir_fd, inode)
+
+
+@replaces("link")
+def link(
+    src: Any,
+    dst: Any,
+    *,
+    src_dir_fd: int | None = None,
+    dst_dir_fd: int | None = None,
+    follow_symlinks: bool = False,
+) -> None:
+    disk = own_disk()
+    inode = disk.find(src, src_dir_fd, follow_symlinks)
+    place = disk.locate(dst, dst_dir_fd, follow=False)
+    if isinstance(inode, Folder) and place.inode is None:
+        fail(errno.EPERM, src, dst)
+    disk.create(place, inode, dst).links += 1
+
+
+@replaces("remove", "unlink")
+def unlink(path: Any, *, dir_fd: int | None = None) -> None:
+    place = own_disk().locate(path, dir_fd, follow=False)
+    if place.inode is None or isinstance(place.inode, Folder):
+        fail(errno.EISDIR if place.inode else errno.ENOENT, path)
+    drop(place, place.inode)
+
+
+@replaces("rmdir")
+def rmdir(path: Any, *, dir_fd: int | None = None) -> None:
+    place = own_disk().locate(path, dir_fd, follow=False)
+    if not isinstance(place.inode, Folder):
+        fail(errno.ENOTDIR if place.inode else errno.ENOENT, path)
+    if place.name == "." or place.inode.names():
+        fail(errno.EINVAL if place.name == "." else errno.ENOTEMPTY, path)
+    drop(place, place.inode)
+
+
+@replaces("rename", "replace")
+def rename(src: Any, dst: Any, *, src_dir_fd: Any = None, dst_dir_fd: Any = None) -> None:
+    disk = own_disk()
+    source = disk.locate(src, src_dir_fd, follow=False)
+    target = disk.locate(dst, dst_dir_fd, follow=False)
+    moved = source.inode or fail(errno.ENOENT, src, dst)
+    if moved is target.inode:
+        return
+    if is_within(target.folder, moved):
+        fail(errno.EINVAL, src, dst)
+    if (replaced := target.inode) is not None:
+        if is_within(source.folder, replaced):
+            fail(errno.ENOTEMPTY, src, dst)
+        if isinstance(moved, Folder) != isinstance(replaced, Folder):
+            fail(errno.ENOTDIR if isinstance(moved, Folder) else errno.EISDIR, src, dst)
+        if isinstance(replaced, Folder) and replaced.names():
+            fail(errno.ENOTEMPTY, src, dst)
+        replaced.links -= 1
+    source.folder.remove(source.name)
+    target.folder.put(target.name, moved)
+    disk.touch(source.folder, target.folder)
+
+
+def is_within(folder: Folder, outer: Inode) -> bool:
+    return folder is outer or (folder.parent is not folder and is_within(folder.parent, outer))
+
+
+# ---- attributes ----------------------------------------------------------------------------------
+
+
+@replaces("chmod", "fchmod")
+def chmod(path: Any, mode: int, *, dir_fd: Any = None, follow_symlinks: bool = True) -> None:
+    disk = own_disk()
+    inode = disk.find(path, dir_fd, follow_symlinks)
+    inode.mode = S_IFMT(inode.mode) | S_IMODE(mode)
+    inode.modified = inode.modified or Detail(disk.clock, Status(inode).st_mtime_ns)
+
+
+@replaces("chown", "fchown", "lchown")
+def chown(path: Any, uid: int, gid: int, **options: Any) -> None:
+    stat(path, **options)
+
+
+@replaces("utime")
+def utime(path: Any, times: Any = None, *, ns: Any = None, **options: Any) -> None:
+    disk = own_disk()
+    inode = stat(path, **options)._inode
+    disk.touch(inode)
+    if times or ns:
+        time = revealed(ns[1]) if ns else round(revealed(times[1]) * SECOND)
+        inode.modified = Detail(disk.clock, time)
+
+
+@replaces("listxattr")
+def listxattr(path: Any = None, *, follow_symlinks: bool = True) -> list[str]:
+    return []
+
+
+# ---- open files ----------------------------------------------------------------------------------
+
+
+@replaces("open")
+def open_descriptor(path: Any, flags: int, mode: int = 0o777, *, dir_fd: Any = None) -> int:
+    disk = own_disk()
+    is_exclusive = flags & os.O_CREAT and flags & os.O_EXCL
+    place = disk.locate(path, dir_fd, follow=not (is_exclusive or flags & os.O_NOFOLLOW))
+    inode = place.inode
+    if flags & UNNAMED == UNNAMED and isinstance(inode, Folder):
+        inode = Inode(S_IFREG | mode & ~UMASK)
+    elif flags & os.O_CREAT and (inode is None or is_exclusive):
+        inode = disk.create(place, Inode(S_IFREG | mode & ~UMASK), path)
+    elif inode is None:
+        fail(errno.ENOENT, path)
+    elif S_ISLNK(inode.mode):
+        fail(errno.ELOOP, path)
+    elif isinstance(inode, Folder):
+        if flags & (ACCESS_MODE | os.O_CREAT):
+            fail(errno.EISDIR, path)
+    elif flags & os.O_DIRECTORY:
+        fail(errno.ENOTDIR, path)
+    elif inode.real and (not S_ISREG(inode.mode) or inode.real.startswith(CHANGING_FOLDERS)):
+        refuse_real(os.fsdecode(path))
+    elif flags & os.O_TRUNC:
+        disk.store(inode, b"")
+    return disk.add_descriptor(OpenFile(inode, flags & (ACCESS_MODE | os.O_APPEND)))
+
+
+@replaces("close", by_descriptor=True)
+def close(fd: int) -> None:
+    disk = own_disk()
+    disk.opened(fd)
+    del disk.descriptors[fd]
+
+
+@replaces("dup", by_descriptor=True)
+def dup(fd: int) -> int:
+    disk = own_disk()
+    return disk.add_descriptor(disk.opened(fd))
+
+
+@replaces("pread")
+def pread(fd: int, length: int, offset: int) -> bytes:
+    opened = own_disk().opened(fd)
+    if opened.flags & os.O_WRONLY or S_ISDIR(opened.inode.mode):
+        fail(errno.EBADF if opened.flags & os.O_WRONLY else errno.EISDIR)
+    return opened.inode.read(offset, length)
+
+
+@replaces("read")
+def read(fd: int, length: int) -> bytes:
+    opened = own_disk().opened(fd)
+    data = pread(fd, length, opened.position)
+    opened.position += len(data)
+    return data
+
+
+@replaces("pwrite")
+def pwrite(fd: int, data: Any, offset: int) -> int:
+    disk = own_disk()
+    opened = disk.opened(fd)
+    if not opened.flags & ACCESS_MODE:
+        fail(errno.EBADF)
+    if new := bytes(memoryview(data)):
+        old = opened.inode.read()
+        start = len(old) if opened.flags & os.O_APPEND else offset
+        disk.store(opened.inode, old[:start].ljust(start, b"\0") + new + old[start + len(new) :])
+    return len(new)
+
+
+@replaces("write")
+def write(fd: int, data: Any) -> int:
+    opened = own_disk().opened(fd)
+    if written := pwrite(fd, data, opened.position):
+        end = opened.position + written
+        is_at_end = opened.flags & os.O_APPEND or not S_ISREG(opened.inode.mode)
+        opened.position = opened.inode.size() if is_at_end else end
+    return written
+
+
+@replaces("writev")
+def writev(fd: int, buffers: Iterable[Any]) -> int:
+    return write(fd, b"".join(buffers))
+
+
+@replaces("lseek", by_descriptor=True)
+def lseek(fd: int, position: int, whence: int) -> int:
+    opened = own_disk().opened(fd)
+    if whence != os.SEEK_SET:
+        position += opened.position if whence == os.SEEK_CUR else opened.inode.size()
+    opened.position = position if position >= 0 else fail(errno.EINVAL)
+    return position
+
+
+@replaces("truncate", "ftruncate")
+def truncate(path: Any, length: int) -> None:
+    disk = own_disk()
+    inode = disk.find(path)
+    if length < 0 or (isinstance(path, int) and not disk.opened(path).flags & ACCESS_MODE):
+        fail(errno.EINVAL)
+    if isinstance(inode, Folder):
+        fail(errno.EISDIR, path)
+    disk.store(inode, inode.read(0, length).ljust(length, b"\0"))
+
+
+@replaces("posix_fallocate")
+def posix_fallocate(fd: int, offset: int, length: int) -> None:
+    truncate(fd, max(offset + length, stat(fd).st_size))
+
+
+@replaces("fsync", "fdatasync", "set_inheritable", "posix_fadvise", by_descriptor=True)
+@replaces("lockf", module=fcntl, by_descriptor=True)  # only another process could hold that lock
+def require_open(fd: int, *_: object) -> None:
+    own_disk().opened(fd)
+
+
+@replaces("fcntl", module=fcntl, by_descriptor=True)
+def control(fd: int, command: int, argument: Any = 0) -> Any:
+    flags = own_disk().opened(fd).flags
+    return flags if command == fcntl.F_GETFL else argument if isinstance(argument, bytes) else 0
+
+
+@replaces("sendfile", "copy_file_range")
+def copy_in_kernel(*_: object, **options: object) -> None:
+    fail(errno.EINVAL)  # the callers then read and write
+
+
+@replaces("flock", module=fcntl, by_descriptor=True)
+def flock(fd: int, operation: int) -> None:
+    disk = own_disk()
+    opened = disk.opened(fd)
+    opened.lock = 0
+    if lock := operation & (fcntl.LOCK_SH | fcntl.LOCK_EX):
+        held = [each.lock for each in disk.descriptors.values() if each.inode is opened.inode]
+        if any(held) and fcntl.LOCK_EX in (lock, *held):
+            if not operation & fcntl.LOCK_NB:
+                refuse("fcntl.flock", HELD)
+            fail(errno.EAGAIN)
+        opened.lock = lock

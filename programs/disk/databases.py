@@ -1,0 +1,469 @@
+"""SQLite on a program's disk.
+
+SQLite is written in C, and would open a real file. So each connection works on a private database
+in memory. It loads that from the program's file whenever the file has changed, and stores it there
+when a transaction commits. A crash therefore rolls back, and the file can be copied or deleted.
+The locks between the connections of one program are kept here.
+"""
+
+from __future__ import annotations
+
+import os
+import re
+import sqlite3
+import stat
+from collections import deque
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import closing, contextmanager, nullcontext, suppress
+from functools import cache
+from typing import Any, NoReturn
+from urllib.parse import parse_qsl, unquote, urlsplit
+
+from roamcheck.nodes.errors import ModelError
+from roamcheck.nodes.guards.outside import READING_STATEMENT
+from roamcheck.nodes.runtime import Reader
+from roamcheck.programs.runtime.refusals import RUNNING
+
+from . import calls
+from .sql_functions import CONNECT, add_functions
+from .tree import Detail, Disk, Inode, own_disk, refuse_real, running_disk
+
+Base: Any = sqlite3.Connection
+PARAMETERS = (
+    *("timeout", "detect_types", "isolation_level", "check_same_thread", "factory"),
+    *("cached_statements", "uri"),
+)
+UNLOCKED, READING, WRITING, EXCLUSIVE = range(4)
+FIRST_WORDS = re.compile(r"(?s)(?:\s|--[^\n]*\n|/\*.*?\*/)*+(\w*)\s*(\w*)")
+JOURNAL_MODE = re.compile(r"(?i)\s*PRAGMA\s+(?:main\.)?journal_mode\s*(?:[=(]\s*['\"]?(\w+))?")
+STORED_PRAGMA = r"(?i)(_version|application_id|auto_vacuum)\s*[=(]|incremental_vacuum|optimize"
+WITHOUT_LOCK = ("BEGIN", "SAVEPOINT", "RELEASE", "COMMIT", "END", "ROLLBACK", "")
+# Of a file's header: the bytes that say whether it has a write-ahead log, and three counters.
+FORMAT = slice(18, 20)
+JOURNALED, LOGGED = b"\1\1", b"\2\2"
+COUNTERS = (slice(24, 28), slice(40, 44), slice(92, 96))
+SETTERS = (
+    *("create_function", "create_aggregate", "create_window_function", "create_collation"),
+    *("set_authorizer", "set_progress_handler", "set_trace_callback", "setlimit", "setconfig"),
+)
+
+
+class Session:
+    """The link between a connection and its file."""
+
+    def __init__(self, disk: Disk, inode: Inode, is_read_only: bool) -> None:
+        self.life = disk.life
+        self.clock = disk.clock
+        self.inode = inode
+        self.is_read_only = is_read_only
+        self.is_closed = False
+        self.loaded: bytes | None = b""  # the `data` of the file when it was last loaded or stored
+        self.lock = UNLOCKED
+        # What SQLite does not show is compared by the calls that have led to it.
+        self.transaction: list[tuple[str, Any]] = []
+        self.settings: dict[object, object] = {}
+        self.has_temporaries = False
+        self.is_unreadable = False
+
+    def is_logged(self) -> bool:
+        return self.inode.read(FORMAT.start, len(LOGGED)) == LOGGED
+
+    def rival_lock(self) -> int:
+        """Return the strongest lock that another connection holds."""
+        if (disk := running_disk()) is None:
+            return UNLOCKED
+        locks = [(each._session, each._session.lock) for each in disk.transactions]
+        locks += [(each.connection._session, READING) for each in disk.cursors if each._rows]
+        others = ((s, lock) for s, lock in locks if s is not self and not s.is_closed)
+        return max((lock for s, lock in others if s.inode is self.inode), default=UNLOCKED)
+
+    def require_no_reader(self) -> None:
+        if self.rival_lock() and not self.is_logged():
+            raise_error("BUSY", "database is locked")
+
+
+class Connection(sqlite3.Connection):
+    _session: Session
+
+    def __init__(self, database: Any, *arguments: Any, **options: Any) -> None:
+        options = dict(zip(PARAMETERS, arguments, strict=False)) | options
+        self._session = open_session(os.fsdecode(database), options.pop("uri", False))
+        # The checker may compare it in another thread.
+        super().__init__(":memory:", **options | {"check_same_thread": False})
+        run(self, "PRAGMA secure_delete = ON")  # deleted rows would tell equal databases apart
+        add_functions(self)
+        self._session.settings["detect_types"] = options.get("detect_types", 0)
+        if self.in_transaction:  # with autocommit=False
+            self._session.transaction.append(("BEGIN", ()))
+
+    def cursor(self, factory: Any = sqlite3.Cursor) -> Any:
+        return super().cursor(combined(factory, Cursor))
+
+    def execute(self, sql: str, parameters: Any = (), /) -> Any:
+        return Connection.cursor(self).execute(sql, parameters)
+
+    def executemany(self, sql: str, parameters: Any, /) -> Any:
+        return Connection.cursor(self).executemany(sql, parameters)
+
+    def executescript(self, script: str, /) -> Any:
+        return Connection.cursor(self).executescript(script)
+
+    def commit(self) -> None:
+        with statement(self, "COMMIT", ends=True):
+            super().commit()
+
+    def rollback(self) -> None:
+        with statement(self, "ROLLBACK", ends=True):
+            super().rollback()
+
+    def __exit__(self, kind: Any, *_: Any) -> Any:
+        if RUNNING.effects is None:  # a discarded copy is being freed
+            return
+        try:
+            (Connection.commit if kind is None else Connection.rollback)(self)
+        except sqlite3.OperationalError:
+            Connection.rollback(self)
+            raise
+
+    def close(self) -> None:
+        super().close()
+        self._session.is_closed = True
+        set_lock(self, UNLOCKED)
+
+    def __del__(self) -> None:
+        Base.close(self)  # without a ResourceWarning, which would appear outside any step
+
+    def backup(self, target: Any, **options: Any) -> None:
+        writing = statement(target, "VACUUM") if isinstance(target, Connection) else nullcontext()
+        with statement(self, "SELECT"), writing:
+            super().backup(target, **options)
+
+    def serialize(self, **options: Any) -> bytes:
+        with statement(self, "SELECT"):
+            return super().serialize(**options)
+
+    def blobopen(self, *arguments: Any, **options: Any) -> NoReturn:
+        refuse_real("blobopen()")
+
+    def deserialize(self, *arguments: Any, **options: Any) -> NoReturn:
+        refuse_real("deserialize()")
+
+    @property
+    def total_changes(self) -> int:
+        return Detail(self._session.clock, super().total_changes).read()
+
+
+def recording(name: str) -> Callable[..., Any]:
+    def method(connection: Connection, *arguments: Any, **options: Any) -> Any:
+        key = name, *(each for each in arguments if isinstance(each, str | int))
+        connection._session.settings[key] = arguments, options
+        return getattr(Base, name)(connection, *arguments, **options)
+
+    return method
+
+
+for setter in filter(vars(Base).__contains__, SETTERS):
+    setattr(Connection, setter, recording(setter))
+
+
+class Cursor(sqlite3.Cursor):
+    """Fetches all rows at once, since SQLite does not show how far a query has got."""
+
+    _rows: Any = ()
+
+    def execute(self, sql: str, parameters: Any = (), /) -> Any:
+        connection: Any = self.connection
+        self._rows = ()
+        if match := JOURNAL_MODE.match(sql):
+            sql = f"SELECT '{journal_mode(connection, match[1])}' AS journal_mode"
+        with statement(connection, sql, parameters):
+            super().execute(sql, parameters)
+            self._rows = deque(super().fetchall())
+        if self._rows and (disk := running_disk()):
+            disk.cursors.add(self)
+        return self
+
+    def executemany(self, sql: str, parameters: Any, /) -> Any:
+        connection: Any = self.connection
+        self._rows = ()
+        parameters = [*parameters]
+        with statement(connection, sql, parameters):
+            return super().executemany(sql, parameters)
+
+    def executescript(self, script: str, /) -> Any:
+        """Run one statement at a time, as each may commit."""
+        connection: Any = self.connection
+        level = connection.isolation_level
+        if getattr(connection, "autocommit", -1) == -1:  # the transaction control of Python 3.11
+            Connection.commit(connection)
+        for sql in statements_of(script):
+            # A change of the isolation level to None would commit.
+            if not connection.in_transaction:
+                connection.isolation_level = None
+            try:
+                Cursor.execute(self, sql)
+            finally:
+                if level is not None:
+                    connection.isolation_level = level
+        self._rows = ()
+        return self
+
+    def fetchone(self) -> Any:
+        return self._rows.popleft() if self._rows else super().fetchone()
+
+    def fetchmany(self, size: int | None = None) -> list[Any]:
+        size = min(self.arraysize if size is None else size, len(self._rows))
+        return [self._rows.popleft() for _ in range(size)]
+
+    def fetchall(self) -> list[Any]:
+        return Cursor.fetchmany(self, len(self._rows)) or super().fetchall()
+
+    def __next__(self) -> Any:
+        return self._rows.popleft() if self._rows else super().__next__()
+
+    def close(self) -> None:
+        super().close()
+        self._rows = ()
+        self._is_closed = True
+
+
+# ---- statements ----------------------------------------------------------------------------------
+
+
+@contextmanager
+def statement(
+    connection: Connection, sql: str, parameters: Any = (), ends: bool = False
+) -> Iterator[None]:
+    """Lock and load the file for a statement, and store what it commits.
+
+    With `ends`, the transaction is over afterwards, though Python may begin another at once.
+    """
+    session = connection._session
+    word, lock = lock_for(sql)
+    held = session.lock
+    disk = running_disk()
+    if RUNNING.effects is None and lock > READING:
+        raise ModelError("a property cannot change a program's database")
+    if RUNNING.effects is not None and (disk is None or disk.life is not session.life):
+        raise sqlite3.ProgrammingError("Cannot operate on a closed database.")
+    if lock > held:
+        acquire(connection, lock)
+    if word in ("COMMIT", "END") and held >= WRITING:
+        session.require_no_reader()
+    has_ended = False
+    try:
+        yield
+        has_ended = ends
+    finally:
+        if word == "PRAGMA" and lock == READING and re.search("[=(]", sql):
+            session.settings[re.split("[=(]", sql)[0]] = sql
+        session.has_temporaries |= word == "CREATE" and "temp" in sql.lower()
+        session.is_unreadable |= word == "ATTACH"
+        if connection.in_transaction and not has_ended:
+            # A query changes nothing, and a loop may repeat it for ever.
+            if lock != READING:
+                session.transaction.append((sql, copied(parameters)))
+            set_lock(connection, max(held, lock))
+        else:
+            session.transaction = [("BEGIN", ())] if connection.in_transaction else []
+            set_lock(connection, UNLOCKED)
+            if max(held, lock) >= WRITING and disk is not None:
+                store(connection, disk)
+
+
+def lock_for(sql: str) -> tuple[str, int]:
+    """Return the first word of a statement, and the lock that it may need."""
+    match: Any = FIRST_WORDS.match(sql)
+    word, second = match[1].upper(), match[2].upper()
+    if word == "BEGIN" and second in ("IMMEDIATE", "EXCLUSIVE"):
+        return word, WRITING if second == "IMMEDIATE" else EXCLUSIVE
+    if word in WITHOUT_LOCK:
+        return word, UNLOCKED
+    is_setting = word == "PRAGMA" and not re.search(STORED_PRAGMA, sql)
+    return word, READING if is_setting or re.match(READING_STATEMENT, sql) else WRITING
+
+
+def acquire(connection: Connection, lock: int) -> None:
+    """Raise at once where SQLite would first wait: no other code of the program runs meanwhile."""
+    session = connection._session
+    rival = session.rival_lock()
+    is_stale = session.loaded is not session.inode.data
+    if lock >= WRITING and session.is_read_only:
+        raise_error("READONLY", "attempt to write a readonly database")
+    if lock >= WRITING and (rival >= WRITING or (session.lock and is_stale)):
+        raise_error("BUSY", "database is locked")
+    if EXCLUSIVE in (lock, rival):
+        session.require_no_reader()
+    if is_stale and not session.lock:
+        load(connection)
+
+
+def set_lock(connection: Connection, lock: int) -> None:
+    session = connection._session
+    disk = running_disk()
+    if disk is not None and disk.life is session.life and bool(lock) != bool(session.lock):
+        (disk.transactions.append if lock else disk.transactions.remove)(connection)
+    session.lock = lock
+
+
+def load(connection: Connection) -> None:
+    session = connection._session
+    if connection.in_transaction:  # it has not used the file yet
+        run(connection, "ROLLBACK")
+    try:
+        with closing(CONNECT(":memory:")) as source:
+            if data := session.inode.read():
+                source.deserialize(with_header(data, JOURNALED))
+            source.backup(connection)
+        session.loaded = session.inode.data
+    finally:
+        for sql, _ in session.transaction:
+            run(connection, sql)
+
+
+def store(connection: Connection, disk: Disk, format: bytes | None = None) -> None:
+    session = connection._session
+    format = format or (LOGGED if session.is_logged() else JOURNALED)
+    data = with_header(image_of(connection), format)
+    if data != session.inode.read():
+        session.loaded = b"not stored"
+        session.require_no_reader()
+        disk.store(session.inode, data)
+    session.loaded = session.inode.data
+
+
+def image_of(connection: Connection, name: str = "main") -> bytes:
+    is_empty = not run(connection, f"PRAGMA {name}.page_count")[0][0]
+    return b"" if is_empty else bytes(Base.serialize(connection, name=name))
+
+
+def with_header(data: bytes, format: bytes) -> bytes:
+    """Set the format, and reset the counters, with which no state would ever recur."""
+    if not data.startswith(b"SQLite format 3\0"):
+        return data
+    image = bytearray(data)
+    image[FORMAT] = format
+    for counter in COUNTERS:
+        image[counter] = b"\0\0\0\1"
+    return bytes(image)
+
+
+def journal_mode(connection: Connection, mode: str | None) -> str:
+    """A database in memory has no write-ahead log. Only its effect on the locks is modelled."""
+    session = connection._session
+    if mode is None:
+        return "wal" if session.is_logged() else "delete"
+    if (mode.lower() == "wal") != session.is_logged():
+        acquire(connection, WRITING)
+        if not session.inode.size():
+            run(connection, "PRAGMA user_version = 0")  # writes the header
+        store(connection, own_disk(), JOURNALED if session.is_logged() else LOGGED)
+    return mode.lower()
+
+
+def statements_of(script: str) -> Iterator[str]:
+    start = 0
+    for semicolon in re.finditer(";", script):
+        if sqlite3.complete_statement(sql := script[start : semicolon.end()]):
+            yield sql
+            start = semicolon.end()
+    yield script[start:]
+
+
+def copied(parameters: Any) -> Any:
+    if isinstance(parameters, dict):
+        return tuple(parameters.items())
+    return tuple(map(copied, parameters)) if isinstance(parameters, list | tuple) else parameters
+
+
+def run(connection: Connection, sql: str) -> list[Any]:
+    return sqlite3.Cursor(connection).execute(sql).fetchall()
+
+
+def raise_error(code: str, text: str) -> NoReturn:
+    error = sqlite3.OperationalError(text)
+    error.sqlite_errorname = f"SQLITE_{code}"
+    error.sqlite_errorcode = getattr(sqlite3, error.sqlite_errorname)
+    raise error
+
+
+# ---- connecting ----------------------------------------------------------------------------------
+
+
+@calls.replaces("connect", module=sqlite3)
+def connect(database: Any, *arguments: Any, **options: Any) -> Any:
+    options = dict(zip(PARAMETERS, arguments, strict=False)) | options
+    path, mode = parse(os.fsdecode(database), options.get("uri", False))
+    if path in ("", ":memory:") or mode == "memory":
+        return CONNECT(database, **options)
+    return combined(options.pop("factory", Base), Connection)(database, **options)
+
+
+def parse(database: str, is_uri: bool) -> tuple[str, str]:
+    """Return the path and the mode."""
+    if not (is_uri and database.startswith("file:")):
+        return database, "rwc"
+    parts = urlsplit(database)
+    query = dict(parse_qsl(parts.query))
+    return unquote(parts.path), "memory" if query.get("vfs") == "memdb" else query.get(
+        "mode", "rwc"
+    )
+
+
+def open_session(database: str, is_uri: bool) -> Session:
+    disk = own_disk()
+    path, mode = parse(database, is_uri)
+    with suppress(OSError):
+        place = disk.locate(path)
+        inode = place.inode
+        if inode is None and mode == "rwc":
+            inode = disk.create(place, Inode(stat.S_IFREG | 0o644), path)
+        if inode is not None and stat.S_ISREG(inode.mode):
+            log = place.folder.get(f"{place.name}-wal")
+            if inode.data is None and log is not None and log.size():
+                refuse_real(f"the write-ahead log of {path}")
+            return Session(disk, inode, is_read_only=mode == "ro")
+    raise_error("CANTOPEN", "unable to open database file")
+
+
+@cache
+def combined(factory: Any, own: type) -> Any:
+    """Return a class like the program's `factory`, whose calls of `super()` lead to `own`."""
+    if factory is own.__base__:
+        return own
+    if not isinstance(factory, type):
+        refuse_real("SQLite with a factory that is no class")
+    return factory if issubclass(factory, own) else type(factory.__name__, (factory, own), {})
+
+
+# ---- comparing -----------------------------------------------------------------------------------
+
+
+def read_connection(connection: Connection) -> Iterable[object]:
+    session = connection._session
+    yield {name: part for name, part in vars(connection).items() if part is not session}
+    if session.is_closed:
+        return
+    if session.is_unreadable:
+        raise ValueError("an attached database is not compared")
+    yield from (session.life, session.inode, session.is_read_only, session.lock, session.settings)
+    yield tuple(session.transaction)
+    # With a write-ahead log, a reader keeps the database as it was.
+    yield session.loaded if session.lock and session.loaded is not session.inode.data else None
+    yield session.has_temporaries and with_header(image_of(connection, "temp"), JOURNALED)
+    yield from run(connection, "SELECT last_insert_rowid(), changes()")
+    yield Detail(session.clock, Base.total_changes.__get__(connection))
+    yield from (connection.isolation_level, connection.row_factory, connection.text_factory)
+    yield getattr(connection, "autocommit", None)
+
+
+def read_cursor(cursor: Cursor) -> Iterable[object]:
+    names = ("connection", "description", "rowcount", "lastrowid", "arraysize", "row_factory")
+    return dict(vars(cursor)), *(getattr(cursor, name) for name in names)
+
+
+DATABASE_READERS: dict[type, Reader] = {
+    Connection: Reader(lambda connection: [*read_connection(connection)], is_whole=True),
+    Cursor: Reader(read_cursor, is_whole=True),
+    sqlite3.Row: Reader(lambda row: (*row.keys(), *row), is_whole=True, is_value=True),
+}

@@ -1,0 +1,194 @@
+"""`open` on a program's disk.
+
+What waits in a file's buffer is part of the state, and is lost in a crash. The classes of `io` hide
+their buffers. So these are built on `_pyio`, the standard library's version of them in Python.
+"""
+
+from __future__ import annotations
+
+import _pyio
+import errno
+import io
+import os
+import sys
+from contextlib import suppress
+from typing import TYPE_CHECKING, Any
+
+from roamcheck.nodes.errors import ModelError
+from roamcheck.programs.runtime.refusals import RUNNING
+
+from . import calls
+from .callers import is_logging
+from .status import posing_as
+from .tree import Folder, fail, own_disk, running_disk
+
+if TYPE_CHECKING:  # it has no stubs
+    pyio: Any
+else:
+    pyio = _pyio
+
+FLAGS = {
+    "r": 0,
+    "w": os.O_CREAT | os.O_TRUNC,
+    "x": os.O_CREAT | os.O_EXCL,
+    "a": os.O_CREAT | os.O_APPEND,
+}
+OUTSIDE_STEP = "a property cannot read a program's files; keep what it needs in an attribute"
+
+
+class Stream:
+    def __del__(self: Any) -> None:
+        with suppress(OSError, ValueError, AttributeError):
+            self.close()
+
+    def __repr__(self: Any) -> str:
+        return f"<_io.{type(self).__name__} name={self.name!r}>"
+
+
+class FileIO(Stream, pyio.RawIOBase):  # type: ignore[misc]
+    __class__ = posing_as(io.FileIO)
+
+    def __init__(self, name: Any, mode: str, descriptor: int, closefd: bool) -> None:
+        self.name = name
+        self.mode = mode
+        self.closefd = closefd
+        self._descriptor = descriptor
+        self._opened = own_disk().opened(descriptor)
+
+    def _is_current(self) -> bool:
+        """It is not after a crash, nor in the finalizer of a discarded copy of the program."""
+        disk = running_disk()
+        return disk is not None and disk.descriptors.get(self._descriptor) is self._opened
+
+    def _usable(self) -> int:
+        self._checkClosed()
+        if RUNNING.effects is None:
+            raise ModelError(OUTSIDE_STEP)
+        return self._descriptor if self._is_current() else fail(errno.EBADF)
+
+    def fileno(self) -> int:
+        self._checkClosed()
+        return self._descriptor
+
+    def readable(self) -> bool:
+        self._checkClosed()
+        return self.mode[0] == "r" or "+" in self.mode
+
+    def writable(self) -> bool:
+        self._checkClosed()
+        return self.mode != "rb"
+
+    def seekable(self) -> bool:
+        self._checkClosed()
+        return True
+
+    def read(self, size: int | None = -1) -> bytes:
+        self._checkReadable()
+        is_all = size is None or size < 0
+        return calls.read(self._usable(), self._opened.inode.size() if is_all else size or 0)
+
+    def readall(self) -> bytes:
+        return self.read()
+
+    def readinto(self, buffer: Any) -> int:
+        view = memoryview(buffer).cast("B")
+        data = self.read(len(view))
+        view[: len(data)] = data
+        return len(data)
+
+    def write(self, data: Any) -> int:
+        self._checkWritable()
+        return len(data) if RUNNING.effects is None else calls.write(self._usable(), data)
+
+    def tell(self) -> int:
+        self._checkClosed()
+        return self._opened.position
+
+    def seek(self, position: int, whence: int = os.SEEK_SET) -> int:
+        if RUNNING.effects is None and whence == os.SEEK_CUR:  # a buffer does so as it is closed
+            return self.tell()
+        return calls.lseek(self._usable(), position, whence)
+
+    def truncate(self, size: int | None = None) -> int:
+        self._checkWritable()
+        size = self.tell() if size is None else size
+        calls.truncate(self._usable(), size)
+        return size
+
+    def close(self) -> None:
+        if not self.closed and self.closefd and self._is_current():
+            calls.close(self._descriptor)
+        super().close()
+        self._opened = None  # type: ignore[assignment]  # a deleted file leaves the state
+
+
+class BufferedReader(Stream, pyio.BufferedReader):  # type: ignore[misc]
+    __class__ = posing_as(io.BufferedReader)
+
+
+class BufferedWriter(Stream, pyio.BufferedWriter):  # type: ignore[misc]
+    __class__ = posing_as(io.BufferedWriter)
+
+
+class BufferedRandom(Stream, pyio.BufferedRandom):  # type: ignore[misc]
+    __class__ = posing_as(io.BufferedRandom)
+
+
+class TextIOWrapper(Stream, pyio.TextIOWrapper):  # type: ignore[misc]
+    __class__ = posing_as(io.TextIOWrapper)
+
+    def write(self, text: str) -> int:
+        # A log has the real time in it, and would make every state a new one.
+        return len(text) if is_logging(sys._getframe(1)) else int(super().write(text))
+
+
+@calls.replaces("open", module=io)
+def open_file(
+    file: Any,
+    mode: str = "r",
+    buffering: int = -1,
+    encoding: str | None = None,
+    errors: str | None = None,
+    newline: str | None = None,
+    closefd: bool = True,
+    opener: Any = None,
+) -> Any:
+    letters = set(mode)
+    kinds = letters & FLAGS.keys()
+    is_repeated = len(letters) < len(mode) or letters >= {"b", "t"}
+    if len(kinds) != 1 or is_repeated or letters - {*"rwxabt+"}:
+        raise ValueError(f"invalid mode: {mode!r}")
+    if "b" in mode and (encoding, errors, newline) != (None, None, None):
+        raise ValueError("binary mode doesn't take an encoding, errors or newline argument")
+    if "b" not in mode and buffering == 0:
+        raise ValueError("can't have unbuffered text I/O")
+    raw = open_raw(file, kinds.pop(), "+" in mode, closefd, opener)
+    if buffering == 0:
+        return raw
+    kind = BufferedRandom if "+" in mode else BufferedReader if "r" in mode else BufferedWriter
+    buffer = kind(raw, buffering if buffering > 1 else io.DEFAULT_BUFFER_SIZE)
+    if "b" in mode:
+        return buffer
+    text = TextIOWrapper(buffer, io.text_encoding(encoding), errors, newline, buffering == 1)
+    text.mode = mode
+    return text
+
+
+def open_raw(file: Any, kind: str, is_updated: bool, closefd: bool, opener: Any) -> FileIO:
+    if isinstance(file, int):
+        descriptor = file
+    elif not closefd:
+        raise ValueError("Cannot use closefd=False with file name")
+    else:
+        file = os.fspath(file)
+        access = os.O_RDWR if is_updated else os.O_RDONLY if kind == "r" else os.O_WRONLY
+        flags = FLAGS[kind] | access
+        descriptor = opener(file, flags) if opener else calls.open_descriptor(file, flags, 0o666)
+    mode = f"{'r' if kind == 'w' else kind}b+" if is_updated else f"{kind}b"
+    raw = FileIO(file, mode, descriptor, closefd)
+    if isinstance(raw._opened.inode, Folder):
+        raw.close()
+        fail(errno.EISDIR, file)
+    if kind == "a":
+        raw.seek(0, os.SEEK_END)
+    return raw

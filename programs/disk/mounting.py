@@ -1,0 +1,32 @@
+"""All that the rest of a program's runtime needs of its disk."""
+
+from __future__ import annotations
+
+from contextlib import AbstractContextManager, nullcontext
+from importlib.util import find_spec
+from typing import Any
+
+from roamcheck.nodes.runtime import Reader
+
+from . import files  # noqa: F401  # it adds `open` to the calls
+from .callers import is_called_by_program
+from .calls import CALLS
+from .redirection import Redirections
+from .tree import Detail, Disk, Inode
+
+DISK_READERS: dict[type, Reader] = {
+    Disk: Reader(Disk.compared, is_whole=True),
+    Inode: Reader(Inode.compared, is_whole=True),
+    Detail: Reader(Detail.compared, is_whole=True, is_value=True),
+}
+if find_spec("_sqlite3"):  # Python can be built without it
+    from .databases import DATABASE_READERS
+
+    DISK_READERS |= DATABASE_READERS
+
+REDIRECTIONS = Redirections(CALLS, is_called_by_program)
+
+
+def mounted(effects: Any) -> AbstractContextManager[None]:
+    """Return a context in which the running program's calls on files go to its own disk."""
+    return REDIRECTIONS if effects.definition.guards.has_disks else nullcontext()

@@ -1,0 +1,53 @@
+"""SQL's clock and random numbers, which SQLite would take from the real machine.
+
+A column with `DEFAULT CURRENT_TIMESTAMP` would otherwise differ each time that a step is run.
+"""
+
+from __future__ import annotations
+
+import os
+import sqlite3
+import time
+from contextlib import closing
+from datetime import UTC, datetime
+from functools import partial
+from typing import Any
+
+from roamcheck.programs.runtime.clock_readings import revealed
+
+from .redirection import copy_of
+
+CONNECT = copy_of(sqlite3.connect)
+# How many arguments come before the time. Without that one, it is now.
+DATE_FUNCTIONS = dict.fromkeys(("date", "time", "datetime", "julianday", "unixepoch"), 0)
+DATE_FUNCTIONS["strftime"] = 1
+KEYWORDS = {"current_date": "date", "current_time": "time", "current_timestamp": "datetime"}
+
+
+def date_function(name: str, *arguments: Any) -> Any:
+    values = [*arguments]
+    position = DATE_FUNCTIONS[name]
+    if len(values) == position or str(values[position]).lower() == "now":
+        now = datetime.fromtimestamp(revealed(time.time()), UTC)
+        values[position : position + 1] = [now.isoformat(timespec="milliseconds")]
+    with closing(CONNECT(":memory:")) as plain:
+        call = f"SELECT {name}({', '.join('?' * len(values))})"
+        return plain.execute(call, values).fetchone()[0]
+
+
+def random_bytes(size: int) -> bytes:
+    return os.urandom(max(size, 1))
+
+
+def random_integer() -> int:
+    return int.from_bytes(os.urandom(8), signed=True)
+
+
+def add_functions(connection: sqlite3.Connection) -> None:
+    create = partial(sqlite3.Connection.create_function, connection)
+    for name in DATE_FUNCTIONS:  # an index or a constraint may use these
+        create(name, -1, partial(date_function, name), deterministic=True)
+    for keyword, name in KEYWORDS.items():
+        create(keyword, 0, partial(date_function, name))
+    create("random", 0, random_integer)
+    create("randomblob", 1, random_bytes)

@@ -1,0 +1,303 @@
+"""The files of one program: the real ones, with its own changes laid over them.
+
+A name is looked up in the real folder only if the program has not used it yet, and a real file is
+read only when its data is needed. So a state has just what differs from the real file system.
+"""
+
+from __future__ import annotations
+
+import errno
+import os
+import stat
+import sys
+import weakref
+from collections.abc import Iterator
+from itertools import count
+from types import SimpleNamespace
+from typing import Any, NamedTuple, NoReturn
+
+from roamcheck.nodes.guards.barrier import find_caller
+from roamcheck.nodes.guards.outside import FIRST_VIRTUAL_DESCRIPTOR, OUTPUT_PATHS, is_real
+from roamcheck.programs.runtime.clock import ABSOLUTE, Clock
+from roamcheck.programs.runtime.obstacles import Obstacle
+from roamcheck.programs.runtime.refusals import RUNNING, stop
+
+from .redirection import copy_of
+
+REAL = SimpleNamespace(
+    open=copy_of(open),
+    **{name: copy_of(getattr(os, name)) for name in ("lstat", "listdir", "readlink", "getcwd")},
+)
+MAX_LINKS = 40  # in one path, as on Linux
+NEVER_LOST = "a crash of {} falls between steps, and loses no written data, even without fsync"
+
+
+class Detail:
+    """A number that keeps growing and that few programs read, such as the time of a write.
+
+    It is part of the state only together with the absolute time, which reading it asks for.
+    """
+
+    def __init__(self, clock: Clock, value: int) -> None:
+        self.clock = clock
+        self.value = value
+
+    def read(self) -> int:
+        self.clock.need_absolute()
+        return self.value
+
+    def compared(self) -> tuple[int, ...]:
+        return (self.value,) if self.clock.level >= ABSOLUTE else ()
+
+
+class Inode:
+    """A file, a folder or a symbolic link. `real` is the path of the real one that it began as."""
+
+    def __init__(self, mode: int, real: str | None = None) -> None:
+        self.mode = mode
+        self.real = real
+        self.data: bytes | None = None if real else b""  # None: that of the real one
+        self.modified: Detail | None = None  # likewise
+        self.links = 1
+        self.number = 0  # given when `st_ino` is first read
+
+    def read(self, offset: int = 0, length: int | None = None) -> bytes:
+        if self.data is not None:
+            return self.data[offset : None if length is None else offset + length]
+        if stat.S_ISLNK(self.mode):
+            return os.fsencode(REAL.readlink(self.real))
+        with REAL.open(self.real, "rb") as file:
+            file.seek(offset)
+            return bytes(file.read(length))
+
+    def size(self) -> int:
+        return int(REAL.lstat(self.real).st_size) if self.data is None else len(self.data)
+
+    def compared(self) -> tuple[object, ...]:
+        origin = self.real and portable(self.real)
+        return self.mode, origin, self.data, self.modified, self.links, self.number
+
+
+class Folder(Inode):
+    def __init__(self, mode: int, real: str | None = None) -> None:
+        super().__init__(mode, real)
+        self.data = b""
+        self.entries: dict[str, Inode | None] = {}  # None: the real entry is deleted
+        self.parent = self
+        self.name = ""
+
+    def get(self, name: str) -> Inode | None:
+        if name in self.entries:
+            return self.entries[name]
+        if name in (".", ".."):
+            return self if name == "." else self.parent
+        if (found := self.real_entry(name)) is not None:
+            self.put(name, found)
+        return found
+
+    def real_entry(self, name: str) -> Inode | None:
+        if self.real is None:
+            return None
+        path = f"{self.real.rstrip('/')}/{name}"
+        try:
+            mode = REAL.lstat(path).st_mode
+        except FileNotFoundError:
+            return None
+        return (Folder if stat.S_ISDIR(mode) else Inode)(mode, path)
+
+    def put(self, name: str, inode: Inode) -> None:
+        self.entries[name] = inode
+        if isinstance(inode, Folder):
+            inode.parent = self
+            inode.name = name
+
+    def remove(self, name: str) -> None:
+        if self.real_entry(name) is None:
+            del self.entries[name]
+        else:
+            self.entries[name] = None
+
+    def names(self) -> list[str]:
+        names = {*self.entries, *(REAL.listdir(self.real) if self.real else ())}
+        return sorted(name for name in names if self.entries.get(name, True))
+
+    def path(self) -> str:
+        return "/" if self.parent is self else os.path.join(self.parent.path(), self.name)
+
+    def changes(self, path: str = "") -> Iterator[tuple[str, Inode | None]]:
+        """Yield what differs from the real file system, here and below."""
+        if self.modified or self.real != (path or "/"):
+            yield path or "/", self
+        for name, inode in self.entries.items():
+            inner = f"{path}/{name}"
+            if isinstance(inode, Folder):
+                yield from inode.changes(inner)
+            elif inode is None or inode.modified or inode.real != inner:
+                yield inner, inode
+
+
+class OpenFile:
+    """What a descriptor and its duplicates refer to."""
+
+    def __init__(self, inode: Inode, flags: int) -> None:
+        self.inode = inode
+        self.flags = flags
+        self.position = 0
+        self.lock = 0  # of `flock`
+
+
+class Life:
+    """Stands for one copy of a program, from its start to its crash."""
+
+
+class Place(NamedTuple):
+    """Where a path leads. `inode` is None if the folder has no such name."""
+
+    folder: Folder
+    name: str
+    inode: Inode | None
+
+
+class Disk:
+    """The files of one program, and those that it has open."""
+
+    def __init__(self, clock: Clock) -> None:
+        self.clock = clock
+        self.root = self.working = Folder(stat.S_IFDIR | 0o755, "/")
+        self.life = Life()
+        self.descriptors: dict[int, OpenFile] = {}
+        # The connections to SQLite that hold a lock. They keep it if the program drops them.
+        self.transactions: list[Any] = []
+        self.cursors: weakref.WeakSet[Any] = weakref.WeakSet()  # those that have had rows
+        self.first_working = self.working = self.folder(REAL.getcwd())
+
+    def compared(self) -> tuple[object, ...]:
+        changes = {portable(path): inode for path, inode in self.root.changes()}
+        opened = tuple(sorted(self.descriptors.items()))
+        return self.life, self.working, opened, tuple(self.transactions), *sorted(changes.items())
+
+    def crash(self) -> None:
+        self.life = Life()
+        self.descriptors.clear()
+        self.working = self.first_working
+        self.transactions.clear()
+        self.cursors.clear()
+
+    def touch(self, *inodes: Inode) -> None:
+        """Note that the program changes these."""
+        self.clock.precision.assume(self.clock.name, NEVER_LOST)
+        for inode in inodes:
+            inode.modified = Detail(self.clock, self.clock.now)
+
+    def store(self, inode: Inode, data: bytes) -> None:
+        if not stat.S_ISCHR(inode.mode):
+            inode.data = data
+            self.touch(inode)
+
+    def number(self, inode: Inode) -> int:
+        if not inode.number:
+            opened = (each.inode for each in self.descriptors.values())
+            named = (each for _, each in self.root.changes() if each)
+            taken = {each.number for each in (*opened, *named)}
+            inode.number = next(number for number in count(1) if number not in taken)
+        return inode.number
+
+    # ---- paths -----------------------------------------------------------------------------------
+
+    def locate(self, path: Any, dir_fd: int | None = None, follow: bool = True) -> Place:
+        """Follow a path. Raises OSError unless all but its last name exist."""
+        text = os.fsdecode(path)
+        if "\0" in text:
+            raise ValueError("embedded null byte")
+        if not text:
+            fail(errno.ENOENT, path)
+        if text in OUTPUT_PATHS:
+            return Place(self.root, text, Inode(stat.S_IFCHR | 0o666))
+        inode: Inode | None = self.root
+        if text[0] != "/":
+            inode = self.working if dir_fd is None else self.opened(dir_fd).inode
+        names = names_in(text)
+        links = 0
+        while names:
+            if not isinstance(inode, Folder):
+                fail(errno.ENOENT if inode is None else errno.ENOTDIR, path)
+            folder, name = inode, names.pop()
+            inode = folder.get(name)
+            if inode and stat.S_ISLNK(inode.mode) and (names or follow or text[-1] == "/"):
+                if (links := links + 1) > MAX_LINKS:
+                    fail(errno.ELOOP, path)
+                target = os.fsdecode(inode.read())
+                names += names_in(target)
+                inode = self.root if target[0] == "/" else folder
+        if text[-1] == "/" and inode and not isinstance(inode, Folder):
+            fail(errno.ENOTDIR, path)
+        return Place(folder, name, inode)
+
+    def find(self, path: Any, dir_fd: int | None = None, follow: bool = True) -> Inode:
+        """Return what a path or a descriptor refers to. Raises OSError."""
+        if isinstance(path, int):
+            return self.opened(path).inode
+        return self.locate(path, dir_fd, follow).inode or fail(errno.ENOENT, path)
+
+    def folder(self, path: Any) -> Folder:
+        inode = self.find(path)
+        return inode if isinstance(inode, Folder) else fail(errno.ENOTDIR, path)
+
+    def create(self, place: Place, inode: Inode, path: Any) -> Inode:
+        if place.inode is not None:
+            fail(errno.EEXIST, path)
+        if not place.folder.links:
+            fail(errno.ENOENT, path)
+        place.folder.put(place.name, inode)
+        self.touch(place.folder, inode)
+        return inode
+
+    # ---- descriptors -----------------------------------------------------------------------------
+
+    def add_descriptor(self, opened: OpenFile) -> int:
+        numbers = count(FIRST_VIRTUAL_DESCRIPTOR)
+        descriptor = next(number for number in numbers if number not in self.descriptors)
+        self.descriptors[descriptor] = opened
+        return descriptor
+
+    def opened(self, descriptor: int) -> OpenFile:
+        if descriptor >= 0 and is_real(descriptor):
+            refuse_real(f"the real descriptor {descriptor}")
+        return self.descriptors.get(descriptor) or fail(errno.EBADF)
+
+
+def names_in(path: str) -> list[str]:
+    """Return the names of a path, the last one first."""
+    return [name for name in reversed(path.split("/")) if name] or ["."]
+
+
+def portable(path: str) -> str:
+    """Return a path that is the same in each checkout, since stored traces have its digest."""
+    return f"{path}/".removeprefix(f"{REAL.getcwd()}/")
+
+
+def fail(code: int, path: Any = None, other: Any = None) -> NoReturn:
+    if path is None:
+        raise OSError(code, os.strerror(code))
+    path, other = (os.fspath(p) if isinstance(p, os.PathLike) else p for p in (path, other))
+    raise OSError(code, os.strerror(code), path, None, other)
+
+
+def refuse_real(what: str) -> NoReturn:
+    place = find_caller(sys._getframe(1)).place
+    stop(Obstacle(f"uses {what} {place}, which is not on its own disk", harmless="open"))
+
+
+def running_disk() -> Disk | None:
+    """Return the disk of the program whose step is running, if it has used files."""
+    effects: Any = RUNNING.effects
+    return None if effects is None else effects.node._loop.disk  # type: ignore[no-any-return]
+
+
+def own_disk() -> Disk:
+    """Return the disk of the running program. One that uses no files has none in its state."""
+    effects: Any = RUNNING.effects
+    loop = effects.node._loop
+    if loop.disk is None:
+        loop.disk = Disk(loop.clock)
+    return loop.disk  # type: ignore[no-any-return]

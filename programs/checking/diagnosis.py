@@ -10,20 +10,36 @@ from __future__ import annotations
 import asyncio
 from collections import Counter
 from collections.abc import Iterator, Sequence
+from contextlib import suppress
+from itertools import product
 from logging import Logger
+from math import ceil, inf
+from random import Random
 from types import AsyncGeneratorType, CoroutineType
 from typing import Any, NamedTuple
 
+from roamcheck.checker.core.diagnosis.deadline import Deadline, OutOfTime
 from roamcheck.checker.core.diagnosis.growth import (
     GrownPart,
     RuntimeDiagnosis,
     is_rising,
     per_round,
 )
+from roamcheck.checker.core.live.executor import Unrepeatable
 from roamcheck.checker.core.live.structure import SINGLETONS, parts_of
-from roamcheck.programs.runtime.clock import Clock
-from roamcheck.programs.runtime.clock_readings import ClockReading
+from roamcheck.checker.core.networks.system import NetworkSystem
+from roamcheck.checker.core.traces.links import LinkSlots
+from roamcheck.checker.core.verdicts.diagnosis import GrowingCycle
+from roamcheck.model.interface import Model
+from roamcheck.model.network import ALL
+from roamcheck.nodes.errors import HandlerError, RoamcheckError
+from roamcheck.nodes.objects.freezing import freeze
+from roamcheck.nodes.objects.references import References
+from roamcheck.programs.runtime.clock import ABSOLUTE, Clock
+from roamcheck.programs.runtime.clock_readings import SECOND, ClockReading
+from roamcheck.programs.runtime.discarded import COPIES
 
+from .long_runs import LongRun
 from .structure import program_shape
 
 MAX_OBJECTS = 50_000
@@ -35,18 +51,18 @@ INNER_PACKAGES = (
     "roamcheck.nodes",
     "roamcheck.programs",
 )
+# The rounds after which a run is measured. They are uneven, so that a counter that wraps around is
+# seen to fall. The last three are evenly spaced, for `per_round`.
+SAMPLED_ROUNDS = (8, 19, 32, 45, 64, 96, 128)
+MIN_SAMPLES = 3  # a run in which nothing has risen by then is given up
+ROUNDS_TO_ALLOW = 3  # by a proposed `clock_limit`
 HISTORY_ADVICE = (
-    "It is compared by history while it holds a {kind}, whose state cannot be read, so no cycle"
-    " closes. Make the program end, stop long timers with `horizon`, or use the library without"
-    " its C extension."
+    "It is compared by history while {holder} holds a {kind}, whose state cannot be read, so no"
+    " cycle closes."
 )
 CLOCK_ADVICE = (
-    "The program has turned a clock reading into a plain number, so the absolute time is part of"
-    " its state. Compute with differences of readings, or stop long timers with `horizon`."
-)
-VALUE_ADVICE = (
-    "Make the program end, or stop long timers with `horizon`. If nothing depends on the value,"
-    " remove it{ignoring}."
+    "The program has turned a clock reading into a plain number{place}, so the absolute time is"
+    " part of its state."
 )
 
 
@@ -66,59 +82,218 @@ class ProgramDiagnosis(RuntimeDiagnosis):
     timer_advice = ("set patient = True in its program",)
 
     def grown(self, name: str, snapshots: Sequence[Any], rounds: int) -> GrownPart | None:
-        return grown_in_program(name, snapshots, rounds)
+        samples = [totals(snapshot.restore()) for snapshot in snapshots]
+        last = snapshots[-1]
+        cause = cause_in(last.restore(), last.variants[0].definition.references, samples, rounds)
+        if cause is None:
+            return None
+        advice = "Make the program end, or set clock_limit or dormant_timers in it."
+        return GrownPart(cause.part, cause.adds, advice=f"{cause.reason} {advice}".lstrip())
+
+    def quick_cycle(
+        self, system: NetworkSystem, deadline: Deadline, counts_queues: bool
+    ) -> GrowingCycle | None:
+        builder = system.builder()
+        counts_queues &= system.network.capacity == ALL
+        nodes = [*next(iter(system.network.initial_nodes()))]
+
+        def try_runs(model: Model) -> GrowingCycle | None:
+            for is_hasty, leader in product((False, True), nodes):
+                # An exception ends only this run. To report it is up to the search.
+                with COPIES.uncollected(), suppress(HandlerError, Unrepeatable):
+                    run = LongRun(builder.executor(Random(0)), leader, is_hasty)
+                    if leader in run.slots and (
+                        found := growing_cycle(run, deadline, counts_queues)
+                    ):
+                        return found
+            return None
+
+        try:
+            return builder.with_model(try_runs)
+        except OutOfTime:
+            raise
+        except (RoamcheckError, MemoryError):  # in states that the search may never reach
+            return None
 
     def may_overlap(self, snapshot: Any) -> bool:
         return bool(snapshot.restore().overlaps)
 
 
-def grown_in_program(node: str, snapshots: Sequence[Any], rounds: int) -> GrownPart | None:
-    """Return what grew over three states of a program, which are `rounds` apart."""
-    samples = [totals(snapshot.restore()) for snapshot in snapshots]
+class Cause(NamedTuple):
+    """Why the states of a program do not repeat."""
+
+    part: str
+    adds: str | None = None  # in each round
+    reason: str = ""  # a sentence, if the part does not speak for itself
+    ignorable: tuple[str, ...] = ()  # attributes without which they would repeat
+
+
+def growing_cycle(run: LongRun, deadline: Deadline, counts_queues: bool) -> GrowingCycle | None:
+    """Return what grows throughout a run, and the lines that would bound it."""
+    samples: dict[str, list[Counter[Place]]] = {name: [] for name in run.slots}
+    labels = tuple(spec.name for spec in run.executor.model.layout.slots)
+    links = LinkSlots(labels, tuple(run.slots))
+    queues = [slot for lane in links.lanes for slot in lane]
+    lengths = []
+    references = run.state[run.slots[run.leader]].node.live.definition.references
+    for number, rounds in enumerate(SAMPLED_ROUNDS, 1):
+        if not run.advance(rounds, deadline):
+            return None
+        if run.fired and all(run.clock(name).end < inf for name, _ in run.fired):
+            return None  # `clock_limit` will end it
+        for name, history in samples.items():
+            history.append(totals(run.program(name)) if name in run.active else Counter())
+        lengths.append(sum(len(run.state[slot]) for slot in queues))
+        if number not in (MIN_SAMPLES, len(SAMPLED_ROUNDS)):
+            continue
+        spacing = SAMPLED_ROUNDS[-1] - SAMPLED_ROUNDS[-2]
+        causes = {
+            name: cause_in(run.program(name), references, samples[name], spacing)
+            for name in sorted(run.active, key=lambda name: (name != run.leader, name))
+        }
+        holder, cause = next((item for item in causes.items() if item[1]), (run.leader, None))
+        if cause is None and counts_queues and is_rising(lengths):
+            cause = Cause("number of messages in flight")
+        if cause is None:
+            return None
+    assert cause is not None
+    return cycle_in_words(run, holder, cause, has_pile_up=is_rising(lengths))
+
+
+def cycle_in_words(run: LongRun, holder: str, cause: Cause, has_pile_up: bool) -> GrowingCycle:
+    steps = [
+        f"{name}: the {timer.duration / SECOND:g} s timer from {place} fires"
+        for (name, place), timer in run.fired.items()
+    ]
+    steps += [f"{receiver} receives from {sender}" for sender, receiver in run.deliveries]
+    fixes = [*bounding_lines(run)]
+    if cause.ignorable:
+        names = tuple_text([*type(run.program(holder)).ignore, *cause.ignorable])
+        fixes.append((holder, f"ignore = {names}  # only if nothing depends on it"))
+    if run.is_hasty and has_pile_up and not run.program(run.leader).patient:
+        fixes.insert(0, (run.leader, "patient = True"))
+    classes = [type(run.program(name)).__name__ for name, _ in fixes]
+    lines = [line for _, line in fixes]
+    if len({*classes}) > 1:
+        advice = "To end the search, add one of these lines to each class:"
+        lines = sorted(f"{kind}: {line}" for kind, line in zip(classes, lines, strict=True))
+    elif fixes:
+        advice = f"To end the search, add one of these lines to class {classes[0]}:"
+    else:
+        advice = "Make the program end, or add a constraint=, which gives a bounded verdict."
+    return GrowingCycle(
+        part=cause.part,
+        adds=cause.adds if run.fired else None,
+        steps=tuple(steps),
+        rounds=run.rounds,
+        is_endless=False,
+        advice=f"{cause.reason} {advice}".lstrip(),
+        fixes=tuple(lines),
+    )
+
+
+def bounding_lines(run: LongRun) -> Iterator[tuple[str, str]]:
+    """Yield each setting that would stop the timers of a run, after the name of its program."""
+    for name in dict.fromkeys(name for name, _ in run.fired if run.clock(name).end == inf):
+        timers = [timer for (node, _), timer in run.fired.items() if node == name]
+        functions = [*map(run.looping_function, timers)]
+        if all(functions):
+            names = {*run.program(name).dormant_timers, *filter(None, functions)}
+            yield name, f"dormant_timers = {tuple_text(sorted(names))}"
+        seconds = ROUNDS_TO_ALLOW * max(timer.duration for timer in timers) / SECOND
+        yield name, f"clock_limit = {ceil(seconds) if seconds > 0.1 else seconds:g}"
+    if not run.fired and run.program(run.leader).tick:
+        yield run.leader, f"clock_limit = {ROUNDS_TO_ALLOW * run.program(run.leader).tick:g}"
+
+
+def tuple_text(names: Sequence[str]) -> str:
+    items = ", ".join(f'"{name}"' for name in names)
+    return f"({items},)" if len(names) == 1 else f"({items})"
+
+
+def cause_in(
+    program: Any, references: References, samples: Sequence[Counter[Place]], spacing: int
+) -> Cause | None:
+    """Return what grew in a program. The last three samples are `spacing` rounds apart."""
+    node = program._loop.clock.name
     histories = {place: [sample[place] for sample in samples] for place in samples[-1]}
-    rising = [place for place, history in histories.items() if is_rising(history)]
-    if rising:
-        place = min(rising)
-        step = per_round(histories[place], rounds)
-        adds = None if step is None or place is CLOCK else f"{step:,g}"
-        return GrownPart(place.name.format(node), adds, advice=advice_on(place))
-    kinds = [snapshot.variants[0].unreadable for snapshot in snapshots]
-    if all(kinds):
-        advice = HISTORY_ADVICE.format(kind=kinds[-1].replace(":", "."))
-        return GrownPart(f"history of inputs of {node}", advice=advice)
-    return None
+    rising = [place for place, history in histories.items() if keeps_rising(history)]
+    unreadable = unreadable_cause(program, references)
+    own = [place for place in rising if not place.is_inner]
+    if not rising or (unreadable and not own):
+        return unreadable
+    place = min(rising, key=lambda place: (place.is_inner, place is CLOCK, place))
+    step = per_round(histories[place][-3:], spacing)
+    adds = None if step is None or place is CLOCK else f"{step:,g}"
+    reason = ""
+    if CLOCK in rising:
+        line = program._loop.clock.precision.reasons.get(node)
+        reason = CLOCK_ADVICE.format(place=f" at {line}" if line else "")
+    attributes = dict.fromkeys(place.attribute for place in own)
+    may_ignore = all(attributes) and not unreadable
+    return Cause(place.name.format(node), adds, reason, tuple(attributes) if may_ignore else ())
 
 
-def advice_on(place: Place) -> str:
-    if place is CLOCK:
-        return CLOCK_ADVICE
-    if place is TASKS:
-        return "Let the tasks end, or limit how many are created."
-    may_ignore = place.attribute and not place.is_inner
-    ignoring = f" or add {place.attribute!r} to `ignore`" if may_ignore else ""
-    return VALUE_ADVICE.format(ignoring=ignoring)
+def keeps_rising(history: Sequence[float]) -> bool:
+    """A counter may skip rounds, but it never falls, and it rises to the end."""
+    return history == sorted(history) and is_rising(history[-3:])
+
+
+def unreadable_cause(program: Any, references: References) -> Cause | None:
+    def first_unreadable(*more: str) -> str:
+        ignore = (*type(program).ignore, *more)
+        return freeze(program, references, ignore=ignore, lenient=True).unreadable
+
+    if not (kind := first_unreadable()):
+        return None
+    node = program._loop.clock.name
+    places: list[Place] = []
+    attributes: list[str] = []
+    left = kind
+    while left:
+        name = left.rpartition(":")[2]
+        holders = (p for p, value in placed_values(program) if type(value).__qualname__ == name)
+        found = [*dict.fromkeys(place for place in holders if place not in places)]
+        places += found
+        if not found or not all(place.attribute and not place.is_inner for place in found):
+            break
+        attributes += [place.attribute for place in found]
+        left = first_unreadable(*attributes)
+    holder = f"the {places[0].name.format(node)}" if places else "it"
+    reason = HISTORY_ADVICE.format(holder=holder, kind=kind.replace(":", "."))
+    ignorable = () if left else tuple(dict.fromkeys(attributes))
+    return Cause(f"history of inputs of {node}", None, reason, ignorable)
 
 
 def totals(program: Any) -> Counter[Place]:
     """Return the sum of the numbers and lengths at each place."""
     sums: Counter[Place] = Counter()
-    queue = [(TASKS, program)]  # the root's place gets nothing
-    seen: set[int] = set()
-    for place, value in queue:  # the queue grows during the loop
+    for place, value in placed_values(program):
         if type(value) in (int, float):
             sums[place] += abs(value)
         elif type(value) in (str, bytes, bytearray):
             sums[place] += len(value)
+        elif isinstance(value, asyncio.Task):
+            sums[TASKS] += not value.done()
+        elif isinstance(value, Clock):
+            sums[CLOCK] += value.now if value.level >= ABSOLUTE else 0
+        elif items := items_of(value):
+            sums[place] += len(items)
+    return sums
+
+
+def placed_values(program: Any) -> Iterator[tuple[Place, Any]]:
+    """Yield each number and string of a program, and each object once."""
+    queue = [(TASKS, program)]  # the root's place gets nothing
+    seen: set[int] = set()
+    for place, value in queue:  # the queue grows during the loop
+        if type(value) in (int, float, str, bytes, bytearray):
+            yield place, value
         elif id(value) not in seen and len(seen) < MAX_OBJECTS and not is_leaf(value):
             seen.add(id(value))
-            if isinstance(value, asyncio.Task):
-                sums[TASKS] += not value.done()
-            items = items_of(value)
-            if items:
-                sums[place] += len(items)
-            queue += [(place, item) for item in items]
+            yield place, value
+            queue += [(place, item) for item in items_of(value)]
             queue += placed_parts(value, place, program)
-    return sums
 
 
 def is_leaf(value: object) -> bool:
@@ -148,7 +323,7 @@ def placed_parts(value: Any, outer: Place, program: Any) -> Iterator[tuple[Place
         module = frame.f_globals.get("__name__", "")
     for name, part in parts.items():
         if isinstance(value, Clock):
-            yield CLOCK, part
+            yield Place(True, "timers of {}"), part
         elif name == "cell_contents":
             yield Place(False, "variable of a closure in {}"), part
         elif not name.isidentifier():  # such as what a coroutine awaits

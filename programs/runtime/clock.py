@@ -53,6 +53,7 @@ class Timer(NamedTuple):
     # For a warning only. Without ticks, the time that passes between two eras is not explored.
     era: int
     place: str
+    duration: int
     functions: tuple[str, ...]  # that were running when it was set, the innermost first
     is_on_time: bool  # as the clock was then
 
@@ -257,9 +258,17 @@ class Clock:
         if deadline == math.inf or deadline - self.now > self.horizon:
             self.distant.append(handle)
         else:
-            place = place_of(sys._getframe(1))
-            timer = Timer(int(deadline), handle, self.era, place, functions, self.is_on_time)
-            self.pending.append(timer)
+            self.pending.append(
+                Timer(
+                    deadline=int(deadline),
+                    handle=handle,
+                    era=self.era,
+                    place=place_of(sys._getframe(1)),
+                    duration=int(deadline) - self.now,
+                    functions=functions,
+                    is_on_time=self.is_on_time,
+                )
+            )
 
     def next_timer(self) -> Timer | None:
         return min(self.pending, key=lambda timer: timer.deadline, default=None)

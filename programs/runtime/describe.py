@@ -68,7 +68,7 @@ def note_timer(handle: asyncio.TimerHandle) -> None:
         # Only a timer that waits can fire in a later step.
         if clock.pending and (timer := clock.pending[-1]).handle is handle:
             place = place_in(running_frames(sys._getframe()))
-            witness.timers.append((timer, Timer((timer.deadline - clock.now) / SECOND, place)))
+            witness.timers.append((timer, Timer(timer.duration / SECOND, place)))
 
 
 class Witness:

@@ -100,14 +100,17 @@ def running_frames(innermost: FrameType | None) -> list[FrameType]:
     return frames[::-1]
 
 
+def function_name(frame: FrameType) -> str:
+    return f"{module_of(frame)}.{frame.f_code.co_qualname}".replace(".<locals>", "")
+
+
 def running_functions(frame: FrameType | None) -> tuple[str, ...]:
     """Return the dotted names of the running task's or callback's functions, innermost first."""
     names = []
     # An eager task begins inside its creator's call, but is no part of it.
-    while frame is not None and (function := frame.f_code.co_qualname) not in ENTRANCES:
-        module = module_of(frame)
-        if not module.startswith(RUNTIME_MODULES):
-            names.append(f"{module}.{function}".replace(".<locals>", ""))
+    while frame is not None and frame.f_code.co_qualname not in ENTRANCES:
+        if not module_of(frame).startswith(RUNTIME_MODULES):
+            names.append(function_name(frame))
         frame = frame.f_back
     return tuple(names)
 

@@ -1,12 +1,15 @@
 """Why the search of a program does not end, in the program's own terms."""
 
 import asyncio
+import itertools
 import time
 import zlib
 
 import pytest
 
 from roamcheck import Network, Program, check
+from roamcheck.checker.core.diagnosis import run
+from roamcheck.checker.core.search import reference
 
 pytestmark = pytest.mark.integration
 
@@ -74,21 +77,71 @@ def diagnosis_of(**nodes):
 @pytest.mark.parametrize(
     ("program", "part", "adds", "advice"),
     [
-        (InAttribute, "attribute count of a", "2", "add 'count' to `ignore`"),
-        (InVariable, "variable attempts of main() in a", "1", "Make the program end"),
-        (InLibrary, "attribute _sequence of Session in a", "1", "add '_sequence' to `ignore`"),
-        (Unreadable, "history of inputs of a", None, "zlib.Compress"),
+        (InAttribute, "attribute count of a", "2", 'ignore = ("count",)'),
+        (InVariable, "variable attempts of main() in a", "1", '.InVariable.main",)'),
+        (InLibrary, "attribute _sequence of Session in a", "1", 'ignore = ("_sequence",)'),
+        (Unreadable, "history of inputs of a", None, 'ignore = ("compressor",)'),
         (Absolute, "clock of a", None, "absolute time"),
     ],
 )
 def test_the_growing_part_is_named(program, part, adds, advice):
     cycle = diagnosis_of(a=program()).cycle
     assert (cycle.part, cycle.adds) == (part, adds)
-    assert advice in cycle.advice
+    assert advice in "\n".join(cycle.lines(""))
 
 
 def test_the_advice_to_ignore_ends_the_search():
     assert diagnosis_of(a=Ignoring()) is None
+
+
+class ThroughHelper(InVariable):
+    async def main(self):
+        for self.rounds in itertools.count():
+            print("beat")
+            await self.nap()
+
+    async def nap(self):
+        await asyncio.sleep(1)
+
+
+def test_each_proposed_bound_ends_the_search():
+    dormant, limit, _ = diagnosis_of(a=ThroughHelper()).cycle.fixes
+    assert dormant.endswith('.ThroughHelper.main",)')
+    for line in (dormant, limit):
+        body = {}
+        exec(line, {}, body)
+        assert diagnosis_of(a=type("Bounded", (ThroughHelper,), body)()) is None
+
+
+class Wrapping(InAttribute):
+    def beat(self):
+        self.count = (self.count + 1) % 50
+
+
+class Limited(InAttribute):
+    clock_limit = 1_000
+
+
+class Misspelt(ThroughHelper):
+    dormant_timers = ("mian",)
+
+
+@pytest.mark.parametrize(
+    ("program", "texts"),
+    [
+        (Misspelt, ["attribute rounds of a", "clock_limit = 3", "'mian' in dormant_timers"]),
+        (Wrapping, []),
+        (Limited, []),
+    ],
+)
+def test_only_an_endless_search_gets_an_early_note(program, texts, monkeypatch, caplog, capsys):
+    monkeypatch.setattr(run, "SECONDS_BEFORE_QUICK_NOTE", -1)
+    monkeypatch.setattr(reference, "PROGRESS_INTERVAL", 0)
+    monkeypatch.setattr(run.Diagnostician, "explained", lambda self, result: result)
+    check(Network({"a": program()}), max_states=10)
+    assert len(caplog.records) == bool(texts)
+    assert all(text in caplog.text for text in texts)
+    assert not capsys.readouterr().out
 
 
 class Listener(Program):

@@ -11,13 +11,14 @@ from roamcheck.checker.core.networks.system import NetworkSystem
 from roamcheck.checker.core.results.replay import build_trace
 from roamcheck.checker.core.traces.widened import ImpossibleTiming
 from roamcheck.checker.core.verdicts.conflict import Conflict
-from roamcheck.checker.core.verdicts.diagnosis import Diagnosis
+from roamcheck.checker.core.verdicts.diagnosis import Diagnosis, GrowingCycle
 from roamcheck.model.interface import Model
 from roamcheck.model.network import network_runtime
 from roamcheck.nodes.errors import RoamcheckError
 
 from .cycles import Budget, CycleSearch
 from .deadline import Deadline, OutOfTime
+from .growth import RuntimeDiagnosis
 from .sizes import CountingBuilder, count_states, factors
 
 if TYPE_CHECKING:
@@ -43,10 +44,13 @@ def diagnose(
         max_effort = min(max_effort, OPAQUE_EFFORT)
     effort = min(max(EFFORT_PER_STATE * searched, MIN_EFFORT), max_effort)
     deadline = Deadline(seconds)
-    budget = Budget(max(effort // 2, MIN_SAMPLE_STEPS), deadline)
     # Merging dict orders is sound only once it is verified, so the sample runs do without.
     exact = replace(system, merges_dicts=False)
     try:
+        # Of a queue, the sample runs can prove that it grows forever.
+        if (cycle := quick_cycle(system, deadline, counts_queues=False)) is not None:
+            return Diagnosis(cycle)
+        budget = Budget(max(effort // 2, MIN_SAMPLE_STEPS), deadline)
         cycle, runs = exact.with_model(
             lambda model: CycleSearch(model, system.network, budget).run()
         )
@@ -64,6 +68,13 @@ def diagnose(
         raise
     except (RoamcheckError, MemoryError):  # in states that the search may never have reached
         return Diagnosis()
+
+
+def quick_cycle(
+    system: NetworkSystem, deadline: Deadline, counts_queues: bool
+) -> GrowingCycle | None:
+    diagnosis = network_runtime(system.network).subclass(RuntimeDiagnosis)()
+    return diagnosis.quick_cycle(system, deadline, counts_queues)
 
 
 def impossible_growth(system: BuildableNetwork) -> Conflict | None:

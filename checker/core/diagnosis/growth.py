@@ -5,9 +5,15 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass
 from itertools import pairwise
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from roamcheck.model.interface import Slot
+
+if TYPE_CHECKING:
+    from roamcheck.checker.core.networks.system import NetworkSystem
+    from roamcheck.checker.core.verdicts.diagnosis import GrowingCycle
+
+    from .deadline import Deadline
 
 
 @dataclass(frozen=True, slots=True)
@@ -25,6 +31,12 @@ class RuntimeDiagnosis:
 
     def grown(self, name: str, snapshots: Sequence[Any], rounds: int) -> GrownPart | None:
         """Return what grew over three states of an opaque node, which are `rounds` apart."""
+        return None
+
+    def quick_cycle(
+        self, system: NetworkSystem, deadline: Deadline, counts_queues: bool
+    ) -> GrowingCycle | None:
+        """Return a growing cycle, if there is a faster way to find one than `cycles.py`."""
         return None
 
     def may_overlap(self, snapshot: Any) -> bool:

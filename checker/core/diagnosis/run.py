@@ -9,6 +9,7 @@ from math import inf
 from time import monotonic, process_time
 from typing import TYPE_CHECKING
 
+from roamcheck.checker.core.networks.builder import NetworkBuilder
 from roamcheck.checker.core.networks.system import NetworkSystem
 from roamcheck.checker.core.results.result import Result
 from roamcheck.checker.core.support.options import EngineOptions
@@ -17,18 +18,22 @@ from roamcheck.checker.core.support.text import escape_controls, wrap_words
 from roamcheck.checker.core.system.system import ModelBuilder
 from roamcheck.checker.core.verdicts.exit_code import ExitCode
 from roamcheck.checker.core.verdicts.verdict import Progress
+from roamcheck.model.network import network_runtime
 from roamcheck.nodes.records import record
 
-from .deadline import OutOfTime
+from .deadline import Deadline, OutOfTime
 
 if TYPE_CHECKING:
-    pass
+    from roamcheck.checker.core.verdicts.diagnosis import Diagnosis
 
 LOG = logging.getLogger("roamcheck")
 SECONDS_BEFORE_NOTE = 10
 # The search may yet finish, so its diagnosis gets only this share of the CPU time used so far.
 NOTE_SHARE = 0.08
 RETRY_GROWTH = 3  # if that is too short, it is repeated once the CPU time has grown by this factor
+# Programs are often endless, and searched slowly. So they get a quick diagnosis much sooner.
+SECONDS_BEFORE_QUICK_NOTE = 3
+QUICK_NOTE_SECONDS = 4  # of CPU time, at most
 NOTE_WIDTH = 80
 UNFINISHED = "the search did not finish"
 NOTE_EFFORT = 4_000  # states in one count; few, because the search may yet finish
@@ -47,7 +52,41 @@ class Diagnostician:
         """Return a progress callback that also logs the diagnosis if the search takes long."""
         if not isinstance(self.builder.system, NetworkSystem):
             return observe
-        return with_note(observe, self.outlook(), self.note)
+        usual = with_note(observe, self.outlook(), self.note)
+        if not network_runtime(self.builder.system.network).has_event_loop:
+            return usual
+        due = monotonic() + SECONDS_BEFORE_QUICK_NOTE
+        following: Callable[[Progress], None] | None = usual
+
+        def callback(progress: Progress) -> None:
+            nonlocal due, following
+            if monotonic() > due:
+                due = inf
+                if (note := self.quick_note()) is not None:
+                    LOG.warning("note: still searching: %s", note)
+                    following = observe
+            if following is not None:
+                following(progress)
+
+        return callback
+
+    def quick_note(self) -> str | None:
+        """Return why the search may never end, or None if it may be merely large."""
+        from roamcheck.checker.core.verdicts.diagnosis import Diagnosis
+
+        from .explain import quick_cycle
+
+        system = self.builder.system
+        assert isinstance(system, NetworkSystem)
+        try:
+            cycle = quick_cycle(system, Deadline(QUICK_NOTE_SECONDS), counts_queues=True)
+        except OutOfTime:
+            return None
+        if cycle is None:
+            return None
+        assert isinstance(self.builder, NetworkBuilder)
+        assert self.builder.class_nodes is not None
+        return self.note_text(Diagnosis(cycle), *self.builder.class_nodes.idle_settings())
 
     def outlook(self) -> str:
         limit = self.state_limit()
@@ -62,10 +101,13 @@ class Diagnostician:
         # No limit is in the way, so the time goes elsewhere, such as into starting Spark's jobs.
         if total is not None and total <= (self.options.max_states or inf):
             return f"the model has {total:,} state{'s' * (total != 1)} in all"
+        return self.note_text(diagnosis)
+
+    def note_text(self, diagnosis: Diagnosis, *warnings: str) -> str:
         if self.state_limit() is None:
             diagnosis = replace(diagnosis, limit="max_memory")
         lines = [self.outlook()]
-        for line in map(escape_controls, diagnosis.lines(is_running=True)):
+        for line in map(escape_controls, [*diagnosis.lines(is_running=True), *warnings]):
             lines += wrap_words(f"  {line}", NOTE_WIDTH, " " * (8 if line[0] == " " else 2))
         return "\n".join(lines)
 

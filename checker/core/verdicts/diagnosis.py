@@ -18,6 +18,10 @@ class GrowingCycle:
     rounds: int  # how often it was repeated
     is_endless: bool  # proved: each round leaves all else as it was, so another can follow
     advice: str
+    fixes: tuple[str, ...] = ()  # lines of code to choose from, to which the advice leads up
+
+    def to_json(self) -> dict[str, Any]:
+        return asdict(self) | {"steps": [*self.steps], "fixes": [*self.fixes]}
 
     def lines(self, option: str) -> list[str]:
         if self.is_endless:
@@ -28,12 +32,13 @@ class GrowingCycle:
         steps = [*self.steps[:MAX_STEPS_SHOWN]]
         if hidden := len(self.steps) - len(steps):
             steps.append(f"and {hidden} more")
-        advice = self.advice
-        if not self.is_endless:
-            advice += f" If it has a higher bound already, lower that or raise {option}."
-        else:
-            advice += f" Raising {option} cannot end the search."
-        return [claim, f"Each round of this cycle {effect}:", *(f"    {s}" for s in steps), advice]
+        cycle = [claim, f"Each round of this cycle {effect}:", *(f"    {s}" for s in steps)]
+        if self.fixes:
+            return [*cycle, self.advice, *(f"    {fix}" for fix in self.fixes)]
+        if self.is_endless:
+            return [*cycle, f"{self.advice} Raising {option} cannot end the search."]
+        higher = f"If it has a higher bound already, lower that or raise {option}."
+        return [*cycle, f"{self.advice} {higher}"]
 
 
 @dataclass(frozen=True, slots=True)
@@ -116,7 +121,7 @@ class Diagnosis:
         return {
             "kind": self.kind,
             "states": self.states,
-            "cycle": self.cycle and asdict(self.cycle) | {"steps": [*self.cycle.steps]},
+            "cycle": self.cycle and self.cycle.to_json(),
             "factors": [*map(asdict, self.factors)],
             "text": "\n".join(self.lines()),
         }

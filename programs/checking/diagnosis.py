@@ -8,6 +8,7 @@ variable of a function.
 from __future__ import annotations
 
 import asyncio
+import re
 from collections import Counter
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
@@ -43,6 +44,7 @@ from .long_runs import LongRun
 from .structure import program_shape
 
 MAX_OBJECTS = 50_000
+MODEL_MODULE = re.compile(r"^<[^>]*>\.")  # in the label of a global, whose user knows no such name
 INNER_PACKAGES = (
     "asyncio",
     "_asyncio",
@@ -61,7 +63,7 @@ HISTORY_ADVICE = (
     " cycle closes."
 )
 CLOCK_ADVICE = (
-    "The program has turned a clock reading into a plain number{place}, so the absolute time is"
+    "The program has turned a clock reading into a plain number, so the absolute time is"
     " part of its state."
 )
 
@@ -225,13 +227,12 @@ def cause_in(
     place = min(rising, key=lambda place: (place.is_inner, place is CLOCK, place))
     step = per_round(histories[place][-3:], spacing)
     adds = None if step is None or place is CLOCK else f"{step:,g}"
-    reason = ""
-    if CLOCK in rising:
-        line = program._loop.clock.precision.reasons.get(node)
-        reason = CLOCK_ADVICE.format(place=f" at {line}" if line else "")
+    reason = CLOCK_ADVICE if CLOCK in rising else ""
     attributes = dict.fromkeys(place.attribute for place in own)
     may_ignore = all(attributes) and not unreadable
-    return Cause(place.name.format(node), adds, reason, tuple(attributes) if may_ignore else ())
+    return Cause(
+        place.name.replace("{}", node), adds, reason, tuple(attributes) if may_ignore else ()
+    )
 
 
 def keeps_rising(history: Sequence[float]) -> bool:
@@ -259,7 +260,7 @@ def unreadable_cause(program: Any, references: References) -> Cause | None:
             break
         attributes += [place.attribute for place in found]
         left = first_unreadable(*attributes)
-    holder = f"the {places[0].name.format(node)}" if places else "it"
+    holder = "the " + places[0].name.replace("{}", node) if places else "it"
     reason = HISTORY_ADVICE.format(holder=holder, kind=kind.replace(":", "."))
     ignorable = () if left else tuple(dict.fromkeys(attributes))
     return Cause(f"history of inputs of {node}", None, reason, ignorable)
@@ -324,6 +325,9 @@ def placed_parts(value: Any, outer: Place, program: Any) -> Iterator[tuple[Place
     for name, part in parts.items():
         if isinstance(value, Clock):
             yield Place(True, "timers of {}"), part
+        elif name == "globals" and value is program._loop:
+            for label, each in part.items():
+                yield Place(False, f"global {MODEL_MODULE.sub('', label)} of {{}}"), each
         elif name == "cell_contents":
             yield Place(False, "variable of a closure in {}"), part
         elif not name.isidentifier():  # such as what a coroutine awaits

@@ -38,11 +38,8 @@ class LongRun:
         self.leader = leader
         self.is_hasty = is_hasty
         self.state: Any = executor.start()
-        self.slots = {
-            name: slot
-            for name, slot in executor.layout.slot.items()
-            if name in executor.layout.nodes and slot_runtime(self.state[slot]).has_event_loop
-        }
+        slots = {name: executor.layout.slot[name] for name in executor.layout.nodes}
+        self.slots = {n: i for n, i in slots.items() if slot_runtime(self.state[i]).has_event_loop}
         self.rounds = 0
         self.turns = count(1)
         self.last_turn: dict[int, int] = {}  # by step

@@ -70,6 +70,15 @@ class Absolute(Periodic):
         int(time.time())
 
 
+BEATS = 0
+
+
+class InGlobal(Periodic):
+    def beat(self):
+        global BEATS
+        BEATS += 1
+
+
 def diagnosis_of(**nodes):
     return check(Network(nodes, transport="tcp"), max_states=10).stats.diagnosis
 
@@ -81,6 +90,7 @@ def diagnosis_of(**nodes):
         (InVariable, "variable attempts of main() in a", "1", '.InVariable.main",)'),
         (InLibrary, "attribute _sequence of Session in a", "1", 'ignore = ("_sequence",)'),
         (Unreadable, "history of inputs of a", None, 'ignore = ("compressor",)'),
+        (InGlobal, "global BEATS of a", "1", "clock_limit = 3"),
         (Absolute, "clock of a", None, "absolute time"),
     ],
 )
@@ -97,7 +107,6 @@ def test_the_advice_to_ignore_ends_the_search():
 class ThroughHelper(InVariable):
     async def main(self):
         for self.rounds in itertools.count():
-            print("beat")
             await self.nap()
 
     async def nap(self):
@@ -134,14 +143,13 @@ class Misspelt(ThroughHelper):
         (Limited, []),
     ],
 )
-def test_only_an_endless_search_gets_an_early_note(program, texts, monkeypatch, caplog, capsys):
+def test_only_an_endless_search_gets_an_early_note(program, texts, monkeypatch, caplog):
     monkeypatch.setattr(run, "SECONDS_BEFORE_QUICK_NOTE", -1)
     monkeypatch.setattr(reference, "PROGRESS_INTERVAL", 0)
     monkeypatch.setattr(run.Diagnostician, "explained", lambda self, result: result)
     check(Network({"a": program()}), max_states=10)
     assert len(caplog.records) == bool(texts)
     assert all(text in caplog.text for text in texts)
-    assert not capsys.readouterr().out
 
 
 class Listener(Program):

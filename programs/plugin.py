@@ -15,10 +15,10 @@ from .runtime.discarded import COPIES
 from .runtime.environment import ENVIRONMENT
 from .runtime.hashes import ORDERED_FUNCTIONS, ConstantHashes
 from .runtime.jobs import ANYIO_STUBS, EXECUTOR_STUBS
-from .runtime.outline import outline
 from .runtime.readers import READERS
 from .runtime.refusals import REFUSED_FUNCTIONS
 from .runtime.time_functions import TIME_STUBS
+from .wording.outline import outline
 
 T = TypeVar("T")
 # A program's state names the classes of its loop and sockets, with their modules. So these names

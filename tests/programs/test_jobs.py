@@ -136,6 +136,7 @@ await asyncio.sleep(0)
     "second dial": (DIALS.format([2, 1], None), ["hi"]),
     "dial with a timeout": (DIALS.format([1], 5), ["hi", "TimeoutError"]),
 }
+ALWAYS_RUN = ("own pool", "cancelled", "calls the loop", "lookup", "second dial")
 
 
 def checked(folder, body, results, patient=False, options=""):
@@ -146,7 +147,9 @@ def checked(folder, body, results, patient=False, options=""):
 
 
 @pytest.mark.integration
-@pytest.mark.parametrize("case", CASES)
+@pytest.mark.parametrize(
+    "case", [c if c in ALWAYS_RUN else pytest.param(c, marks=pytest.mark.slow) for c in CASES]
+)
 def test_jobs_give_exactly_the_results_that_threads_can(case, tmp_path):
     result = checked(tmp_path, *CASES[case])
     assert result.ok, result

@@ -16,10 +16,9 @@ from typing import Any
 from roamcheck.nodes.analysis.origins import Origin, module_origin
 from roamcheck.nodes.objects.text import Verbatim
 from roamcheck.nodes.values.identity import SCALARS, attributes
-
-from .clock_readings import Elapsed, Instant
-from .settings import RULES
-from .waits import peer_of
+from roamcheck.programs.runtime.clock_readings import Elapsed, Instant
+from roamcheck.programs.runtime.settings import RULES
+from roamcheck.programs.runtime.waits import peer_of
 
 MAX_VISITS = 5_000  # objects behind one value; a larger one is summarized too
 LOOP_MODULES = ("asyncio.", "_asyncio.", "roamcheck.programs.")

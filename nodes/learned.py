@@ -13,7 +13,8 @@ from typing import Any, Literal
 from .errors import RebuildModel
 from .records import record
 
-ClockSetting = Literal["level", "memory", "reach"]  # see `programs/runtime/clock.py`
+# See `clock.py` and, for the last, `object_ids.py` in `programs/runtime/`.
+ClockSetting = Literal["level", "memory", "reach", "ids"]
 
 
 @record(frozen=True, kw_only=True)

@@ -11,6 +11,7 @@ from roamcheck.nodes.runtime import Runtime
 
 from .disk.libraries import DISK_STUBS
 from .disk.mounting import DISK_READERS
+from .entropy.serving import SERVED
 from .runtime.discarded import COPIES
 from .runtime.environment import ENVIRONMENT
 from .runtime.hashes import ORDERED_FUNCTIONS, ConstantHashes
@@ -41,9 +42,9 @@ class ProgramRuntime(Runtime):
     entry_points = ("main",)
     assumptions = ("one iteration order of each set in a program",)
     unrepeatable_advice = (
-        "if it iterates over a set of functions or other objects, use a list or a dict; if it"
-        ' computes with id(), add "builtins.id": Program.stable_id to its stubs'
+        "if it iterates over a set of functions or other objects, use a list or a dict"
     )
+    served = SERVED
     stubs = ENVIRONMENT | TIME_STUBS | REFUSED_FUNCTIONS | ORDERED_FUNCTIONS | DISK_STUBS
     stubs |= EXECUTOR_STUBS
     library_stubs = {"anyio": ANYIO_STUBS}  # noqa: RUF012

@@ -18,6 +18,7 @@ from roamcheck.nodes.handlers import HANDLERS, has_method
 from roamcheck.nodes.timing import JOB, PAUSED, RESUMING, SPINNING
 
 from .disk.mounting import mounted
+from .entropy.serving import own_entropy
 from .plugin import ProgramRuntime
 from .runtime.clock import Clock
 from .runtime.discarded import COPIES
@@ -25,7 +26,6 @@ from .runtime.ending import warn_of_pending_tasks
 from .runtime.jobs import job_position, set_job_timers
 from .runtime.loop import Loop
 from .runtime.object_ids import stable_id
-from .runtime.randomness import fresh_random, random_number
 from .runtime.settings import bounds_of, changed_setting, setting_errors, settings_of
 from .runtime.sockets import Kernel
 
@@ -65,8 +65,6 @@ class Program(Node):
     _declared_stubs: ClassVar[object]  # those of one class, without the inherited ones
     __runtime__ = ProgramRuntime()
     stable_id = staticmethod(stable_id)  # a stub for "builtins.id"
-    fresh_random = staticmethod(fresh_random)
-    random_number = staticmethod(random_number)
 
     def __init_subclass__(cls, **options: Any) -> None:
         """Add the class's stubs to the inherited ones. `Stubs` reports those of a wrong type."""
@@ -106,6 +104,7 @@ class Program(Node):
             effects.references.hashes.applied(loop),
             effects.references.globals.applied(self),
             mounted(effects),
+            own_entropy(effects),
         ):
             result = loop.context.run(run_init)
         self._require_own(effects, _loop=loop, _settings=None, _overlaps=None)
@@ -178,6 +177,7 @@ class Program(Node):
             effects.references.hashes.applied(loop),
             effects.references.globals.applied(self),
             mounted(effects),
+            own_entropy(effects),
         ):
             loop.context.run(apply_input)
             had_main = loop.main is not None

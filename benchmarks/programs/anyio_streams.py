@@ -25,7 +25,6 @@ class Server(Program):
 
 
 class Client(Program):
-    stubs = {"builtins.id": Program.stable_id}
     received = None
 
     def __init__(self, native):

@@ -15,7 +15,6 @@ CACHES = ["anyio", "httpx._transports.default.HTTPCORE_EXC_MAP"]
 
 
 class Client(Program):
-    stubs = {"builtins.id": Program.stable_id}
     horizon = 0.2  # excludes anyio's delay between the addresses of a host
     ignore = ("_ssl_context",)
     done = False

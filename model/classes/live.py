@@ -67,6 +67,7 @@ class LiveCall(Effects):
         super().__init__(live.definition.name, live.timers)
         self.definition = live.definition
         self.node = live.node  # passed to stubs
+        self.definition = live.definition
         # Makes an immutable copy of each message that the handler sends.
         self.packer = live.definition.packer
         self.references = live.definition.references

@@ -215,7 +215,8 @@ def external_uses(
         if not isinstance(node, ast.Name | ast.Attribute):
             continue
         value = resolve(node, scope, attributes)
-        if is_external(value) and external_name(value) in stubbed:
+        wrapped = value.func if type(value) is partial else value
+        if is_external(wrapped) and external_name(wrapped) in stubbed:
             continue
         if any(value is other for other in (os.environ, os.getenv, os.putenv)):
             yield ENVIRON, node.lineno

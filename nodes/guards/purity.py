@@ -144,7 +144,7 @@ class Guards:
                     if name and (reason := self.objection(frame, name)):
                         refuse(reason)
                 elif function is id and self.address_use is None and is_protocol_code(frame):
-                    self.address_use = location(frame.f_code, frame.f_lineno)
+                    self.note_address_use(frame)
             elif cached and event == "return" and id(frame.f_code) in cached:
                 self.note_cached(frame, function)
 
@@ -157,6 +157,9 @@ class Guards:
         """React to the return of one of the user's cached functions."""
         self.shared.add_result(self.shared.cached[id(frame.f_code)], result)
         self.inspect_cache_key(frame)
+
+    def note_address_use(self, frame: FrameType) -> None:
+        self.address_use = location(frame.f_code, frame.f_lineno)
 
     def inspect_cache_key(self, frame: FrameType) -> None:
         """Note a cached function that takes a mutable object of the state, such as `self`.
@@ -325,7 +328,10 @@ class Guards:
         from .holes import find_holes  # slow to import
 
         yield from self.observed_warnings()
-        stubs = [{*getattr(kind, "stubs", ()), *runtime_of(kind).stubs} for kind in self.kinds]
+        stubs = [
+            {*getattr(kind, "stubs", ()), *runtime_of(kind).stubs, *runtime_of(kind).served}
+            for kind in self.kinds
+        ]
         exempt = set.intersection(*stubs or [set()]).union(self.trial.causes)
         yield from find_holes(self.shared, self.executed, exempt, self.all_run_libraries)
 

@@ -10,10 +10,10 @@ from weakref import WeakKeyDictionary
 
 from roamcheck.model.classes.calls import NodeDefinition
 from roamcheck.model.classes.lowering import ClassNodes
-from roamcheck.model.classes.table import Derivation, LocalState, LocalStateTable, Transition
+from roamcheck.model.classes.table import NOT_REPEATABLE, Derivation, LocalState, LocalStateTable
 from roamcheck.model.interface import Model
 from roamcheck.nodes.class_node import Blueprint, Node
-from roamcheck.nodes.errors import RebuildModel
+from roamcheck.nodes.errors import ModelError, RebuildModel
 from roamcheck.nodes.learned import Learned
 from roamcheck.programs.globals.guards import OwningGuards
 from roamcheck.programs.runtime.discarded import COPIES
@@ -55,17 +55,21 @@ class ProgramTable(LocalStateTable):
         return super().intern(definition, node, *rest, **options)
 
     def refuse_known_cause(self, definition: NodeDefinition, derivation: Derivation) -> None:
-        """Raise ModelError if a program's step keeps or sends a result of `id`."""
+        """Start again with numbers if a program has used `id`, or else name the stubs it called."""
         if not definition.kind.__runtime__.is_opaque:
             return
-        guards = definition.guards
-        assert isinstance(guards, ProgramGuards)
         for state in self.states.values():  # an earlier step may have made the call
             state.spares.clear()
-        with recording_addresses() as places:
-            _, result = self.run(definition, derivation, is_guarded=False)
-        if isinstance(result, Transition):
-            guards.refuse_addresses(definition, places, repr((result.state.form, result.sends)))
+        with recording_addresses() as addresses:
+            self.run(definition, derivation, is_guarded=False)
+        if addresses:
+            definition.precision.need((definition.name, "ids"), 1)
+            definition.precision.verify()
+        if paths := sorted(definition.stubs.called.intersection(definition.kind.stubs)):
+            raise ModelError(
+                f"{derivation.call} {NOT_REPEATABLE}; its stub for {' or '.join(map(repr, paths))}"
+                " may give other results each time: keep what it counts in the node, or remove it"
+            )
 
 
 class ProgramNodes(ClassNodes):

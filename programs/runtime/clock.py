@@ -462,6 +462,7 @@ def place_of(frame: FrameType) -> str:
         if (
             not module.startswith(CHECKER)
             and module.partition(".")[0] not in sys.stdlib_module_names
+            and outer.f_code.co_filename != "<string>"  # as the `__init__` of a dataclass
         ):
             return f"{basename(outer.f_code.co_filename)}:{outer.f_lineno}"
         outer = outer.f_back

@@ -1,16 +1,16 @@
 """The guards of a network with programs: the same rules, but all refusals are reported together.
 
-A library may draw random numbers in three places and fill five globals on first use. Each ends the
-check, as for any node. Before the error is shown, a *dry run* runs some more steps with the stubs
-that it will suggest, to find the rest. Nothing else that a dry run computes is ever used. It admits
-no use of files or of the environment: only the user can declare those harmless.
+A library may start a thread in three places and fill five globals on first use. Each ends the
+check, as for any node. Before the error is shown, a *dry run* runs some more steps to find the
+rest. Nothing else that a dry run computes is ever used. It admits no use of files or of the
+environment: only the user can declare those harmless.
 """
 
 from __future__ import annotations
 
 import os
 import socket
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Sequence
 from contextlib import ExitStack
 from types import FrameType
 from typing import Any, TypeVar
@@ -27,8 +27,8 @@ from roamcheck.nodes.runtime import runtime_of
 
 from .detection import prepare
 from .environment import INSTALLATION_MODULES
-from .object_ids import ID_STUB
-from .obstacles import SUGGESTED_STUBS, Obstacle, report, suggested_stub
+from .object_ids import ONE_NUMBERING
+from .obstacles import Obstacle, report
 from .refusals import BLOCKING, EVENTS, FUNCTIONS, REAL_SOCKET, RUNNING, refuse, stop
 from .sockets import STAND_INS
 
@@ -37,7 +37,6 @@ REAL_MEMBERS = {name: getattr(socket, name) for name in STAND_INS}
 # The advice, by function, as the profile hook names it.
 FORBIDDEN = {name.lstrip("_"): advice for name, advice in (*EVENTS.values(), *FUNCTIONS.items())}
 WAITING_MODULES = ("queue.", "threading.")  # they read the clock before they block
-RANDOM_MODULES = ("random", "secrets", "uuid")
 
 
 class ProgramGuards(Guards):
@@ -50,7 +49,6 @@ class ProgramGuards(Guards):
         # A model that declares files harmless has asked for the real ones.
         self.has_disks = os.name == "posix" and not any(map(names_real_files, self.declared))
         self.obstacles: dict[object, Obstacle] = {}
-        self.missing_stubs: list[tuple[Stubs, str]] = []
         self.is_dry_run = False
 
     # ---- calls -----------------------------------------------------------------------------------
@@ -75,17 +73,13 @@ class ProgramGuards(Guards):
         if caller.function.startswith(WAITING_MODULES):
             refuse(name, BLOCKING)
         stubs: Stubs = effects.definition.stubs
-        path = stub_path(frame, name)
         call = f"calls {caller.function or name}() {caller.place}"
-        if path in stubs.paths:
+        if name in stubs.paths:
             stop(Obstacle(f"{call}, by a reference that no stub replaces: stub its caller"))
-        if path in SUGGESTED_STUBS:
-            self.missing_stubs.append((stubs, path))
-            stop(Obstacle(f"{call}, which is random", class_name=stubs.kind.__name__, stub=path))
         if uses_files(name):
             advice = OPEN_IN_PROGRAM if self.has_disks else "files are not modelled"
             stop(Obstacle(f"{call}: {advice}", harmless="open"))
-        stop(Obstacle(f"{call}, whose result varies: add {path!r} to its stubs"))
+        stop(Obstacle(f"{call}, whose result varies: add {name!r} to its stubs"))
 
     def tolerates(self, name: str) -> bool:
         return False
@@ -114,16 +108,11 @@ class ProgramGuards(Guards):
 
     # ---- addresses -------------------------------------------------------------------------------
 
-    def refuse_addresses(self, definition: Any, places: Mapping[int, str], result: str) -> None:
-        """Raise ModelError if the text of a step's result has one of the recorded addresses."""
-        for address, place in places.items():
-            if str(address) in result or f"{address:x}" in result.lower():
-                text = f"{definition.name} keeps the result of id() {place}, which varies"
-                self.obstacles[ID_STUB, definition.kind] = Obstacle(
-                    text, class_name=definition.kind.__name__, stub=ID_STUB
-                )
-                self.missing_stubs.append((definition.stubs, ID_STUB))
-                raise ModelError(self.report())
+    def note_address_use(self, frame: FrameType) -> None:
+        if (effects := RUNNING.effects) is None:
+            super().note_address_use(frame)
+        else:
+            effects.precision.assume(effects.name, ONE_NUMBERING)
 
     # ---- shared state ----------------------------------------------------------------------------
 
@@ -160,11 +149,7 @@ class ProgramGuards(Guards):
         self.refusal = None
         before = len(self.shared.harmless)
         self.admit_changes([*self.shared.scan.watches])  # a refused call has not been compared
-        has_changed = bool(self.missing_stubs) or len(self.shared.harmless) > before
-        while self.missing_stubs:
-            stubs, path = self.missing_stubs.pop()
-            stubs.add({path: suggested_stub(path, stubs.kind)})
-        return has_changed
+        return len(self.shared.harmless) > before
 
     def end_dry_run(self) -> str:
         """Return the refusal. It is final, since the memoized reactions rest on the fixes."""
@@ -191,18 +176,3 @@ def leave_program() -> ExitStack:
     undo.callback(CURRENT.reset, CURRENT.set(None))
     undo.enter_context(effects.references.globals.suspended())
     return undo
-
-
-def stub_path(frame: FrameType, name: str) -> str:
-    """Return the function to replace, so that `frame` no longer calls the C function `name`."""
-    is_system_random = name == "os.urandom" and frame.f_globals.get("__name__") == "random"
-    path = "random._urandom" if is_system_random else name
-    while origin_of(frame.f_globals) is Origin.STANDARD and frame.f_back:
-        module = frame.f_globals["__name__"]
-        public = f"{module}.{frame.f_code.co_name}"
-        # The functions of `random` are methods of one generator, which stubs tell from others.
-        is_other_generator = module == "random" and is_system_random
-        if module in RANDOM_MODULES and public in SUGGESTED_STUBS and not is_other_generator:
-            path = path if name == "random.Random" else public
-        frame = frame.f_back
-    return path

@@ -65,7 +65,8 @@ class Loop(RefusingLoop, SelectorLoop):  # type: ignore[misc]
     the program retrieves their exception.
     """
 
-    draws = 0  # see `randomness.py`; a program that draws nothing has no such attribute
+    draws = 0  # see `programs/entropy/`; a program that draws nothing has no such attribute
+    generator: Any = None  # likewise; the global one of `random`, once that has a seed
     disk: Any = None  # likewise; see `programs/disk`
     jobs: tuple[Job, ...] = ()  # likewise; those that have not finished, in order of submission
     named_tasks = 0  # likewise; see `Task.get_name`

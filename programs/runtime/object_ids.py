@@ -1,8 +1,8 @@
 """What a program gets from `id`: an address, which differs from copy to copy.
 
-That is harmless until the program keeps or sends it. Then the step is not repeatable, and
-`recording_addresses` finds the line. The fix, `stable_id`, is a stub that the user must name: a
-number from it does not match the address that a property, an import or the standard library gets.
+That is harmless until the program keeps or sends it. Then a step is not repeatable, and the search
+starts again with numbers in place of addresses. They are not used from the start, since they are
+part of the state, and keep alive an object without weak references.
 """
 
 from __future__ import annotations
@@ -16,8 +16,7 @@ from types import FrameType
 from typing import Any
 
 from roamcheck.nodes.analysis.origins import origin_of
-from roamcheck.nodes.class_node import handler_effects
-from roamcheck.nodes.guards.barrier import find_caller
+from roamcheck.nodes.class_node import CURRENT, handler_effects
 
 from .environment import process_id
 
@@ -25,6 +24,7 @@ ID_STUB = "builtins.id"
 REAL_ID = id
 NUMBERS_PER_NODE = 2**20
 ALIGNMENT = 16  # of addresses
+ONE_NUMBERING = "only one numbering of objects by id() is tried in {}"
 
 
 def is_program_call(frame: FrameType) -> bool:
@@ -33,12 +33,25 @@ def is_program_call(frame: FrameType) -> bool:
 
 
 def stable_id(program: Any, value: object) -> int:
-    """Stand in for `id`, with a number that is the same in every copy of a program.
+    """The stub for `id`, which gives a program numbers from its first step."""
+    is_own = is_program_call(sys._getframe(2))  # behind the stub's dispatcher
+    return number_of(program, value) if is_own else REAL_ID(value)
+
+
+def own_id(value: object, /) -> int:
+    """Replace `id` in a program that has turned out to need numbers."""
+    effects: Any = CURRENT.get()
+    if effects is None or not is_program_call(sys._getframe(1)):
+        return REAL_ID(value)
+    effects.precision.assume(effects.name, ONE_NUMBERING)
+    return number_of(effects.node, value)
+
+
+def number_of(program: Any, value: object) -> int:
+    """Return a number for an object that is the same in every copy of a program.
 
     Which object has which number is part of the state. The number of a freed object is reused.
     """
-    if not is_program_call(sys._getframe(2)):  # behind the stub's dispatcher
-        return REAL_ID(value)
     references = handler_effects("id").references
     # A table that was filled during an import has the real addresses of these.
     if REAL_ID(value) in references.constants or isinstance(value, type):
@@ -67,18 +80,18 @@ def number_in(numbered: list[Any], value: object) -> int:
 
 
 @contextmanager
-def recording_addresses() -> Iterator[dict[int, str]]:
-    """Yield a table that gets each result of `id` in a program, with the place of the call."""
-    places: dict[int, str] = {}
+def recording_addresses() -> Iterator[list[int]]:
+    """Yield a list that gets each result of `id` in a program."""
+    addresses: list[int] = []
 
     def record(value: object) -> int:
-        if is_program_call(caller := sys._getframe(1)):
-            places[REAL_ID(value)] = find_caller(caller).place
+        if is_program_call(sys._getframe(1)):
+            addresses.append(REAL_ID(value))
         return REAL_ID(value)
 
     previous: Callable[[object], int] = builtins.id
     vars(builtins)["id"] = record
     try:
-        yield places
+        yield addresses
     finally:
         vars(builtins)["id"] = previous

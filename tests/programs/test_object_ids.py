@@ -1,8 +1,7 @@
-"""A program that keeps a result of `id` is refused, with a stub that admits it."""
+"""A program that keeps a result of `id` gets numbers, with or without the released stub."""
 
 import pytest
 
-from roamcheck.nodes.errors import RoamcheckError
 from support.one_program import OneProgram
 
 pytestmark = pytest.mark.integration
@@ -12,14 +11,12 @@ MEMBERS = f"stubs = {{{STUB}}}"
 
 
 @pytest.mark.parametrize("kept", ["id(self)", "f'at {id(self):x}'", "{id(self): 1}"])
-def test_the_refusal_names_the_line_and_the_stub_admits_it(kept, tmp_path):
+def test_a_kept_result_needs_no_stub(kept, tmp_path):
     body = f"id(Thing())\nawait asyncio.sleep(1)\nself.result = {kept}"
-    program = OneProgram(body, module=THING)
-    with pytest.raises(RoamcheckError) as refusal:
-        program.check(tmp_path)
-    assert f"id() at {program.location(kept)}" in str(refusal.value)
-    assert STUB in str(refusal.value)
-    assert OneProgram(body, module=THING, members=MEMBERS).check(tmp_path).ok
+    for members in ("", MEMBERS):
+        result = OneProgram(body, module=THING, members=members).check(tmp_path)
+        assert result.ok
+        assert not result.warnings
 
 
 def test_live_objects_have_lasting_and_distinct_numbers(tmp_path):
@@ -30,7 +27,7 @@ def test_live_objects_have_lasting_and_distinct_numbers(tmp_path):
         assert numbers[::-1] == [id(thing) for thing in reversed(things)]
         self.result = len(set(numbers))
     """
-    assert OneProgram(body, "subject.result == 7", THING, MEMBERS).check(tmp_path).ok
+    assert OneProgram(body, "subject.result == 7", THING).check(tmp_path).ok
 
 
 def test_the_owner_of_a_number_is_part_of_the_state(tmp_path):
@@ -40,12 +37,12 @@ def test_the_owner_of_a_number_is_part_of_the_state(tmp_path):
         await asyncio.sleep(1)
         self.result = id(things[0]) == number
     """
-    assert not OneProgram(body, "subject.result", THING, MEMBERS).check(tmp_path).ok
+    assert not OneProgram(body, "subject.result", THING).check(tmp_path).ok
 
 
 def test_numbers_are_reused_so_that_an_endless_program_converges(tmp_path):
     body = "while True:\n    self.result = id(Thing())\n    await asyncio.sleep(1)"
-    assert OneProgram(body, module=THING, members=MEMBERS).check(tmp_path).ok
+    assert OneProgram(body, module=THING).check(tmp_path).ok
 
 
 def test_deepcopy_and_tables_from_an_import_keep_working(tmp_path):
@@ -64,4 +61,4 @@ def test_deepcopy_and_tables_from_an_import_keep_working(tmp_path):
         other = copy.deepcopy(ring)
         self.result = other.next is other and NAMES[id(Ring)]
     """
-    assert OneProgram(body, "subject.result == 'ring'", module, MEMBERS).check(tmp_path).ok
+    assert OneProgram(body, "subject.result == 'ring'", module).check(tmp_path).ok

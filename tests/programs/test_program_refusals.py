@@ -11,7 +11,6 @@ import pytest
 
 from roamcheck import ModelError, Network, Program, check
 from roamcheck.programs.runtime.discarded import COPIES
-from roamcheck.programs.runtime.obstacles import SUGGESTED_STUBS
 from support.one_program import OneProgram
 
 # Each call, with the name and a word of the advice that its refusal must have.
@@ -38,14 +37,6 @@ from socket import socket as imported
 class Derived(socket.socket): pass
 class Native(_socket.socket): pass
 EARLY = _socket.socket
-"""
-RANDOM_CALLS = """
-random.random(), random.uniform(0, 1), random.randint(1, 2), random.randrange(3)
-random.choice([1]), random.choices([1], k=2), random.sample([1], 1), random.shuffle([1, 2])
-random.getrandbits(8), random.randbytes(4), random.Random().random(), random.gauss(0, 1)
-random.SystemRandom().choice([1, 2, 3]), os.urandom(4), uuid.uuid4().hex
-secrets.token_bytes(4), secrets.token_hex(), secrets.token_urlsafe(), secrets.randbelow(5)
-secrets.randbits(3), secrets.choice([1, 2])
 """
 
 
@@ -104,7 +95,7 @@ def test_a_stub_admits_a_refused_function(tmp_path):
 def test_no_real_socket_is_opened(call, listener, tmp_path):
     module = f"{REAL_SOCKETS}ADDRESS = {listener.getsockname()}"
     # The second attempt comes after a refusal, which removes the guards' profile hook.
-    program = OneProgram(f"{swallowing('os.urandom(1)')}\n{swallowing(call)}", module=module)
+    program = OneProgram(f"{swallowing('time.process_time()')}\n{swallowing(call)}", module=module)
     assert program.location(call) in refusal(program, tmp_path)
     with pytest.raises(BlockingIOError):
         listener.accept()
@@ -141,11 +132,9 @@ def pasted(text, start):
 
 @pytest.mark.integration
 def test_all_obstacles_come_with_lines_that_admit_the_program(tmp_path):
-    body = f"""
+    body = """
 global FIRST, SECOND
 FIRST = 1
-await asyncio.sleep(1)
-{RANDOM_CALLS}
 await asyncio.sleep(1)
 SECOND = 2
 os.path.exists(__file__)
@@ -154,10 +143,9 @@ self.result = "done"
     settings = {"expected": "subject.result == 'done'", "module": "FIRST = SECOND = None"}
     text = refusal(OneProgram(body, **settings, options="harmless=['earlier'],"), tmp_path)
     assert max(map(len, text.splitlines()[1:])) <= 80
-    stubs = pasted(text, "stubs")
     harmless = pasted(text, "harmless")
     assert '"earlier"' in harmless
-    result = OneProgram(body, **settings, members=stubs, options=harmless).check(tmp_path)
+    result = OneProgram(body, **settings, options=harmless).check(tmp_path)
     assert result.ok
 
 
@@ -176,28 +164,6 @@ def test_the_obstacles_of_several_nodes_are_reported_together():
         check(Network({"a": Sleeper(), "b": Worker()}, transport="tcp"))
     assert "a calls time.sleep()" in str(caught.value)
     assert "b calls threading.Thread.start()" in str(caught.value)
-
-
-def test_a_constructor_does_not_hide_later_obstacles(tmp_path):
-    program = OneProgram("random.random()", members="def __init__(self): os.urandom(1)")
-    stubs = pasted(refusal(program, tmp_path), "stubs")
-    assert SUGGESTED_STUBS["os.urandom"] in stubs
-    assert SUGGESTED_STUBS["random.random"] in stubs
-
-
-def test_a_violation_under_a_suggested_stub_is_no_verdict(tmp_path):
-    text = refusal(OneProgram("assert random.random() != 0.5"), tmp_path)
-    assert "which is random" in text
-
-
-def test_the_suggested_identifiers_differ_also_after_a_restart(tmp_path):
-    body = "self.seen = (*self.seen, uuid.uuid4(), uuid.uuid4())"
-    settings = {"options": "crashes=1,", "expected": "len({*subject.seen}) == len(subject.seen)"}
-    members = "def __init__(self): self.seen = ()\ndurable = ('seen',)\n"
-    stubs = pasted(refusal(OneProgram(body, members=members, **settings), tmp_path), "stubs")
-    assert OneProgram(body, members=members + stubs, **settings).check(tmp_path).ok
-    settings["expected"] = "len(subject.seen) == 2"
-    assert not OneProgram(body, members=members + stubs, **settings).check(tmp_path).ok
 
 
 @pytest.mark.parametrize("owner", ["AbstractEventLoop", "BaseEventLoop", "SelectorEventLoop"])

@@ -1,0 +1,133 @@
+"""Which values a random draw has.
+
+One random value would stand for all, and differ between the copies of a program. To try every value
+is possible only for small draws. So there are three kinds, and the verdict states the last two:
+
+* A small draw is a choice among all its values.
+* A real number, or a number from a wider range, is a choice between its extremes. That leaves no
+  trace in the state, so a loop with jitter still closes its cycle.
+* An identifier is *fresh*: it comes from a sequence of the node's own, whose position is part of
+  the state and survives a crash. A constant would hide bugs: if a retry has the same key as the
+  first request, a server that would charge twice discards it.
+"""
+
+from __future__ import annotations
+
+import sys
+import threading
+from collections.abc import Sequence
+from hashlib import shake_128
+from types import FrameType
+from typing import Any, TypeVar
+
+from roamcheck.nodes.analysis.origins import Origin, origin_of
+from roamcheck.nodes.class_node import CURRENT
+from roamcheck.nodes.guards.barrier import find_caller
+from roamcheck.nodes.guards.purity import is_public
+from roamcheck.nodes.handlers import MAY_BRANCH
+from roamcheck.programs.runtime.clock_readings import module_of
+
+T = TypeVar("T")
+MAX_OPTIONS = 16  # of a draw whose values are all tried
+MAX_RANGE = 10_000  # a wider range is taken to be one of identifiers
+MAX_COMBINATIONS = 128  # of the draws in one step, which runs once for each
+ALMOST_ONE = 1 - 2**-53  # the greatest result of `random.random`
+SOURCES = (
+    "random.",
+    "secrets.",
+    "uuid.",
+    "roamcheck.programs.entropy.",
+    "roamcheck.nodes.guards.stubs.",
+)
+EXTREMES = "only the extremes of the random number {place} are tried in {{}}"
+IDENTIFIERS = "random identifiers in {} are distinct, and only one value of each is tried"
+IN_CONSTRUCTOR = (
+    "only one value of the draw {place} is tried in {{}}, because it is made in __init__"
+)
+TOO_MANY = "only one value of the draw {place} is tried in {{}}, because its step has too many"
+
+
+class Draws:
+    """The draws of one step."""
+
+    def __init__(self, effects: Any) -> None:
+        self.effects = effects
+        self.loop = effects.node._loop
+        self.combinations = 1
+
+    def assume(self, assumption: str) -> None:
+        if "{place}" in assumption:
+            assumption = assumption.format(place=find_caller(sys._getframe()).place)
+        self.effects.precision.assume(self.effects.name, assumption)
+
+    def fresh_bytes(self, size: int, assumption: str = IDENTIFIERS) -> bytes:
+        self.assume(assumption)
+        self.loop.draws += 1
+        return shake_128(f"{self.effects.name} {self.loop.draws}".encode()).digest(size)
+
+    def fresh_number(self, limit: int, assumption: str = IDENTIFIERS) -> int:
+        size = limit.bit_length() // 8 + 8
+        return int.from_bytes(self.fresh_bytes(size, assumption)) % limit
+
+    def reason_not_to_choose(self, count: int) -> str | None:
+        """Return the assumption to state if a choice among so many options cannot be tried."""
+        if count > 1 and self.effects.event not in MAY_BRANCH:
+            return IN_CONSTRUCTOR
+        # This also ends a loop that draws until it likes the result.
+        return TOO_MANY if self.combinations * count > MAX_COMBINATIONS else None
+
+    def choose(self, options: Sequence[T]) -> T:
+        self.combinations *= len(options)
+        chosen: T = self.effects.select(options) if len(options) > 1 else options[0]
+        return chosen
+
+    def extreme(self, least: T, greatest: T) -> T:
+        if least == greatest:
+            return least
+        self.assume(EXTREMES)
+        return self.choose((least, greatest))
+
+    def below(self, limit: int) -> int:
+        if limit > MAX_RANGE:
+            return self.fresh_number(limit)
+        is_small = limit <= MAX_OPTIONS
+        if reason := self.reason_not_to_choose(limit if is_small else 2):
+            return self.fresh_number(limit, reason)
+        return self.choose(range(limit)) if is_small else self.extreme(0, limit - 1)
+
+    def fraction(self) -> float:
+        if reason := self.reason_not_to_choose(2):
+            return self.fresh_number(2**53, reason) / 2**53
+        return self.extreme(0.0, ALMOST_ONE)
+
+
+class Running(threading.local):
+    draws: Draws | None = None  # of the step that this thread runs
+
+
+RUNNING = Running()
+
+
+def outside_caller() -> tuple[FrameType, str]:
+    """Return the frame that asks for a random value or the time, and any function on the way."""
+    frame = sys._getframe(1)
+    name = ""
+    while frame.f_back is not None and module_of(frame).startswith(SOURCES):
+        if is_public(frame):
+            name = f"{frame.f_globals['__name__']}.{frame.f_code.co_name}"
+        frame = frame.f_back
+    return frame, name
+
+
+def current_draws(name: str) -> Draws | None:
+    """Return the running program's draws, or None if this call of `name` gets the real result."""
+    draws = RUNNING.draws
+    if draws is None or CURRENT.get() is not draws.effects:  # as during an import
+        return None
+    frame, outer_name = outside_caller()
+    origin = origin_of(frame.f_globals)
+    # The checker samples choices in the midst of a step. A loop may run `uuid4` as a job.
+    is_checker = origin is Origin.CHECKER and not module_of(frame).startswith("roamcheck.programs.")
+    if is_checker or origin is Origin.DIAGNOSTIC:
+        return None
+    return None if (outer_name or name) in draws.effects.definition.guards.declared else draws

@@ -1,0 +1,276 @@
+"""The generators of the module `random`, as a program sees them.
+
+A generator that was given a seed is deterministic, and is left alone. Any other stands for all
+sequences: its results are the program's draws, and its own state never changes. The module's global
+generator is of the second kind until the program seeds it, and then is one of the program's own.
+
+Most methods are built on `random`, `getrandbits` and `_randbelow`. The others here would loop for
+ever on extremes, or miss values.
+"""
+
+from __future__ import annotations
+
+import _random
+import math
+from collections.abc import Callable, Iterator, Sequence
+from functools import lru_cache, partial
+from hashlib import shake_128
+from itertools import pairwise
+from random import Random, SystemRandom
+from typing import Any
+from weakref import WeakValueDictionary
+
+from roamcheck.nodes.guards.reachability import GLOBAL_RANDOM
+
+from .draws import IDENTIFIERS, MAX_OPTIONS, Draws, current_draws
+from .redirection import Change, class_change, code_change
+
+NATIVE: dict[str, Any] = dict(vars(_random.Random))
+WORDS = 624  # in the state of a Mersenne Twister
+MASK = 2**32 - 1
+# As long as the seed that Python takes from the system.
+SYSTEM_SEED = int.from_bytes(shake_128().digest(4 * WORDS))
+MIN_ALPHABET = 10  # characters, from which tokens are made
+SAMPLES = 1_000  # of a distribution, whose least and greatest stand for its extremes
+DISTRIBUTIONS = (
+    *("gauss", "normalvariate", "lognormvariate", "expovariate", "vonmisesvariate"),
+    *("gammavariate", "betavariate", "paretovariate", "weibullvariate"),
+)
+SEEDED: WeakValueDictionary[int, Any] = WeakValueDictionary()  # the generators, by address
+
+
+# ---- Which generators have a seed ----------------------------------------------------------------
+
+
+@lru_cache(64)
+def has_short_seed(state: tuple[int, ...]) -> bool:
+    """Return whether a generator that has not been used yet got its seed from code.
+
+    It may have been made before the checker was imported, so only its state can tell. Seeding
+    repeats the seed's words until there are 624, and mixes them in two passes. This undoes both.
+    """
+    first_pass = {
+        i: (state[i] + i ^ (state[i - 1] ^ state[i - 1] >> 30) * 1566083941) & MASK
+        for i in range(3, WORDS)
+    }
+    initial = [19650218]
+    for i in range(1, WORDS):
+        initial.append((1812433253 * (initial[-1] ^ initial[-1] >> 30) + i) & MASK)
+    words = [
+        (first_pass[i] - (initial[i] ^ (first_pass[i - 1] ^ first_pass[i - 1] >> 30) * 1664525))
+        & MASK
+        for i in range(4, WORDS)
+    ]
+    return len(set(words)) < WORDS - 16  # random words hardly ever repeat
+
+
+def is_seeded(generator: Any) -> bool:
+    """One that was used before any step had seen it counts as unseeded, which covers its values."""
+    if id(generator) not in SEEDED:
+        state = NATIVE["getstate"](generator)
+        is_unused = state[0] == 2**31 and state[-1] == WORDS
+        if not (is_unused and has_short_seed(state)):
+            return False
+        SEEDED[id(generator)] = generator
+    return True
+
+
+def source_of(generator: Any, method: str) -> Any:
+    """Return the `Draws` that answer a call of a generator's method, or else a real generator."""
+    name = "random.Random"  # as `harmless` has it
+    if generator is GLOBAL_RANDOM:
+        name = f"random.{method}"
+    elif isinstance(generator, SystemRandom):
+        name = "os.urandom"
+    draws = None if id(generator) in SEEDED else current_draws(name)
+    if draws is None:
+        return generator
+    if generator is GLOBAL_RANDOM:
+        return draws.loop.generator or draws
+    if isinstance(generator, SystemRandom):
+        return generator if "random._urandom" in type(draws.effects.node).stubs else draws
+    return generator if is_seeded(generator) else draws
+
+
+def seeded(seed: object) -> Random:
+    generator = Random.__new__(Random)
+    generator.gauss_next = None  # type: ignore[attr-defined]
+    NATIVE["seed"](generator, seed)
+    SEEDED[id(generator)] = generator
+    return generator
+
+
+# ---- The methods that are written in C -----------------------------------------------------------
+
+
+def seed(generator: Any, value: object = None) -> None:
+    is_global = generator is GLOBAL_RANDOM
+    draws = current_draws("random.seed" if is_global else "random.Random")
+    if draws is None:
+        NATIVE["seed"](generator, value)
+    elif is_global and value is None:
+        vars(draws.loop).pop("generator", None)
+    elif is_global:
+        draws.loop.generator = seeded(value)
+    elif value is None:
+        NATIVE["seed"](generator, SYSTEM_SEED)
+        SEEDED.pop(id(generator), None)
+    else:
+        NATIVE["seed"](generator, value)
+        SEEDED[id(generator)] = generator
+
+
+def getstate(generator: Any) -> Any:
+    source = source_of(generator, "getstate")
+    return NATIVE["getstate"](seeded(SYSTEM_SEED) if isinstance(source, Draws) else source)
+
+
+def setstate(generator: Any, state: Any) -> None:
+    if current_draws("random.setstate") is None:
+        NATIVE["setstate"](generator, state)
+    elif state == NATIVE["getstate"](seeded(SYSTEM_SEED)):
+        seed(generator)
+    else:
+        seed(generator, 0)
+        NATIVE["setstate"](source_of(generator, "setstate"), state)
+
+
+def fraction(generator: Any) -> Any:
+    source = source_of(generator, "random")
+    return source.fraction() if isinstance(source, Draws) else NATIVE["random"](source)
+
+
+def getrandbits(generator: Any, count: int) -> Any:
+    source = source_of(generator, "getrandbits")
+    if isinstance(source, Draws):
+        return bits(source, None, None, count)
+    return NATIVE["getrandbits"](source, count)
+
+
+NATIVE_METHODS: dict[str, Callable[..., Any]] = {
+    "seed": seed,
+    "getstate": getstate,
+    "setstate": setstate,
+    "random": fraction,
+    "getrandbits": getrandbits,
+}
+
+
+# ---- The methods that are written in Python ------------------------------------------------------
+# Each gets the draws, the original function, and its arguments.
+
+
+def bits(draws: Draws, _original: Any, _generator: Any, k: int) -> int:
+    NATIVE["getrandbits"](seeded(0), k)  # raises for a wrong argument
+    # Whole bytes are a part of an identifier, however few they are.
+    return draws.below(2**k) if k % 8 or not k else draws.fresh_number(2**k)
+
+
+def is_alphabet(population: Sequence[Any]) -> bool:
+    if len(population) < MIN_ALPHABET:
+        return False
+    return isinstance(population, bytes) or all(
+        isinstance(item, str) and len(item) == 1 for item in population
+    )
+
+
+def fresh_generator(draws: Draws, assumption: str) -> Random:
+    return seeded(draws.fresh_number(2**64, assumption))
+
+
+def choice(draws: Draws, original: Any, generator: Any, seq: Any) -> Any:
+    return seq[draws.fresh_number(len(seq))] if is_alphabet(seq) else original(generator, seq)
+
+
+def shuffle(draws: Draws, original: Any, generator: Any, x: Any) -> None:
+    reason = draws.reason_not_to_choose(math.factorial(min(len(x), MAX_OPTIONS)))
+    original(fresh_generator(draws, reason) if reason else generator, x)
+
+
+def sample(
+    draws: Draws, original: Any, generator: Any, population: Any, k: int, *, counts: Any = None
+) -> Any:
+    original(seeded(0), population, k, counts=counts)  # raises for wrong arguments
+    if counts is None:  # otherwise the original calls this again, without them
+        count = math.perm(len(population), k)
+        if reason := IDENTIFIERS if is_alphabet(population) else draws.reason_not_to_choose(count):
+            generator = fresh_generator(draws, reason)
+    return original(generator, population, k, counts=counts)
+
+
+def choices(
+    draws: Draws,
+    original: Any,
+    _generator: Any,
+    population: Any,
+    weights: Any = None,
+    *,
+    cum_weights: Any = None,
+    k: int = 1,
+) -> Any:
+    weights = [*weights] if isinstance(weights, Iterator) else weights
+    draw = partial(original, population=population, weights=weights, cum_weights=cum_weights, k=k)
+    if not draw(seeded(0)):  # raises for wrong arguments
+        return []
+    if cum_weights is not None:
+        weights = [high - low for low, high in pairwise([0, *cum_weights])]
+    possible = population
+    if weights is not None:
+        possible = [population[index] for index, weight in enumerate(weights) if weight > 0]
+    count = (len(possible) if len(possible) <= MAX_OPTIONS else 2) ** k
+    if reason := IDENTIFIERS if is_alphabet(possible) else draws.reason_not_to_choose(count):
+        return draw(fresh_generator(draws, reason))
+    return [possible[draws.below(len(possible))] for _ in range(k)]
+
+
+def binomial(draws: Draws, original: Any, _generator: Any, n: int = 1, p: float = 0.5) -> Any:
+    certain = original(seeded(0), n, p)
+    return certain if p in (0, 1) else draws.below(n + 1)
+
+
+@lru_cache(64)
+def extremes_of(distribution: Any, /, *arguments: Any, **options: Any) -> tuple[float, float]:
+    generator = seeded(0)
+    values = [distribution(generator, *arguments, **options) for _ in range(SAMPLES)]
+    return min(values), max(values)
+
+
+def variate(draws: Draws, original: Any, _generator: Any, *arguments: Any, **options: Any) -> Any:
+    if reason := draws.reason_not_to_choose(2):
+        return original(fresh_generator(draws, reason), *arguments, **options)
+    find = partial(extremes_of, original, *arguments, **options)
+    return draws.extreme(*draws.effects.unguarded(find))
+
+
+PYTHON_METHODS: dict[tuple[type, str], Callable[..., Any]] = {
+    (Random, "_randbelow_with_getrandbits"): lambda draws, _, __, n: draws.below(n),
+    (Random, "choice"): choice,
+    (Random, "choices"): choices,
+    (Random, "sample"): sample,
+    (Random, "shuffle"): shuffle,
+    (Random, "binomialvariate"): binomial,
+    **{(Random, name): variate for name in DISTRIBUTIONS},
+    (SystemRandom, "random"): lambda draws, *_: draws.fraction(),
+    (SystemRandom, "getrandbits"): bits,
+}
+STANDARD_SOURCES = (fraction, getrandbits, SystemRandom.random, SystemRandom.getrandbits)
+
+
+def call_method(
+    method: Callable[..., Any], original: Any, generator: Any, /, *arguments: Any, **options: Any
+) -> Any:
+    kind = type(generator)
+    # A subclass may have an algorithm of its own.
+    if kind.random in STANDARD_SOURCES and kind.getrandbits in STANDARD_SOURCES:
+        source = source_of(generator, original.__name__)
+        if isinstance(source, Draws):
+            return method(source, original, generator, *arguments, **options)
+        generator = source
+    return original(generator, *arguments, **options)
+
+
+def generator_changes() -> Iterator[Change]:
+    yield class_change(_random.Random, NATIVE_METHODS)
+    for (kind, name), method in PYTHON_METHODS.items():
+        if name in vars(kind):
+            yield code_change(vars(kind)[name], partial(call_method, method))

@@ -1,0 +1,74 @@
+"""Random bytes, and the UUIDs that depend on the machine or on the time.
+
+`uuid4` and `secrets` are built on `os.urandom`. The other UUIDs would read the real network card,
+and count in variables of their module, which all programs share.
+"""
+
+from __future__ import annotations
+
+import operator
+import uuid
+from collections.abc import Callable, Iterator
+from functools import partial
+from hashlib import shake_128
+from typing import Any
+
+from .draws import Draws, current_draws
+from .redirection import Change, code_change
+
+GREGORIAN_OFFSET = 0x01B21DD213814000  # from 1582 to 1970, in units of 100 ns
+VARIANT = 0b10 << 62  # of RFC 9562
+
+
+def random_bytes(draws: Draws, size: int, flags: int = 0) -> bytes:
+    if operator.index(size) < 0:
+        raise ValueError("negative argument not allowed")
+    return draws.fresh_bytes(size)
+
+
+def getnode(draws: Draws) -> int:
+    return int.from_bytes(shake_128(draws.effects.name.encode()).digest(6))
+
+
+def nanoseconds(draws: Draws) -> int:
+    draws.loop.clock.need_absolute()
+    return int(draws.loop.clock.now)
+
+
+def gregorian(version: int, draws: Draws, node: Any = None, clock_seq: Any = None) -> uuid.UUID:
+    """Return a UUID of version 1 or 6. The number of draws keeps those of one instant in order."""
+    sequence = draws.fresh_number(2**14)
+    time = GREGORIAN_OFFSET + nanoseconds(draws) // 100 + draws.loop.draws
+    if version == 1:
+        high = time % 2**32 << 32 | (time >> 32) % 2**16 << 16 | time >> 48
+    else:
+        high = time >> 12 << 16 | time % 2**12
+    sequence = sequence if clock_seq is None else clock_seq % 2**14
+    low = sequence << 48 | (getnode(draws) if node is None else node)
+    return uuid.UUID(int=high << 64 | version << 76 | VARIANT | low)
+
+
+def uuid7(draws: Draws) -> uuid.UUID:
+    tail = draws.fresh_number(2**40)
+    milliseconds = nanoseconds(draws) // 1_000_000
+    return uuid.UUID(int=milliseconds << 80 | 7 << 76 | VARIANT | draws.loop.draws << 40 | tail)
+
+
+FUNCTIONS: dict[str, Callable[..., Any]] = {
+    "getnode": getnode,
+    "uuid1": partial(gregorian, 1),
+    "uuid6": partial(gregorian, 6),
+    "uuid7": uuid7,
+}
+
+
+def call_function(answer: Any, name: str, original: Any, /, *arguments: Any, **options: Any) -> Any:
+    if (draws := current_draws(name)) is None:
+        return original(*arguments, **options)
+    return answer(draws, *arguments, **options)
+
+
+def uuid_changes() -> Iterator[Change]:
+    for name, answer in FUNCTIONS.items():
+        if name in vars(uuid):
+            yield code_change(vars(uuid)[name], partial(call_function, answer, f"uuid.{name}"))

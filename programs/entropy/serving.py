@@ -1,0 +1,132 @@
+"""Give a program its own randomness, identifiers and clocks for the length of a step."""
+
+from __future__ import annotations
+
+import builtins
+import gc
+import os
+import random
+import ssl
+import time
+from collections.abc import Iterable, Iterator
+from contextlib import contextmanager
+from functools import cache, partial
+from types import BuiltinFunctionType
+from typing import Any
+from weakref import WeakSet
+
+from roamcheck.nodes.guards.reachability import GLOBAL_RANDOM
+from roamcheck.programs.runtime.clock_readings import CHECKER, module_of
+from roamcheck.programs.runtime.object_ids import ID_STUB, own_id
+from roamcheck.programs.runtime.time_functions import CLOCKS, DATE_METHODS, TIME_STUBS
+
+from .draws import RUNNING, Draws, current_draws, outside_caller
+from .generators import NATIVE, NATIVE_METHODS, generator_changes
+from .identifiers import random_bytes, uuid_changes
+from .redirection import DEFINITION, Change, fields_of, native_change, unredirected
+
+BYTES = ("os.urandom", "os.getrandom", "ssl.RAND_bytes")
+TIMES = tuple(f"time.{name}{unit}" for name in CLOCKS for unit in ("", "_ns"))
+MODULES = {"os": os, "ssl": ssl, "time": time}
+# As the guards name them.
+SERVED = frozenset(
+    {*BYTES, *(f"random.{name}" for name in NATIVE_METHODS)}
+    | {f"{kind}.{name}" for kind in ("date", "datetime") for _, name, _, _ in DATE_METHODS}
+)
+STUBS_IN_USE: set[str] = set()  # a stub may call the function that it replaces
+
+
+def call_by_path(path: str, real: Any, /, *arguments: Any, **options: Any) -> Any:
+    """Answer a call of a module's C function, which no stub has seen."""
+    draws = current_draws(path)
+    # The runtime itself may measure how long a step takes.
+    if draws is None or (path in TIMES and module_of(outside_caller()[0]).startswith(CHECKER)):
+        return real(*arguments, **options)
+    program = draws.effects.node
+    if path in type(program).stubs and path not in STUBS_IN_USE:
+        module, name = path.split(".")
+        STUBS_IN_USE.add(path)
+        try:
+            return getattr(MODULES[module], name)(*arguments, **options)
+        finally:
+            STUBS_IN_USE.remove(path)
+    if path in TIMES:
+        return TIME_STUBS[path](program, *arguments, **options)
+    return random_bytes(draws, *arguments, **options)
+
+
+@cache
+def fixed_changes() -> list[Change]:
+    changes = [*generator_changes(), *uuid_changes()]
+    for path in (*BYTES, *TIMES):
+        if type(function := ORIGINALS[path]) is BuiltinFunctionType:
+            changes.append(
+                native_change(function, partial(call_by_path, path, unredirected(function)))
+            )
+    return changes
+
+
+# Stubs are in place when the first step begins.
+ORIGINALS = {
+    path: getattr(MODULES[path.split(".")[0]], path.split(".")[1], None)
+    for path in (*BYTES, *TIMES)
+}
+
+
+class BoundMethods:
+    """The objects such as `datetime.now` and `random.random` that code has kept.
+
+    Each access of a C method makes a new object. So they are looked for in the heap, once for each
+    class of program. Those that are made during a step are of the replaced method already.
+    """
+
+    def __init__(self) -> None:
+        self.searched_for: WeakSet[type] = WeakSet()
+        self.changes: dict[int, Change] = {}  # by the address of the object, which they keep
+        samples = [original.__get__(None, owner) for owner, _, original, _ in DATE_METHODS]
+        samples += [NATIVE[name].__get__(GLOBAL_RANDOM) for name in NATIVE_METHODS]
+        self.definitions = {fields_of(sample)[DEFINITION] for sample in samples}
+        self.names = {sample.__name__ for sample in samples}
+
+    def search(self, kind: type, reachable: Iterable[object]) -> None:
+        """`reachable` has objects that the model leads to, which `gc.freeze` may have hidden."""
+        self.searched_for.add(kind)
+        methods = [each for each in gc.get_objects() if type(each) is BuiltinFunctionType]
+        for method in (*methods, *reachable, *vars(random).values()):
+            if type(method) is not BuiltinFunctionType or method.__name__ not in self.names:
+                continue
+            if fields_of(method)[DEFINITION] in self.definitions and id(method) not in self.changes:
+                replacement = partial(call_method, method.__self__, method.__name__)
+                self.changes[id(method)] = native_change(method, replacement)
+
+
+def call_method(owner: Any, name: str, /, *arguments: Any, **options: Any) -> Any:
+    if isinstance(owner, type):
+        base = next(kind for kind, known, _, _ in DATE_METHODS if known == name)
+        return vars(base)[name].__get__(None, owner)(*arguments, **options)
+    return NATIVE_METHODS[name](owner, *arguments, **options)
+
+
+BOUND_METHODS = BoundMethods()
+
+
+@contextmanager
+def own_entropy(effects: Any) -> Iterator[None]:
+    """Run a step, inside `Loop.running`."""
+    kind = type(effects.node)
+    if kind not in BOUND_METHODS.searched_for:
+        reachable = effects.definition.guards.shared.scan.visited.values()
+        effects.unguarded(BOUND_METHODS.search, kind, reachable)
+    changes = [*fixed_changes(), *BOUND_METHODS.changes.values()]
+    draws = Draws(effects)
+    if draws.loop.clock.limit("ids") and ID_STUB not in kind.stubs:
+        changes.append(Change(setattr, builtins, "id", builtins.id, own_id))
+    try:
+        RUNNING.draws = draws
+        for assign, owner, key, _, new in changes:
+            assign(owner, key, new)
+        yield
+    finally:
+        for assign, owner, key, old, _ in changes:
+            assign(owner, key, old)
+        RUNNING.draws = None

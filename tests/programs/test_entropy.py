@@ -1,0 +1,185 @@
+"""A program's randomness, identifiers and clocks need no stub, however it reaches them."""
+
+import os
+import random
+import sys
+import time
+from datetime import datetime
+
+import pytest
+
+from roamcheck import ModelError, Network, Program, check
+from roamcheck.model.classes.lowering import class_nodes
+from roamcheck.nodes.outcomes import HandlerCall
+from roamcheck.programs.entropy.draws import ALMOST_ONE, MAX_COMBINATIONS
+from roamcheck.programs.entropy.generators import is_seeded
+from support.one_program import OneProgram
+
+UNSEEDED = random.Random()
+CAPTURED = {"gauss": random.gauss, "random": random.random, "other": UNSEEDED.random}
+
+
+class Drawing(Program):
+    async def main(self):
+        self.result = eval(self.source, {**NAMES})
+
+    def __init__(self, source):
+        self.source = source
+
+
+NAMES = {"random": random, "os": os, "UNSEEDED": UNSEEDED, "CAPTURED": CAPTURED}
+NAMES |= {name: __import__(name) for name in ("secrets", "string", "uuid")}
+
+
+def outcomes(source):
+    """Return the values that an expression has in the first step, and the assumptions."""
+    nodes = class_nodes(Network({"p": Drawing(source)}), merges_dicts=False)
+    results = nodes.table.react(nodes.initial_states[0]["p"], HandlerCall("p", "start"))
+    return [each.state.peek().result for each in results], " ".join(nodes.precision.assumed)
+
+
+@pytest.mark.parametrize(
+    ("source", "values"),
+    [
+        ("random.randint(1, 6)", {1, 2, 3, 4, 5, 6}),
+        ("random.Random().choice('abc')", {*"abc"}),
+        ("UNSEEDED.randrange(0, 6, 2)", {0, 2, 4}),
+        ("secrets.randbelow(3)", {0, 1, 2}),
+        ("random.getrandbits(1)", {0, 1}),
+        ("random.choices('abcd', [1, 1, 0, 1])[0]", {*"abd"}),
+        ("''.join(random.sample('abc', 2))", {"ab", "ac", "ba", "bc", "ca", "cb"}),
+        ("(lambda x: random.shuffle(x) or tuple(x))([1, 2])", {(1, 2), (2, 1)}),
+        ("random.Random(1).random()", {random.Random(1).random()}),
+        ("random.seed(1) or random.gauss()", {random.Random(1).gauss()}),
+        ("random.seed(1) or random.seed() or random.randrange(2)", {0, 1}),
+        ("random.setstate(random.getstate()) or random.randrange(2)", {0, 1}),
+    ],
+)
+def test_all_values_of_a_small_or_seeded_draw_are_tried(source, values):
+    found, assumed = outcomes(source)
+    assert ({*found}, assumed) == (values, "")
+
+
+@pytest.mark.parametrize(
+    ("source", "values"),
+    [
+        ("CAPTURED['random']()", [0, ALMOST_ONE]),
+        ("CAPTURED['other']()", [0, ALMOST_ONE]),
+        ("random.SystemRandom().uniform(1, 2)", [1, 2]),
+        ("random.randint(1, 100)", [1, 100]),
+        ("round(CAPTURED['gauss'](10, 0.3))", [9, 11]),
+        ("random.expovariate(1) > 1", [False, True]),
+    ],
+)
+def test_a_wide_draw_is_one_of_its_extremes(source, values):
+    found, assumed = outcomes(source)
+    assert found == values
+    assert "extremes" in assumed
+
+
+@pytest.mark.parametrize(
+    "source",
+    [
+        *("uuid.uuid4()", "os.urandom(4)", "secrets.token_hex()", "random.getrandbits(32)"),
+        "''.join(random.choice(string.ascii_letters) for _ in range(8))",
+        "''.join(random.choices(string.digits, k=8))",
+    ],
+)
+def test_identifiers_are_distinct_and_no_choice(source):
+    found, assumed = outcomes(f"len({{{source} for _ in range(20)}})")
+    assert found == [20]
+    assert "identifiers" in assumed
+
+
+def test_a_loop_that_rejects_values_ends():
+    found, assumed = outcomes("next(n for n in range(99) if random.random() > 0.5)")
+    assert 2 < len(found) <= MAX_COMBINATIONS
+    assert "too many" in assumed
+
+
+@pytest.mark.parametrize("seed", [0, 42, "text", 2.5, 2**200, None])
+def test_the_state_of_a_generator_tells_whether_it_got_a_seed(seed):
+    assert is_seeded(random.Random(seed)) == (seed is not None)
+
+
+def test_the_real_functions_are_back_after_a_step():
+    state = random.getstate()
+    outcomes("random.seed(1), os.urandom(1)")
+    assert random.getstate() == state
+    assert 0 < random.random() < ALMOST_ONE
+    assert time.time.__self__ is time
+    assert datetime.now().year > 2024
+
+
+@pytest.mark.integration
+def test_identifiers_differ_also_after_a_restart(tmp_path):
+    ordered = "uuid.uuid7()" if sys.version_info >= (3, 14) else "uuid.uuid1()"
+    body = f"self.seen = (*self.seen, uuid.uuid4(), uuid.uuid1(), {ordered})"
+    members = "def __init__(self): self.seen = ()\ndurable = ('seen',)\n"
+    expected = "len({*subject.seen}) == len(subject.seen)"
+    assert OneProgram(body, expected, members=members, options="crashes=1,").check(tmp_path).ok
+
+
+@pytest.mark.integration
+def test_functions_that_an_import_has_kept_are_served(tmp_path):
+    module = """
+        from dataclasses import dataclass, field
+        from datetime import UTC, date, datetime
+        from functools import partial
+
+        @dataclass
+        class Record:
+            key: uuid.UUID = field(default_factory=uuid.uuid4)
+            salt: bytes = field(default_factory=partial(os.urandom, 8))
+            seconds: float = field(default_factory=time.time)
+            day: date = field(default_factory=date.today)
+            local: datetime = field(default_factory=datetime.now)
+            aware: datetime = field(default_factory=partial(datetime.now, tz=UTC))
+    """
+    body = """
+        first = Record()
+        await asyncio.sleep(1)
+        second = Record()
+        assert first.key != second.key and first.salt != second.salt
+        assert second.seconds - first.seconds == (second.local - first.local).seconds == 1
+        assert (str(first.aware), first.day.year) == ("2024-01-01 12:00:00+00:00", 2024)
+    """
+    program = OneProgram(body, module=module)
+    result = program.check(tmp_path)
+    assert result.ok
+    [warning] = result.warnings
+    assert f"reads the clock at {program.location('first = ')}" in warning
+
+
+@pytest.mark.integration
+def test_jitter_closes_its_cycle_and_the_verdict_names_its_line(tmp_path):
+    program = OneProgram("while True: await asyncio.sleep(1 + random.random())")
+    result = program.check(tmp_path)
+    assert result.ok
+    assert not result.warnings
+    assert f"extremes of the random number at {program.location('random()')}" in str(result)
+
+
+def test_a_draw_in_the_constructor_has_one_value_which_the_verdict_states():
+    class Early(Drawing):
+        def __init__(self):
+            self.source = str(random.randrange(3))
+
+    assert "__init__" in str(check(Network({"p": Early()})))
+
+
+def test_stubs_and_harmless_calls_keep_their_meaning(tmp_path):
+    members = 'stubs = {"os.urandom": lambda node, n: bytes(n), "random.random": lambda node: 0.5}'
+    body = """
+        assert KEPT(2) == bytes(2) and uuid.uuid4() == uuid.uuid4() and random.random() == 0.5
+        while True: random.randbytes(8); await asyncio.sleep(1)
+    """
+    settings = {"module": "KEPT = partial(os.urandom)", "options": "harmless=['random.randbytes']"}
+    settings["module"] = f"from functools import partial\n{settings['module']}"
+    assert OneProgram(body, members=members, **settings).check(tmp_path).ok
+
+
+def test_the_error_names_a_stub_that_makes_a_step_unrepeatable(tmp_path):
+    members = 'stubs = {"os.urandom": lambda node, n: repr(object.__repr__(node)).encode()}'
+    with pytest.raises(ModelError, match=r"its stub for 'os\.urandom'"):
+        OneProgram("self.result = os.urandom(4)", members=members).check(tmp_path)

@@ -18,7 +18,6 @@ from roamcheck.nodes.learned import Learned
 from roamcheck.programs.globals.guards import OwningGuards
 from roamcheck.programs.runtime.discarded import COPIES
 from roamcheck.programs.runtime.frames import is_any_named
-from roamcheck.programs.runtime.guards import ProgramGuards
 from roamcheck.programs.runtime.object_ids import recording_addresses
 from roamcheck.programs.runtime.settings import Bounds, Settings
 

@@ -23,7 +23,7 @@ from roamcheck.programs.runtime.time_functions import CLOCKS, DATE_METHODS, TIME
 from .draws import RUNNING, Draws, current_draws, outside_caller
 from .generators import NATIVE, NATIVE_METHODS, generator_changes
 from .identifiers import random_bytes, uuid_changes
-from .redirection import DEFINITION, Change, fields_of, native_change, unredirected
+from .redirection import DEFINITION, Change, class_change, fields_of, native_change, unredirected
 
 BYTES = ("os.urandom", "os.getrandom", "ssl.RAND_bytes")
 TIMES = tuple(f"time.{name}{unit}" for name in CLOCKS for unit in ("", "_ns"))
@@ -58,6 +58,7 @@ def call_by_path(path: str, real: Any, /, *arguments: Any, **options: Any) -> An
 @cache
 def fixed_changes() -> list[Change]:
     changes = [*generator_changes(), *uuid_changes()]
+    changes += [class_change(kind, {name: method}) for kind, name, _, method in DATE_METHODS]
     for path in (*BYTES, *TIMES):
         if type(function := ORIGINALS[path]) is BuiltinFunctionType:
             changes.append(

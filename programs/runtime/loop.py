@@ -26,7 +26,6 @@ from .hashes import Future, Task
 from .jobs import Job, Workers
 from .refusals import RUNNING, RefusingLoop, refusing
 from .sockets import STAND_INS, Kernel, may_happen
-from .time_functions import serving_dates
 
 if TYPE_CHECKING:  # the stubs of asyncio omit the private methods that a loop must override
     SelectorLoop = Any
@@ -114,7 +113,6 @@ class Loop(RefusingLoop, SelectorLoop):  # type: ignore[misc]
                 as_running_loop(self),
                 refusing(effects),
                 own_finalizers(self.finalizers),
-                serving_dates(),
                 # A step that is run again, to restore a program, has been watched before.
                 nullcontext() if RUNNING.obstacles is None else watchable(),
             ):

@@ -2,12 +2,9 @@
 
 from __future__ import annotations
 
-import ctypes
-import gc
 import sys
 import time
-from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from collections.abc import Callable
 from datetime import UTC, date, datetime, tzinfo
 from types import FrameType
 from typing import Any
@@ -20,7 +17,6 @@ CLOCKS = ("time", "monotonic", "perf_counter")
 # These read the clock unless they are given a time, after so many other arguments.
 CONVERSIONS = {"localtime": 0, "gmtime": 0, "ctime": 0, "asctime": 0, "strftime": 1}
 STUB_PACKAGES = ("roamcheck.nodes.", "roamcheck.programs.")
-type_modified = ctypes.PYFUNCTYPE(None, ctypes.py_object)(("PyType_Modified", ctypes.pythonapi))
 
 
 def read(program: Any, unit: int = SECOND) -> Any:
@@ -93,25 +89,5 @@ def date_method(owner: type, function: Callable[..., Any]) -> tuple[type, str, A
     return owner, function.__name__, original, classmethod(method)
 
 
+# A subclass in place of these classes would miss each alias, and fail `isinstance` for old objects.
 DATE_METHODS = date_method(datetime, now), date_method(datetime, utcnow), date_method(date, today)
-
-
-@contextmanager
-def serving_dates() -> Iterator[None]:
-    """Replace `datetime.now` and its like.
-
-    Their classes refuse `setattr`. A subclass in their place would miss each alias, and make
-    `isinstance` fail for existing objects. So this writes to the dictionaries of the classes.
-    """
-
-    def install(owner: type, name: str, member: object) -> None:
-        gc.get_referents(vars(owner))[0][name] = member
-        type_modified(owner)
-
-    for owner, name, _, replacement in DATE_METHODS:
-        install(owner, name, replacement)
-    try:
-        yield
-    finally:
-        for owner, name, original, _ in DATE_METHODS:
-            install(owner, name, original)

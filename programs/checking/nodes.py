@@ -64,10 +64,19 @@ class ProgramTable(LocalStateTable):
         if addresses:
             definition.precision.need((definition.name, "ids"), 1)
             definition.precision.verify()
-        if paths := sorted(definition.stubs.called.intersection(definition.kind.stubs)):
+        if derivation.previous is not None:
+            derivation.previous.peek()  # so that only the last step runs below
+        called = definition.stubs.called
+        earlier = {*called}
+        called.clear()
+        self.run(definition, derivation, is_guarded=False)
+        paths = sorted(called.intersection(definition.kind.stubs))
+        called |= earlier
+        if paths:
             raise ModelError(
-                f"{derivation.call} {NOT_REPEATABLE}; its stub for {' or '.join(map(repr, paths))}"
-                " may give other results each time: keep what it counts in the node, or remove it"
+                f"{derivation.call} {NOT_REPEATABLE}; it calls the stub for"
+                f" {' and '.join(map(repr, paths))}, whose result must depend only on the node"
+                f" and the arguments; {definition.guards.unrepeatable_advice(definition.kind)}"
             )
 
 

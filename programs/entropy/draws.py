@@ -15,7 +15,7 @@ from __future__ import annotations
 
 import sys
 import threading
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from hashlib import shake_128
 from types import FrameType
 from typing import Any, TypeVar
@@ -87,13 +87,16 @@ class Draws:
         self.assume(EXTREMES)
         return self.choose((least, greatest))
 
-    def below(self, limit: int) -> int:
+    def below(self, limit: int, value: Callable[[int], Any] = int) -> Any:
+        """Return `value(n)` for a number below `limit`. A trace shows these values as options."""
         if limit > MAX_RANGE:
-            return self.fresh_number(limit)
-        is_small = limit <= MAX_OPTIONS
-        if reason := self.reason_not_to_choose(limit if is_small else 2):
-            return self.fresh_number(limit, reason)
-        return self.choose(range(limit)) if is_small else self.extreme(0, limit - 1)
+            return value(self.fresh_number(limit))
+        numbers = range(limit) if limit <= MAX_OPTIONS else (0, limit - 1)
+        if reason := self.reason_not_to_choose(len(numbers)):
+            return value(self.fresh_number(limit, reason))
+        if len(numbers) < limit:
+            self.assume(EXTREMES)
+        return self.choose([*map(value, numbers)])
 
     def fraction(self) -> float:
         if reason := self.reason_not_to_choose(2):

@@ -5,7 +5,7 @@ sequences: its results are the program's draws, and its own state never changes.
 generator is of the second kind until the program seeds it, and then is one of the program's own.
 
 Most methods are built on `random`, `getrandbits` and `_randbelow`. The others here would loop for
-ever on extremes, or miss values.
+ever on extremes, miss values, or show indices in a trace.
 """
 
 from __future__ import annotations
@@ -160,18 +160,17 @@ NATIVE_METHODS: dict[str, Callable[..., Any]] = {
 # Each gets the draws, the original function, and its arguments.
 
 
-def bits(draws: Draws, _original: Any, _generator: Any, k: int) -> int:
+def bits(draws: Draws, _original: Any, _generator: Any, k: int) -> Any:
     NATIVE["getrandbits"](seeded(0), k)  # raises for a wrong argument
     # Whole bytes are a part of an identifier, however few they are.
     return draws.below(2**k) if k % 8 or not k else draws.fresh_number(2**k)
 
 
 def is_alphabet(population: Sequence[Any]) -> bool:
-    if len(population) < MIN_ALPHABET:
+    if len(population) < MIN_ALPHABET or not isinstance(population, Sequence):
         return False
-    return isinstance(population, bytes) or all(
-        isinstance(item, str) and len(item) == 1 for item in population
-    )
+    first = (population[index] for index in range(MIN_ALPHABET))
+    return isinstance(population, bytes) or all(type(c) is str and len(c) == 1 for c in first)
 
 
 def fresh_generator(draws: Draws, assumption: str) -> Random:
@@ -179,7 +178,19 @@ def fresh_generator(draws: Draws, assumption: str) -> Random:
 
 
 def choice(draws: Draws, original: Any, generator: Any, seq: Any) -> Any:
-    return seq[draws.fresh_number(len(seq))] if is_alphabet(seq) else original(generator, seq)
+    if not len(seq):
+        return original(generator, seq)  # raises
+    if is_alphabet(seq):
+        return seq[draws.fresh_number(len(seq))]
+    return draws.below(len(seq), seq.__getitem__)
+
+
+def randrange(
+    draws: Draws, original: Any, _generator: Any, start: Any, stop: Any = None, step: Any = 1
+) -> Any:
+    original(seeded(0), start, stop, step)  # raises for wrong arguments
+    numbers = range(int(start)) if stop is None else range(int(start), int(stop), int(step))
+    return draws.below(numbers.index(numbers[-1]) + 1, numbers.__getitem__)  # `len` may overflow
 
 
 def shuffle(draws: Draws, original: Any, generator: Any, x: Any) -> None:
@@ -220,7 +231,7 @@ def choices(
     count = (len(possible) if len(possible) <= MAX_OPTIONS else 2) ** k
     if reason := IDENTIFIERS if is_alphabet(possible) else draws.reason_not_to_choose(count):
         return draw(fresh_generator(draws, reason))
-    return [possible[draws.below(len(possible))] for _ in range(k)]
+    return [draws.below(len(possible), possible.__getitem__) for _ in range(k)]
 
 
 def binomial(draws: Draws, original: Any, _generator: Any, n: int = 1, p: float = 0.5) -> Any:
@@ -244,6 +255,8 @@ def variate(draws: Draws, original: Any, _generator: Any, *arguments: Any, **opt
 
 PYTHON_METHODS: dict[tuple[type, str], Callable[..., Any]] = {
     (Random, "_randbelow_with_getrandbits"): lambda draws, _, __, n: draws.below(n),
+    (Random, "randrange"): randrange,
+    (Random, "randint"): lambda draws, _, generator, a, b: generator.randrange(a, b + 1),
     (Random, "choice"): choice,
     (Random, "choices"): choices,
     (Random, "sample"): sample,

@@ -13,7 +13,7 @@ from contextlib import contextmanager
 from functools import cache, partial
 from types import BuiltinFunctionType
 from typing import Any
-from weakref import WeakSet
+from weakref import WeakSet, ref
 
 from roamcheck.nodes.guards.reachability import GLOBAL_RANDOM
 from roamcheck.programs.runtime.clock_readings import CHECKER, module_of
@@ -92,6 +92,12 @@ class BoundMethods:
     def search(self, kind: type, reachable: Iterable[object]) -> None:
         """`reachable` has objects that the model leads to, which `gc.freeze` may have hidden."""
         self.searched_for.add(kind)
+        # Those of earlier checks would slow down each step.
+        earlier = [(ref(each.owner), each._replace(owner=None)) for each in self.changes.values()]
+        self.changes.clear()
+        for reference, change in earlier:
+            if (method := reference()) is not None:
+                self.changes[id(method)] = change._replace(owner=method)
         methods = [each for each in gc.get_objects() if type(each) is BuiltinFunctionType]
         for method in (*methods, *reachable, *vars(random).values()):
             if type(method) is not BuiltinFunctionType or method.__name__ not in self.names:

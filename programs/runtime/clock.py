@@ -19,6 +19,7 @@ from os.path import basename
 from types import FrameType
 from typing import Any, NamedTuple
 
+from roamcheck.nodes.analysis.origins import GENERAL_PACKAGES
 from roamcheck.nodes.class_node import Effects, Node
 from roamcheck.nodes.learned import ClockSetting
 from roamcheck.nodes.timing import CLOCK, PATIENT_CLOCK, PAUSED, RESUMING, Precision
@@ -44,6 +45,7 @@ from .settings import NO_BOUNDS, Bounds
 
 # How much of the current time a state has. At the last level, readings are of type `float` itself.
 RELATIVE, PHASE, ABSOLUTE, PLAIN = range(4)
+STANDARD_PACKAGES = sys.stdlib_module_names | GENERAL_PACKAGES
 LONG = 50  # steps of one node, after which its time may never stop
 
 
@@ -461,7 +463,7 @@ def place_of(frame: FrameType) -> str:
         module = module_of(outer)
         if (
             not module.startswith(CHECKER)
-            and module.partition(".")[0] not in sys.stdlib_module_names
+            and module.partition(".")[0] not in STANDARD_PACKAGES
             and outer.f_code.co_filename != "<string>"  # as the `__init__` of a dataclass
         ):
             return f"{basename(outer.f_code.co_filename)}:{outer.f_lineno}"

@@ -44,6 +44,7 @@ def own_id(value: object, /) -> int:
     if effects is None or not is_program_call(sys._getframe(1)):
         return REAL_ID(value)
     effects.precision.assume(effects.name, ONE_NUMBERING)
+    effects.precision.assume(effects.name, "no property uses id() to look up an object of {}")
     return number_of(effects.node, value)
 
 

@@ -82,6 +82,7 @@ def test_a_wide_draw_is_one_of_its_extremes(source, values):
     [
         *("uuid.uuid4()", "os.urandom(4)", "secrets.token_hex()", "random.getrandbits(32)"),
         "''.join(random.choice(string.ascii_letters) for _ in range(8))",
+        "random.randrange(2**80)",
         "''.join(random.choices(string.digits, k=8))",
     ],
 )
@@ -174,12 +175,12 @@ def test_stubs_and_harmless_calls_keep_their_meaning(tmp_path):
         assert KEPT(2) == bytes(2) and uuid.uuid4() == uuid.uuid4() and random.random() == 0.5
         while True: random.randbytes(8); await asyncio.sleep(1)
     """
-    settings = {"module": "KEPT = partial(os.urandom)", "options": "harmless=['random.randbytes']"}
-    settings["module"] = f"from functools import partial\n{settings['module']}"
-    assert OneProgram(body, members=members, **settings).check(tmp_path).ok
+    module = "from functools import partial\nKEPT = partial(os.urandom)"
+    options = "harmless=['random.randbytes']"
+    assert OneProgram(body, module=module, members=members, options=options).check(tmp_path).ok
 
 
 def test_the_error_names_a_stub_that_makes_a_step_unrepeatable(tmp_path):
     members = 'stubs = {"os.urandom": lambda node, n: repr(object.__repr__(node)).encode()}'
-    with pytest.raises(ModelError, match=r"its stub for 'os\.urandom'"):
+    with pytest.raises(ModelError, match=r"the stub for 'os\.urandom'"):
         OneProgram("self.result = os.urandom(4)", members=members).check(tmp_path)

@@ -16,6 +16,7 @@ from roamcheck.checker.core.search.context import NO_CONTEXT, SearchContext
 from roamcheck.checker.core.support.interrupts import defer_interrupts
 from roamcheck.checker.core.support.options import UNREDUCED, EngineOptions
 from roamcheck.checker.core.verdicts.verdict import RECURRENCE_KINDS, Exploration, Progress
+from roamcheck.checker.core.wording.changes import state_runtime
 from roamcheck.model.interface import Model
 from roamcheck.nodes.errors import RebuildModel
 from roamcheck.nodes.records import record
@@ -49,16 +50,21 @@ def explore(
     The arguments are those of `compiled.engine.explore`. Small models are never reduced. The
     kernels reduce scenarios, and `memoized.partial_order` networks. `max_memory`, `checkpoint` and
     `debug` select the compiled engine from the start, unless a short reduced search decides a
-    network. Raises EngineSetupError.
+    network. With opaque nodes, `max_memory` only limits the search in Python. Raises
+    EngineSetupError.
     """
     began = monotonic()
     options = replace(options, **changes)
     limits = options.max_states, options.max_depth, options.first
+    # The memory of opaque nodes cannot spill, and their steps take the time. The kernels would run
+    # those a level at a time, and repeat a node's history for each property after each rebuild.
+    is_opaque = any(state_runtime(state).is_opaque for state in model.initial_states[:1])
+    if is_opaque and options.max_memory is not None:
+        context = context._replace(max_memory=options.max_memory)
+    starts_compiled = (options.max_memory is not None and not is_opaque) or options.debug
     phase = PythonPhase(model, context, limits, options.reduce and is_reducible(model))
     notes: tuple[str, ...] = ()
-    if (options.max_memory is None and checkpoint is None and not options.debug) or needs_python(
-        model
-    ):
+    if (checkpoint is None and not starts_compiled) or needs_python(model):
         if (final := phase.run(observe)) is not None:
             return replace(phase.conclude(final, observe), seconds=monotonic() - began)
     elif phase.reduce and not model.semantics.declares_independence and not options.debug:
@@ -74,6 +80,7 @@ def explore(
         context.findings.publish(is_urgent=True)
         with defer_interrupts():  # an interrupted import would leave NumPy half loaded
             from .compiled import engine as compiled  # slow to import
+            from .compiled.memory import MemoryLimitTooLow
             from .compiled.tables.value_table import Memos
 
         search = phase.search
@@ -91,6 +98,10 @@ def explore(
         if phase.partial is None:
             raise
         result = replace(phase.partial, interrupted=True)
+    except MemoryLimitTooLow as error:
+        if phase.partial is None:
+            raise
+        result = replace(phase.partial, stopped=str(error))
     if result.counts.states > COMPILE_THRESHOLD:
         result = replace(result, notes=notes)
     return replace(phase.conclude(result, observe), seconds=monotonic() - began)
@@ -99,7 +110,17 @@ def explore(
 def hand_over_if_wide(search: MemoizedSearch) -> int | None:
     from . import handover  # a small search never gets this far
 
+    if len(search.states) >= states_that_fit(search.model, search.context.max_memory):
+        return handover.hand_over()
     return handover.hand_over_if_wide(search)
+
+
+def states_that_fit(model: Model, max_memory: int | None) -> int:
+    """Return how many states a search in Python may keep, since it cannot spill them."""
+    if max_memory is None:
+        return sys.maxsize
+    state_bytes = STATE_BYTES + SLOT_BYTES * len(model.layout.slots)
+    return int(max_memory * MAX_ATTEMPT_MEMORY / state_bytes)
 
 
 def needs_python(model: Model) -> bool:
@@ -199,10 +220,7 @@ class PythonPhase:
         ):
             return None
         search = resume_or_start(self.model, *self.limits, self.context)
-        max_states = sys.maxsize
-        if max_memory is not None:
-            state_bytes = STATE_BYTES + SLOT_BYTES * len(self.model.layout.slots)
-            max_states = int(max_memory * MAX_ATTEMPT_MEMORY / state_bytes)
+        max_states = states_that_fit(self.model, max_memory)
         if not 0 < COMPILE_THRESHOLD <= max_states:
             return None
         attempt = ReductionAttempt(lambda _: None, observe, max_states)

@@ -64,6 +64,7 @@ class SearchContext(NamedTuple):
     for_audit: Cache = NO_CACHE  # receives the search in Python, whose memo tables the audit tests
     symmetry: SymmetryGroup | None = None  # if there is one, the search must reduce by it
     cut_offs: CutOffs | None = None  # is told of steps that stay within the state constraint
+    max_memory: int | None = None  # the bytes at which a search in Python stops
 
 
 NO_CONTEXT = SearchContext()

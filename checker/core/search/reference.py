@@ -15,7 +15,14 @@ from time import monotonic
 
 from roamcheck.checker.core.liveness.graph import PRUNED, Adjacency, ListGraph
 from roamcheck.checker.core.liveness.properties import LIVENESS, LivenessResult, check_liveness
-from roamcheck.checker.core.support.system_memory import OUT_OF_MEMORY, RESERVED_BYTES, available
+from roamcheck.checker.core.support.system_memory import (
+    OUT_OF_MEMORY,
+    RESERVED_BYTES,
+    available,
+    free,
+    limit_used_up,
+    resident,
+)
 from roamcheck.checker.core.verdicts.verdict import (
     BASIC_KINDS,
     LIVENESS_KINDS,
@@ -131,8 +138,10 @@ class ReferenceSearch:
         except KeyboardInterrupt:
             return self.result(complete=False, interrupted=True)
         except MemoryError:
+            limit = self.context.max_memory
+            stopped = limit_used_up(limit) if limit and resident() > limit else OUT_OF_MEMORY
             self.ids.clear()  # free memory for building the result
-            return replace(self.result(complete=False, interrupted=False), stopped=OUT_OF_MEMORY)
+            return replace(self.result(complete=False, interrupted=False), stopped=stopped)
         except StepFailed as failed:
             return self.result(complete=False, interrupted=False, failed=failed)
         return self.result(complete=True, interrupted=False)
@@ -160,7 +169,10 @@ class ReferenceSearch:
     ) -> None:
         """Report the counts before state i is expanded. Raises MemoryError if memory runs low."""
         # Stop before the system kills the process. Short searches skip the test.
-        if seconds > PROGRESS_INTERVAL and available() < RESERVED_BYTES:
+        limit = self.context.max_memory
+        if seconds > PROGRESS_INTERVAL and (free() if limit else available()) < RESERVED_BYTES:
+            raise MemoryError
+        if limit and resident() > limit:
             raise MemoryError
         self.context.findings.publish()
         if observe is not None:

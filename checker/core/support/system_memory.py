@@ -17,6 +17,13 @@ OUT_OF_MEMORY = f"no memory is left (a search uses at most {DEFAULT_SHARE:.0%} o
 CGROUP = Path("/sys/fs/cgroup")
 
 
+def limit_used_up(limit: int) -> str:
+    return (
+        f"--max-memory {limit >> 20}M is used up by node and message values, which"
+        " cannot move to files; raise the limit or bound the model"
+    )
+
+
 def available(group: Path = CGROUP) -> float:
     """Return the bytes that a search without an explicit limit may still allocate."""
     return min(free(group), DEFAULT_SHARE * total(group) - resident())

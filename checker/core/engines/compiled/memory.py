@@ -17,6 +17,7 @@ from roamcheck.checker.core.support.system_memory import (
     RESERVED_BYTES,
     available,
     free,
+    limit_used_up,
     resident,
 )
 from roamcheck.nodes.errors import EngineSetupError
@@ -95,10 +96,7 @@ class MemoryManager:
         # The bytes that cannot move to files.
         self.pinned = resident() - self.movable
         if self.pinned + HEADROOM > self.limit:
-            raise StoreError(
-                f"--max-memory {self.limit >> 20}M is used up by node and message values, which"
-                " cannot move to files; raise the limit or bound the model"
-            )
+            raise StoreError(limit_used_up(self.limit))
         # The machine may run out of memory before the process reaches its limit.
         if free() < HEADROOM:
             raise StoreError("no memory is left: a lower --max-memory moves states to files sooner")

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from typing import Any
 
 from roamcheck.checker.core.presenter.presenter import NodePresenter, node_lines
@@ -18,6 +18,7 @@ from roamcheck.nodes.outcomes import HandlerCall
 from roamcheck.nodes.segments import Post
 from roamcheck.programs.runtime.describe import segment_text
 
+from .folding import folded
 from .silence import silence_notes
 from .steps import (
     is_loop_timeout,
@@ -68,6 +69,10 @@ class ProgramPresenter(NodePresenter):
             return []
         with self.rerunning():
             return [*task_changes(step)]
+
+    def join(self, trace: Trace, steps: Sequence[Iterable[str]]) -> str:
+        with self.rerunning():
+            return super().join(trace, [*folded(trace, steps)])
 
     def tasks(self, trace: Trace, position: int) -> Sequence[Mapping[str, Any]]:
         if not trace.has_tasks:

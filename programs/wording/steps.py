@@ -124,6 +124,13 @@ def timeout_badge(step: TraceStep) -> str:
     return f"timer {scene.fired[0].seconds:g} s"
 
 
+def task_moves(before: Scene, after: Scene) -> Iterator[str]:
+    """Yield the tasks that have ended, and those that wait for something else."""
+    old, new = ({wait.task: str(wait) for wait in scene.waits} for scene in (before, after))
+    yield from (f"{task} ends" for task in old if task not in new)
+    yield from (f"{task} {text}" for task, text in new.items() if old.get(task) != text)
+
+
 def task_changes(step: TraceStep) -> Iterator[SlotChange]:
     """Yield the tasks that a step begins, moves on or ends, and whether it pauses."""
     before, after = lives_around(step)
@@ -132,12 +139,9 @@ def task_changes(step: TraceStep) -> Iterator[SlotChange]:
         if after[name] is before[name]:
             continue
         scene = after[name].scene
-        old = {w.task: str(w) for w in before[name].scene.waits} if name in were_up else {}
-        new = {wait.task: str(wait) for wait in scene.waits}
         is_in_headline = step.action.startswith("timeout") and len(scene.fired) == 1
         texts = [] if is_in_headline else [*map(firing_text, scene.fired)]
-        texts += [f"{task} ends" for task in old if task not in new]
-        texts += [f"{task} {text}" for task, text in new.items() if old.get(task) != text]
+        texts += task_moves(before[name].scene if name in were_up else Scene(), scene)
         if scene.has_exited and not (name in were_up and before[name].scene.has_exited):
             texts.append("exits")
         if scene.is_paused:

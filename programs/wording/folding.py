@@ -1,0 +1,112 @@
+"""Half of the steps between programs only open or close a connection, and hide the others.
+
+A printed trace gives each run of such steps one line. A step qualifies only if every change that it
+would show is known to belong to a handshake or an orderly close. Faults and refusals never do.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Sequence
+from itertools import groupby
+
+from roamcheck.checker.core.presenter.fault_text import message_changes
+from roamcheck.checker.core.presenter.presenter import NodePresenter
+from roamcheck.checker.core.presenter.tcp_text import connection_changes
+from roamcheck.checker.core.traces.connection_events import served_request
+from roamcheck.checker.core.traces.fates import DELIVERIES, discarded_sends, queue_changes
+from roamcheck.checker.core.traces.links import LinkSlots
+from roamcheck.checker.core.traces.trace import Trace, TraceStep
+from roamcheck.checker.core.wording.changes import SlotChange
+from roamcheck.model.compiler.dialling import sends_of
+from roamcheck.nodes.interface import Close
+from roamcheck.nodes.segments import Post, Segment
+
+from .steps import lives_around, task_moves
+
+# By the kind of an orderly segment.
+VERBS = {"connect": "open", "accept": "open", "confirm": "open", "eof": "close", "close": "close"}
+
+
+def kind_of(message: object) -> str:
+    """Return the kind of a segment, or of the one that a request stands for."""
+    if isinstance(message, Post):
+        return message.segment.kind
+    if isinstance(message, Segment):
+        return message.kind
+    return "close" if isinstance(message, Close) else ""
+
+
+def is_orderly(message: object) -> bool:
+    return kind_of(message) in VERBS
+
+
+def inputs_of(step: TraceStep) -> list[object]:
+    """Return the request that a step serves, and what nodes receive in it."""
+    return [arguments[-1] for _, event, arguments in step.events if event in ("served", "receive")]
+
+
+def traffic(step: TraceStep) -> Iterator[object]:
+    """Yield the messages that a step sends or cuts off."""
+    slots = LinkSlots.of(step.model)
+    for _, removed, added in queue_changes(slots, step):
+        yield from (*removed, *added)
+    yield from (message for _, _, message in discarded_sends(slots, step))
+
+
+def routine_changes(step: TraceStep) -> Iterator[SlotChange]:
+    """Yield the changes of a step that may go unmentioned, provided that its traffic is orderly."""
+    presenter = step.presenter
+    assert isinstance(presenter, NodePresenter)
+    yield from connection_changes(step)
+    yield from message_changes(step)
+    before, after = lives_around(step)
+    for name, life in after.items():
+        if life is not before[name]:
+            moves = task_moves(before[name].scene, life.scene)
+            yield from (SlotChange(name, text) for text in moves)
+    for slot, spec in enumerate(step.model.layout.slots):
+        if spec.name.startswith("(links of "):
+            dials = (dial for request in step.after[slot] for dial in sends_of(request))
+            if all(map(is_orderly, dials)):
+                yield from presenter.slot_changes(step, slot, is_channel=False)
+
+
+def only_connects(step: TraceStep) -> bool:
+    """Return whether a step does nothing but open or close connections."""
+    if served_request(step) is None and step.action not in (*DELIVERIES, "notice"):
+        return False
+    inputs = inputs_of(step)
+    if not inputs or not all(map(is_orderly, [*inputs, *traffic(step)])):
+        return False
+    return {*step.displayed_changes} <= {*routine_changes(step)}
+
+
+def summary(run: Sequence[TraceStep]) -> str:
+    """Return the line for consecutive steps. Like one for several ticks, it has the last number."""
+    last = run[-1]
+    if len(run) == 1:
+        return f"{last.label:>4}  {last}"
+    ends = (
+        (name, arguments[0].other if event == "served" else arguments[0])
+        for step in run
+        for name, event, arguments in step.events
+        if event in ("served", "receive")
+    )
+    *others, name = sorted({name for pair in ends for name in pair})
+    verbs = " and ".join(dict.fromkeys(VERBS[kind_of(inputs_of(step)[0])] for step in run))
+    text = f"{', '.join(others)} and {name} {verbs} connections"
+    return f"{last.label:>4}  {text} (steps {run[0].number}–{last.number})"
+
+
+def folded(trace: Trace, lines: Sequence[Iterable[str]]) -> Iterator[Iterable[str]]:
+    """Yield the `lines` of each of `trace.merged_steps`; none for a step that another includes.
+
+    The last step and those of a cycle are the violation, so they keep theirs.
+    """
+    end = trace.length - 1 if trace.loop_start is None else trace.loop_start
+    rows = zip(trace.merged_steps, lines, strict=True)
+    for is_folded, group in groupby(
+        rows, lambda row: row[0].number <= end and only_connects(row[0])
+    ):
+        run, texts = zip(*group, strict=True)
+        yield from [*[()] * (len(run) - 1), [summary(run)]] if is_folded else texts

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import shlex
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from contextlib import contextmanager, nullcontext, suppress
+from contextlib import contextmanager, suppress
 from functools import partial
 from pathlib import Path
 from typing import Any, NamedTuple
@@ -13,6 +13,7 @@ from roamcheck.checker.core.results.early import EarlyViolation
 from roamcheck.checker.core.results.result import COLUMNS, Result
 from roamcheck.checker.core.storage.filenames import safe_stem
 from roamcheck.checker.core.storage.files import FileError, exists, require_writable_folder
+from roamcheck.checker.core.support.output import HandlerOutput, output_shown
 from roamcheck.checker.core.support.text import plural, text_width
 from roamcheck.checker.core.traces.folder import TraceFolder
 from roamcheck.checker.core.traces.trace import Trace
@@ -21,7 +22,6 @@ from roamcheck.checker.loader import takes_params
 from roamcheck.nodes.errors import RoamcheckError
 
 from . import report
-from .handler_output import HandlerOutput, output_of
 from .options import refuse, refuse_target, warn_unused
 from .output import print_message
 
@@ -75,7 +75,7 @@ class Reporter:
         """Hide what the model prints and logs, or else keep it off standard output."""
         with (
             report.redirect_model_output(),
-            self.output.diverted() if self.hides_output else nullcontext(),
+            self.output.diverted() if self.hides_output else output_shown(),
         ):
             yield
 
@@ -231,13 +231,21 @@ class Reporter:
         for name in sorted(traces, key=partial(trace_priority, result))[:count]:
             report.prose(f"\n{name}: {result[name].caption()}\n{traces[name]}")
             self.has_shown_trace = True
-            if self.output.has_output and (output := output_of(traces[name])):
-                report.say("", flush=True)
-                report.warn(output)
+            if self.output.has_output:
+                print_output(traces[name])
             for saved in self.saved:
                 if options and saved.trace is traces[name]:
                     command = ["roamcheck", "replay", str(saved.path), *options]
                     report.say("to replay it:\n" + wrap_command(command))
+
+
+def print_output(trace: Trace) -> None:
+    """Print what the handlers print and log in a trace, on standard error."""
+    from roamcheck.checker.core.audit.rerun import output_of
+
+    if output := output_of(trace):
+        report.say("", flush=True)
+        report.warn(output)
 
 
 def wrap_command(words: Sequence[str]) -> str:

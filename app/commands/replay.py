@@ -8,17 +8,18 @@ from pathlib import Path
 import click
 
 from roamcheck.app import report
-from roamcheck.app.handler_output import HandlerOutput
 from roamcheck.app.options import (
     common_options,
     model_option,
     reject_options,
     warn_unused,
 )
+from roamcheck.app.results import print_output
 from roamcheck.checker import recordings
 from roamcheck.checker.core.presenter import export
 from roamcheck.checker.core.results.schedule import replay_schedule
 from roamcheck.checker.core.storage.files import FileError
+from roamcheck.checker.core.support.output import HandlerOutput
 from roamcheck.checker.core.system.system import System
 from roamcheck.checker.core.traces.recording import Recording
 from roamcheck.checker.core.traces.trace import Trace
@@ -223,6 +224,8 @@ def print_trace(trace: Trace, step: int | None, form: str, path: Path) -> None:
         report.paragraphs([*trace.system.heading(), f"{summary}; every step has been replayed"])
         text = str(trace) if step is None else export.format_step(trace, step)
     report.say(text)
+    if form == "text" and step is None and trace.has_tasks:  # that of programs has been hidden
+        print_output(trace)
 
 
 def interact(session: Session) -> None:

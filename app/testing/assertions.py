@@ -6,7 +6,7 @@ import os
 import re
 import sys
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from contextlib import AbstractContextManager, nullcontext
+from contextlib import AbstractContextManager
 from dataclasses import replace
 from functools import cached_property, partial
 from hashlib import sha256
@@ -19,12 +19,12 @@ from warnings import catch_warnings, warn_explicit
 import pytest
 
 from roamcheck.app import api
-from roamcheck.app.handler_output import HandlerOutput, output_of
 from roamcheck.checker.core.results.replay import enabled_steps
 from roamcheck.checker.core.results.result import PropertyName, Result, property_name
 from roamcheck.checker.core.storage.filenames import safe_stem
 from roamcheck.checker.core.storage.files import write_text
 from roamcheck.checker.core.storage.manifests import NewerVersionError
+from roamcheck.checker.core.support.output import HandlerOutput, output_shown
 from roamcheck.checker.core.support.text import escape_controls
 from roamcheck.checker.core.system.system import System
 from roamcheck.checker.core.traces.trace import Trace
@@ -147,7 +147,7 @@ class ModelAssertions:
     def _muted(self) -> AbstractContextManager[None]:
         """Return a context that hides what handlers print and log, unless pytest has `-s`."""
         is_captured = self._item.config.getoption("capture", "no") != "no"
-        return self._output.diverted() if is_captured else nullcontext()
+        return self._output.diverted() if is_captured else output_shown()
 
     def _check(self, engine: EngineChoice) -> Result:
         system = self.system  # what the model prints while it is loaded is not hidden
@@ -175,6 +175,8 @@ class ModelAssertions:
         """Return what the handlers print and log in a trace, if any output has been hidden."""
         if trace is None or not self._output.has_output:
             return []
+        from roamcheck.checker.core.audit.rerun import output_of
+
         return [text] if (text := output_of(trace)) else []
 
     def _unreduced(self) -> Result:

@@ -32,6 +32,7 @@ from .results.kept import aborted_search, casts_doubt, with_findings
 from .results.result import Result
 from .search.context import Cache
 from .support.options import EngineOptions
+from .support.output import output_shown
 from .system.system import ExcludeFailure, ModelBuilder, OtherMeaning, System, Uses
 from .verdicts.exit_code import ExitCode
 from .verdicts.failures import NO_EXCEPTION
@@ -97,12 +98,13 @@ def check_system(
     check = Check(builder, engine, options, progress)
     if on_violation is not None and not options.first:
         check.announcer = Announcer(builder, check.findings, on_violation, engine.name)
+    diagnostician = Diagnostician(builder, options)
     if diagnoses:
-        diagnostician = Diagnostician(builder, options)
         check.progress = diagnostician.watching(progress)
-        result = diagnostician.explained(check.run())
-    else:
+    with output_shown() if options.debug else nullcontext():
         result = check.run()
+    if diagnoses:
+        result = diagnostician.explained(result)
     for meaning in builder.review().other_meanings():
         result = compared(result, meaning, engine, options)
     return result.strict() if options.strict else result

@@ -21,7 +21,6 @@ from roamcheck.nodes.records import record
 
 from .forms import MAPPING, NATIVE, OBJECT, SEQUENCE, SET, UnsupportedState
 from .hash_tables import CHANGED_KEY, has_current_hashes
-from .interpreter import mark_variables_unread
 
 FRAMES: dict[type, str] = {
     types.GeneratorType: "gi_frame",
@@ -104,6 +103,8 @@ def frame_variables(frame: FrameType) -> dict[str, Any]:
     variables = dict(kept)
     # With more references than the frame's, `kept` and the argument, `locals()` has given it away.
     if type(kept) is dict and sys.getrefcount(kept) <= 3:
+        from .interpreter import mark_variables_unread  # few models have frames
+
         mark_variables_unread(frame)
         kept.clear()
     return variables

@@ -79,7 +79,7 @@ FEATURES = {
 MAX_MODULES_PER_FOLDER = 24
 MAY_PRINT = {"app/report.py", "app/output.py", "app/cli.py", "app/_parent/__main__.py"}
 MAY_PRINT |= {"checker/sweeps/isolation.py"}  # only flushes what the jobs have printed
-MAY_PRINT |= {"app/handler_output.py"}  # only diverts what handlers print
+MAY_PRINT |= {"checker/core/support/output.py"}  # only diverts what handlers print
 MAX_FILE_LINES = 1000
 MACHINE_PATH = re.compile(r"(?<![\w.~}-])/(?:work|root|home|Users|tmp)/[\w.-]")
 

@@ -7,12 +7,17 @@ process would, and its lockstep recognizes the outcome that the trace has taken.
 
 from __future__ import annotations
 
+import warnings
 from collections.abc import Callable, Iterator
-from contextlib import suppress
+from contextlib import contextmanager, suppress
+from itertools import accumulate
+from typing import Any, cast
 
 from roamcheck.checker.core.engines.memoized.memo_tables import MemoTables
 from roamcheck.checker.core.live.executor import Unrepeatable
 from roamcheck.checker.core.results.rebuilt import path_in
+from roamcheck.checker.core.support.output import HandlerOutput
+from roamcheck.checker.core.support.text import escape_controls
 from roamcheck.checker.core.system.system import System
 from roamcheck.checker.core.traces.trace import Trace
 from roamcheck.model.interface import Disabled, Model, State, fire
@@ -22,8 +27,41 @@ from .lockstep import NO_CLAIMS, Disagrees, Inconclusive
 from .network_lockstep import NetworkLockstep
 from .run import lockstep_for
 
+MAX_LINES = 40  # shown for one trace
 MAX_STARTS = 200  # random starts, of which one has to give the trace's initial state
 TakeOutput = Callable[[], str]  # returns what has been written since its last call
+
+
+@contextmanager
+def repeated_warnings() -> Iterator[None]:
+    """Show a warning each time, not only the first: a step is tried until its outcome fits."""
+    with warnings.catch_warnings():
+        filters = cast(list[tuple[Any, ...]], warnings.filters)
+        for index, (action, *conditions) in enumerate(filters):
+            if action in ("default", "module", "once"):
+                filters[index] = ("always", *conditions)
+        warnings.simplefilter("always", append=True)
+        yield
+
+
+def output_of(trace: Trace) -> str:
+    """Return what the handlers print and log in this execution, by step; "" if nothing."""
+    output = HandlerOutput(keeps_text=True)
+    with repeated_warnings(), output.diverted():
+        texts = output_by_step(trace, output.take)
+    # Ticks print nothing, and those that are folded into a step have no number.
+    ends = accumulate((len(step.ticks) + 1 for step in trace.steps), initial=0)
+    texts = [texts[end] for end in ends if end < len(texts)]
+    lines = [
+        escape_controls(f"{number:>4}  {line}")
+        for number, text in enumerate(texts)
+        for line in text.splitlines()
+    ]
+    if len(lines) > MAX_LINES:  # the last ones are nearest to the violation
+        lines = [f"      ({len(lines) - MAX_LINES:,} earlier lines)", *lines[-MAX_LINES:]]
+    if len(texts) <= trace.length:
+        lines.append(f"      (not available from step {len(texts)} on)")
+    return "\n".join(["output of the handlers, by step:", *lines]) if lines else ""
 
 
 def output_by_step(trace: Trace, take_output: TakeOutput) -> list[str]:

@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Any, ClassVar, Self
 from roamcheck.checker.core.loading.projects import Project
 from roamcheck.checker.core.loading.watchdog import watch_user_code
 from roamcheck.checker.core.presenter.presenter import NodePresenter
+from roamcheck.checker.core.support.output import output_hidden
 from roamcheck.checker.core.system.system import Deployment, json_digest
 from roamcheck.checker.core.traces import network_format
 from roamcheck.checker.core.traces.trace import Trace, TraceFiles
@@ -202,7 +203,9 @@ class NetworkSystem(BuildableNetwork):
         """Make the model's own modules importable, and keep its code from hanging or doing harm."""
         project = self.project or self.import_context
         modules = nullcontext() if project is None else project.imports()
-        with modules, watch_user_code(self.network.harmless):
+        # A program runs again for nearly every question, and its libraries log each time.
+        output = output_hidden() if network_runtime(self.network).is_opaque else nullcontext()
+        with modules, output, watch_user_code(self.network.harmless):
             yield
 
     def builder(self) -> NetworkBuilder:

@@ -8,6 +8,7 @@ from dataclasses import field, replace
 from io import StringIO
 from typing import Any
 
+from roamcheck.checker.core.support.output import HandlerOutput
 from roamcheck.checker.core.support.text import escape_controls
 from roamcheck.checker.core.traces import fates
 from roamcheck.checker.core.traces.elapsed import is_tick
@@ -98,7 +99,7 @@ class NodePresenter(Presenter):
     @contextmanager
     def rerunning(self) -> Iterator[None]:
         """Let handlers run again. They have already printed what they print."""
-        with self.imports(), redirect_stdout(StringIO()):
+        with HandlerOutput().diverted(runs_own_handlers=True), self.imports():
             yield
 
     def show(self, value: Any) -> str:

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from roamcheck import check
-from roamcheck.app.handler_output import output_of
+from roamcheck.checker.core.audit.rerun import output_of
 from support.commands import roamcheck as command
 
 GUIDE = Path(__file__).parents[3] / "docs" / "guides" / "ci.md"

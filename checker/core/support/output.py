@@ -1,0 +1,184 @@
+"""Hide what handlers print, log and warn during a search, and keep it for a counterexample.
+
+A search runs each handler many times, for executions that exclude each other. Replacing
+`sys.stderr` would not hide that: a logging library keeps the stream that it saw when it was set up.
+So the methods of the streams themselves are replaced, and ask who is calling.
+"""
+
+from __future__ import annotations
+
+import gc
+import logging
+import sys
+import warnings
+from collections.abc import Callable, Iterator
+from contextlib import AbstractContextManager, ExitStack, contextmanager, nullcontext
+from functools import partial
+from os.path import basename
+from types import FrameType
+from typing import Any
+
+from roamcheck.nodes.analysis.origins import OWN_PROGRAMS, Origin, module_origin, origin_of
+from roamcheck.nodes.class_node import CURRENT
+
+PROGRAM_RUNTIME = "roamcheck.programs."  # it writes nothing, but calls asyncio, which logs
+LOG_FORMAT = logging.Formatter("%(levelname)s %(name)s: %(message)s")
+EMIT = logging.StreamHandler.emit.__code__
+ACTIVE: list[HandlerOutput | None] = []  # the last one takes the output; None lets it pass
+# Its `args` are those of the latest call of `gc.callbacks`. A callback in Python would lose Ctrl-C.
+COLLECTION = Exception("stop")
+
+
+def is_called_by_model(frame: FrameType | None) -> bool:
+    """Return whether the model's code is the nearest caller, apart from the standard library."""
+    if COLLECTION.args[0] == "start":  # a finalizer runs below whatever started the collection
+        return True
+    while frame is not None:
+        module = str(frame.f_globals.get("__name__"))
+        if module in ("bdb", "pdb"):  # a breakpoint needs its prompt
+            return False
+        origin = origin_of(frame.f_globals)
+        is_own_program = module.startswith(OWN_PROGRAMS) and CURRENT.get() is not None
+        if origin.is_checked or is_own_program or module.startswith(PROGRAM_RUNTIME):
+            return True
+        if origin is Origin.CHECKER and frame.f_globals is not globals():
+            return False
+        frame = frame.f_back
+    return False
+
+
+def receiver() -> HandlerOutput | None:
+    """Return what takes the output that is being written; None if it is not to be hidden."""
+    output = next(reversed(ACTIVE), None)
+    return output if output is not None and is_called_by_model(sys._getframe()) else None
+
+
+def write_text(original: Callable[[str], int], text: str) -> int:
+    # Anything but text must still raise: libraries write b"" to see whether a stream is binary.
+    if not isinstance(text, str) or (output := receiver()) is None:
+        return original(text)
+    caller = sys._getframe(1)
+    if caller.f_code is EMIT:  # of a handler that is too new to have the filter
+        output.receive_record(caller.f_locals["record"])
+    else:
+        output.receive(text)
+    return len(text)
+
+
+def write_bytes(original: Callable[[bytes], int], data: bytes) -> int:
+    if (output := receiver()) is None:
+        return original(data)
+    output.receive(str(data, errors="backslashreplace"))
+    return len(data)
+
+
+def flush(original: Callable[[], None]) -> None:
+    """Keep the checker's own pending text from reaching the buffer as if it were the model's."""
+    if receiver() is None:
+        original()
+
+
+def show_warning(
+    original: Callable[..., None],
+    message: Warning | str,
+    category: type[Warning],
+    filename: str,
+    lineno: int,
+    *rest: Any,
+) -> None:
+    if (output := receiver()) is None:
+        original(message, category, filename, lineno, *rest)
+    else:
+        output.receive(f"{basename(filename)}:{lineno}: {category.__name__}: {message}\n")
+
+
+def may_emit(record: logging.LogRecord) -> bool:
+    """A filter, because changing a level would change what `isEnabledFor` tells a handler."""
+    if (output := receiver()) is not None:
+        output.receive_record(record)
+    return output is None
+
+
+def divert(owner: Any, name: str, function: Callable[..., Any], undo: ExitStack) -> None:
+    """Pass the calls of an object's method to `function`, unless that is the case already."""
+    original = getattr(owner, name, None)
+    attributes = getattr(owner, "__dict__", None)
+    if original is None or attributes is None or getattr(original, "func", None) is function:
+        return
+    if name in attributes:
+        undo.callback(attributes.__setitem__, name, attributes[name])
+    else:
+        undo.callback(attributes.pop, name, None)
+    attributes[name] = partial(function, original)
+
+
+class HandlerOutput:
+    """Takes the model's prints, log records and warnings while `diverted` is active."""
+
+    def __init__(self, keeps_text: bool = False) -> None:
+        self.keeps_text = keeps_text
+        self.has_output = False
+        self.texts: list[str] = []
+        self.last_record: logging.LogRecord | None = None  # each logging handler sees it
+
+    @contextmanager
+    def diverted(self, runs_own_handlers: bool = False) -> Iterator[None]:
+        """With `runs_own_handlers`, the model's own kinds of logging handler still run."""
+        with ExitStack() as undo:
+            for stream in (sys.stdout, sys.stderr, sys.__stdout__, sys.__stderr__):
+                divert(stream, "write", write_text, undo)
+                divert(stream, "flush", flush, undo)
+                divert(getattr(stream, "buffer", None), "write", write_bytes, undo)
+            divert(warnings, "showwarning", show_warning, undo)
+            for handler in logging_handlers():
+                is_own = module_origin(type(handler).__module__).is_checked
+                if may_emit not in handler.filters and not (is_own and runs_own_handlers):
+                    handler.addFilter(may_emit)
+                    undo.callback(handler.removeFilter, may_emit)
+            note_phase = partial(Exception.__init__, COLLECTION)
+            gc.callbacks.append(note_phase)
+            undo.callback(gc.callbacks.remove, note_phase)
+            ACTIVE.append(self)
+            undo.callback(ACTIVE.remove, self)
+            yield
+
+    def receive(self, text: str) -> None:
+        self.has_output |= bool(text)
+        if self.keeps_text:
+            self.texts.append(text)
+
+    def receive_record(self, record: logging.LogRecord) -> None:
+        self.has_output = True
+        if self.keeps_text and record is not self.last_record:
+            self.last_record = record
+            try:
+                self.receive(LOG_FORMAT.format(record) + "\n")
+            except Exception:  # a bad format string raises nothing in a real process either
+                self.receive(f"{record.levelname} {record.name}: {record.msg}\n")
+
+    def take(self) -> str:
+        """Return the text since the last call."""
+        text = "".join(self.texts)
+        self.texts.clear()
+        return text
+
+
+def logging_handlers() -> set[logging.Handler]:
+    loggers = [logging.root, *logging.root.manager.loggerDict.values()]
+    handlers = {handler for logger in loggers for handler in getattr(logger, "handlers", ())}
+    return handlers if logging.lastResort is None else {*handlers, logging.lastResort}
+
+
+@contextmanager
+def output_shown() -> Iterator[None]:
+    """Let the model's output pass, because the user has asked for it."""
+    ACTIVE.append(None)
+    try:
+        yield
+    finally:
+        ACTIVE.remove(None)
+
+
+def output_hidden() -> AbstractContextManager[None]:
+    """Hide the model's output, unless a caller has decided what becomes of it."""
+    return nullcontext() if ACTIVE else HandlerOutput().diverted(runs_own_handlers=True)

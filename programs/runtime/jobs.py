@@ -17,6 +17,7 @@ from concurrent.futures import Future, ThreadPoolExecutor
 from contextvars import Context, copy_context
 from functools import partial
 from importlib import import_module
+from queue import Queue
 from typing import Any
 
 from roamcheck.nodes.class_node import CURRENT, Effects, Node, handler_effects
@@ -267,6 +268,7 @@ def init_executor(
     """Leave out what varies: the number of processors, and a counter of the whole process."""
     workers = MAX_WORKERS if max_workers is None else max_workers
     INIT_EXECUTOR(executor, workers, thread_name_prefix or "executor", initializer, initargs)
+    executor._work_queue = Queue()  # it stays empty, and the state of a `SimpleQueue` is unreadable
 
 
 def submit(node: Any, executor: Any, function: Any, /, *arguments: Any, **options: Any) -> Job:

@@ -175,3 +175,8 @@ def test_a_job_takes_no_time_where_durations_decide(settings, tmp_path):
 def test_a_job_that_cannot_run_in_one_piece_is_refused(work, reason, tmp_path):
     with pytest.raises(ModelError, match=reason):
         checked(tmp_path, f"await asyncio.to_thread(lambda: {work})", [""])
+
+
+def test_cycles_close_while_a_program_holds_a_pool(tmp_path):
+    body = "pool = ThreadPoolExecutor()\nwhile True:\n    await loop.run_in_executor(pool, int)"
+    assert checked(tmp_path, body, [None]).ok

@@ -9,10 +9,11 @@ import pytest
 
 from roamcheck import Network, Program, check
 from roamcheck.checker.core.live.live_nodes import LiveState
-from roamcheck.programs.runtime.readers import READERS
+from roamcheck.programs.plugin import ProgramRuntime
 
 pytestmark = pytest.mark.integration
 WORD = contextvars.ContextVar("word")
+READERS = ProgramRuntime.readers
 
 
 class Keeper(Program):

@@ -38,6 +38,9 @@ class Precision:
         self.needed: Learned | None = None
         self.warnings: dict[str, str] = {}  # the first of each kind
         self.exposed: set[str] = set()  # the nodes whose own code has got a stand-in for a float
+        # A node that is in both needs a `tick`.
+        self.readings: dict[str, str] = {}  # by node, the first place that could notice its lack
+        self.resting: set[str] = set()  # the nodes whose timers do not keep their clock going
         self.endless: set[str] = set()  # the nodes whose absolute time never stops
         self.assumed: dict[str, set[str]] = {}  # the nodes that have relied on each assumption
         self.cuts: set[str] = set()  # the bounds that have kept a clock from going on, in words

@@ -76,6 +76,7 @@ class Clock:
         self.is_still = False  # whether the last step has only aged readings that were forgotten
         self.is_patient = False
         self.is_exposed = False  # whether code outside asyncio has got a reading
+        self.early_reading = ""  # the place of the first one in `__init__`
         self.last_run = EPOCH  # of the loop
         self.awaited: Timer | None = None  # the `deciding_timer` when this step began
         self.era = self.eras = 0
@@ -106,8 +107,9 @@ class Clock:
         self.tick = None if tick is None else max(MICROSECOND, nanoseconds(tick))
         self.horizon = math.inf if horizon in (None, math.inf) else nanoseconds(horizon or 0)
         self.reach = math.inf if self.limit("reach") else self.horizon
-        if self.tick is not None or self.is_reading_exact():
-            self.precision.warnings.pop(f"reading in __init__ of {self.name}", None)
+        # `__init__` may have read the clock before its `tick` was known.
+        if self.step == 1 and self.early_reading and not (tick or self.is_reading_exact()):
+            self.precision.readings.setdefault(self.name, self.early_reading)
         if self.tick is not None:
             self.need_tick(self.tick)
         # `__init__` may have set timers.
@@ -155,8 +157,12 @@ class Clock:
             return in_unit(EPOCH, unit)
         if not module.startswith(LIBRARY):
             self.expose()
-            if self.tick is None and not self.is_reading_exact() and not self.is_dormant(frame):
-                self.warn_of_reading(frame)
+            is_first = self.tick is None and self.name not in self.precision.readings
+            if is_first and not self.is_reading_exact() and not self.is_dormant(frame):
+                if self.step:
+                    self.precision.readings[self.name] = place_of(frame)
+                else:
+                    self.early_reading = self.early_reading or place_of(frame)
         return self.read(unit)
 
     def is_reading_exact(self) -> bool:
@@ -178,12 +184,14 @@ class Clock:
             self.precision.exposed.add(self.name)
             watch(self)
 
-    def warn_of_reading(self, frame: FrameType) -> None:
-        # `__init__` may read the clock before its `tick` is known.
-        kind = "reading" if self.step else f"reading in __init__ of {self.name}"
-        if kind not in self.precision.warnings:
-            start = f"{self.name} reads the clock at {place_of(frame)}, but"
-            self.precision.warnings[kind] = (
+    def warn_of_reading(self) -> None:
+        """Warn if the clock is read, and may jump. A timer in every second serves as a tick."""
+        timers = *self.pending, *self.late
+        if self.is_timed or all(timer.deadline - self.now > SECOND for timer in timers):
+            self.precision.resting.add(self.name)
+        if self.name in self.precision.readings and self.name in self.precision.resting:
+            start = f"{self.name} reads the clock at {self.precision.readings[self.name]}, but"
+            self.precision.warnings["reading"] = (
                 f"{start} it moves in whole ticks of the model; set tick to the precision that"
                 " matters to the program"
                 if self.is_timed
@@ -427,6 +435,8 @@ class Clock:
                 Node.set_timer(node, name)
         self.set_clock_timer(node, effects)
         self.awaited = None
+        if self.tick is None and resume != PAUSED and "reading" not in self.precision.warnings:
+            self.warn_of_reading()
         if self.tick is None and not self.is_timed and "order" not in self.precision.warnings:
             self.warn_of_order()
 

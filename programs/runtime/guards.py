@@ -1,6 +1,6 @@
 """The guards of a network with programs: the same rules, but all refusals are reported together.
 
-A library may start a thread in three places and fill five globals on first use. Each ends the
+A library may start a thread in three places and a subprocess in two others. Each ends the
 check, as for any node. Before the error is shown, a *dry run* runs some more steps to find the
 rest. Nothing else that a dry run computes is ever used. It admits no use of files or of the
 environment: only the user can declare those harmless.

@@ -10,6 +10,7 @@ import pytest
 
 from roamcheck import check, load
 from roamcheck.checker.core.results.result import DISPLAYED
+from support.one_program import OneProgram
 
 MODELS = Path(__file__).parent / "models"
 CLOCKS = MODELS / "clocks.py"
@@ -212,3 +213,9 @@ def test_an_endless_keepalive_has_few_states():
     pytest.importorskip("websockets")
     result = check(load(MODELS / "websocket_keepalive.py"), max_states=100)
     assert statuses(result) == {"answered": "holds"}
+
+
+@pytest.mark.parametrize("period", [1, 2])
+def test_a_timer_in_every_second_serves_as_a_tick(period, tmp_path):
+    body = f"while True: time.monotonic(); await asyncio.sleep({period})"
+    assert bool(OneProgram(body).check(tmp_path).warnings) == (period > 1)

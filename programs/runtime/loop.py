@@ -72,6 +72,7 @@ class Loop(RefusingLoop, SelectorLoop):  # type: ignore[misc]
     # Likewise; see `ending.py`.
     exits_with_main: bool | None = None
     stage = 0
+    _stopping: bool
     generators: tuple[weakref.ref[Any], ...] = ()  # the asynchronous ones, if it exits with `main`
 
     globals: Mapping[str, Any] = {}  # those that differ from the import's; see `programs/globals/`
@@ -194,7 +195,7 @@ class Loop(RefusingLoop, SelectorLoop):  # type: ignore[misc]
         COPIES.hold(effects.node).earlier_lives.append(({**tasks}, [*self._ready], self.jobs))
         tasks.clear()
         self._ready.clear()
-        vars(self).pop("jobs", None)
+        self.jobs = ()
 
     # ---- tasks and their exceptions --------------------------------------------------------------
 

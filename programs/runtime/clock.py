@@ -466,13 +466,13 @@ class Clock:
 
 
 def place_of(frame: FrameType) -> str:
-    """Return the innermost file and line outside asyncio and the checker."""
+    """Return the innermost file and line outside asyncio, anyio and the checker."""
     outer: FrameType | None = frame
     # Beyond the callback that the loop is running, the stack is that of the checker's caller.
     while outer is not None and outer.f_code.co_qualname != "Handle._run":
         module = module_of(outer)
         if (
-            not module.startswith(CHECKER)
+            not module.startswith((*CHECKER, "anyio."))
             and module.partition(".")[0] not in STANDARD_PACKAGES
             and outer.f_code.co_filename != "<string>"  # as the `__init__` of a dataclass
         ):

@@ -16,6 +16,7 @@ async def nap(seconds):
 
 class Counter(Program):
     overlaps = 0
+    exits_with_main = False
     rounds = 0
     done = False
 

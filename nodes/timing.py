@@ -43,6 +43,7 @@ class Precision:
         self.resting: set[str] = set()  # the nodes whose timers do not keep their clock going
         self.endless: set[str] = set()  # the nodes whose absolute time never stops
         self.assumed: dict[str, set[str]] = {}  # the nodes that have relied on each assumption
+        self.has_bounds = False  # whether any node has `clock_limit` or `dormant_timers`
         self.cuts: set[str] = set()  # the bounds that have kept a clock from going on, in words
         self.timer_functions: dict[str, set[str]] = {}  # by node, those that have set a timer
 

@@ -40,7 +40,7 @@ from .clock_readings import (
     revealed,
 )
 from .detection import names_stand_in, watch
-from .frames import is_any_named, running_functions
+from .frames import is_any_named, library_of, running_functions
 from .settings import NO_BOUNDS, Bounds
 
 # How much of the current time a state has. At the last level, readings are of type `float` itself.
@@ -96,6 +96,7 @@ class Clock:
     ) -> None:
         self.step += 1
         self.bounds = bounds
+        self.precision.has_bounds |= bounds != NO_BOUNDS
         if bounds.clock_limit is not None and bounds.clock_limit * SECOND < LATEST:
             self.end = EPOCH + nanoseconds(bounds.clock_limit)
         self.is_still = False
@@ -157,13 +158,21 @@ class Clock:
             return in_unit(EPOCH, unit)
         if not module.startswith(LIBRARY):
             self.expose()
-            is_first = self.tick is None and self.name not in self.precision.readings
-            if is_first and not self.is_reading_exact() and not self.is_dormant(frame):
-                if self.step:
-                    self.precision.readings[self.name] = place_of(frame)
-                else:
-                    self.early_reading = self.early_reading or place_of(frame)
+            if self.tick is None and not self.is_reading_exact() and not self.is_dormant(frame):
+                self.note_reading(frame)
         return self.read(unit)
+
+    def note_reading(self, frame: FrameType) -> None:
+        """Record a reading that may notice the lack of a `tick`."""
+        if not self.step:
+            self.early_reading = self.early_reading or place_of(frame)
+        # Servers and clients of HTTP read the clock for each request. A `tick` would undo what
+        # `dormant_timers` gains, so a bounded model could never be without the warning.
+        elif self.precision.has_bounds and not self.is_timed and (library := library_of(frame)):
+            text = f"{library} in {{}} reads the clock, and sees no time pass between timers"
+            self.precision.assume(self.name, text)
+        elif self.name not in self.precision.readings:
+            self.precision.readings[self.name] = place_of(frame)
 
     def is_reading_exact(self) -> bool:
         """Return whether a `tick` would add nothing to a reading, as far as the state can tell."""

@@ -12,10 +12,10 @@ import re
 from collections import Counter
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
+from dataclasses import replace
 from itertools import product
 from logging import Logger
 from math import ceil, inf
-from random import Random
 from types import AsyncGeneratorType, CoroutineType
 from typing import Any, NamedTuple
 
@@ -26,16 +26,15 @@ from roamcheck.checker.core.diagnosis.growth import (
     is_rising,
     per_round,
 )
-from roamcheck.checker.core.live.executor import Unrepeatable
 from roamcheck.checker.core.live.structure import SINGLETONS, parts_of
 from roamcheck.checker.core.networks.system import NetworkSystem
 from roamcheck.checker.core.traces.links import LinkSlots
 from roamcheck.checker.core.verdicts.diagnosis import GrowingCycle
+from roamcheck.model.classes.table import LocalState
 from roamcheck.model.interface import Model
 from roamcheck.model.network import ALL
 from roamcheck.nodes.errors import HandlerError, RoamcheckError
 from roamcheck.nodes.objects.freezing import freeze
-from roamcheck.nodes.objects.references import References
 from roamcheck.programs.runtime.clock import ABSOLUTE, Clock
 from roamcheck.programs.runtime.clock_readings import SECOND, ClockReading
 from roamcheck.programs.runtime.discarded import COPIES
@@ -54,8 +53,8 @@ INNER_PACKAGES = (
     "roamcheck.programs",
 )
 # The rounds after which a run is measured. They are uneven, so that a counter that wraps around is
-# seen to fall. The last three are evenly spaced, for `per_round`.
-SAMPLED_ROUNDS = (8, 19, 32, 45, 64, 96, 128)
+# seen to fall. The first and the last three are evenly spaced, for `per_round`.
+SAMPLED_ROUNDS = (10, 21, 32, 45, 64, 96, 128)
 MIN_SAMPLES = 3  # a run in which nothing has risen by then is given up
 ROUNDS_TO_ALLOW = 3  # by a proposed `clock_limit`
 HISTORY_ADVICE = (
@@ -85,8 +84,7 @@ class ProgramDiagnosis(RuntimeDiagnosis):
 
     def grown(self, name: str, snapshots: Sequence[Any], rounds: int) -> GrownPart | None:
         samples = [totals(snapshot.restore()) for snapshot in snapshots]
-        last = snapshots[-1]
-        cause = cause_in(last.restore(), last.variants[0].definition.references, samples, rounds)
+        cause = cause_in(snapshots[-1].variants[0], samples, rounds)
         if cause is None:
             return None
         advice = "Make the program end, or set clock_limit or dormant_timers in it."
@@ -95,15 +93,14 @@ class ProgramDiagnosis(RuntimeDiagnosis):
     def quick_cycle(
         self, system: NetworkSystem, deadline: Deadline, counts_queues: bool
     ) -> GrowingCycle | None:
-        builder = system.builder()
         counts_queues &= system.network.capacity == ALL
         nodes = [*next(iter(system.network.initial_nodes()))]
 
         def try_runs(model: Model) -> GrowingCycle | None:
             for is_hasty, leader in product((False, True), nodes):
                 # An exception ends only this run. To report it is up to the search.
-                with COPIES.uncollected(), suppress(HandlerError, Unrepeatable):
-                    run = LongRun(builder.executor(Random(0)), leader, is_hasty)
+                with COPIES.uncollected(), suppress(HandlerError):
+                    run = LongRun(model, leader, is_hasty)
                     if leader in run.slots and (
                         found := growing_cycle(run, deadline, counts_queues)
                     ):
@@ -111,7 +108,7 @@ class ProgramDiagnosis(RuntimeDiagnosis):
             return None
 
         try:
-            return builder.with_model(try_runs)
+            return replace(system, merges_dicts=False).with_model(try_runs)
         except OutOfTime:
             raise
         except (RoamcheckError, MemoryError):  # in states that the search may never reach
@@ -133,14 +130,17 @@ class Cause(NamedTuple):
 def growing_cycle(run: LongRun, deadline: Deadline, counts_queues: bool) -> GrowingCycle | None:
     """Return what grows throughout a run, and the lines that would bound it."""
     samples: dict[str, list[Counter[Place]]] = {name: [] for name in run.slots}
-    labels = tuple(spec.name for spec in run.executor.model.layout.slots)
-    links = LinkSlots(labels, tuple(run.slots))
-    queues = [slot for lane in links.lanes for slot in lane]
+    queues = [slot for lane in LinkSlots.of(run.model).lanes for slot in lane]
     lengths = []
-    references = run.state[run.slots[run.leader]].node.live.definition.references
+    cycle = None
     for number, rounds in enumerate(SAMPLED_ROUNDS, 1):
-        if not run.advance(rounds, deadline):
-            return None
+        try:
+            if not run.advance(rounds, deadline):
+                return None
+        except OutOfTime:
+            if cycle is None:
+                raise
+            break  # rounds that take so long are too many for a search, even if they end
         if run.fired and all(run.clock(name).end < inf for name, _ in run.fired):
             return None  # `clock_limit` will end it
         for name, history in samples.items():
@@ -148,9 +148,9 @@ def growing_cycle(run: LongRun, deadline: Deadline, counts_queues: bool) -> Grow
         lengths.append(sum(len(run.state[slot]) for slot in queues))
         if number not in (MIN_SAMPLES, len(SAMPLED_ROUNDS)):
             continue
-        spacing = SAMPLED_ROUNDS[-1] - SAMPLED_ROUNDS[-2]
+        spacing = rounds - SAMPLED_ROUNDS[number - 2]
         causes = {
-            name: cause_in(run.program(name), references, samples[name], spacing)
+            name: cause_in(run.local_state(name), samples[name], spacing)
             for name in sorted(run.active, key=lambda name: (name != run.leader, name))
         }
         holder, cause = next((item for item in causes.items() if item[1]), (run.leader, None))
@@ -158,8 +158,8 @@ def growing_cycle(run: LongRun, deadline: Deadline, counts_queues: bool) -> Grow
             cause = Cause("number of messages in flight")
         if cause is None:
             return None
-    assert cause is not None
-    return cycle_in_words(run, holder, cause, has_pile_up=is_rising(lengths))
+        cycle = cycle_in_words(run, holder, cause, has_pile_up=is_rising(lengths))
+    return cycle
 
 
 def cycle_in_words(run: LongRun, holder: str, cause: Cause, has_pile_up: bool) -> GrowingCycle:
@@ -198,7 +198,7 @@ def bounding_lines(run: LongRun) -> Iterator[tuple[str, str]]:
     """Yield each setting that would stop the timers of a run, after the name of its program."""
     for name in dict.fromkeys(name for name, _ in run.fired if run.clock(name).end == inf):
         timers = [timer for (node, _), timer in run.fired.items() if node == name]
-        functions = [*map(run.looping_function, timers)]
+        functions = [run.looping_function(name, timer) for timer in timers]
         if all(functions):
             names = {*run.program(name).dormant_timers, *filter(None, functions)}
             yield name, f"dormant_timers = {tuple_text(sorted(names))}"
@@ -213,14 +213,12 @@ def tuple_text(names: Sequence[str]) -> str:
     return f"({items},)" if len(names) == 1 else f"({items})"
 
 
-def cause_in(
-    program: Any, references: References, samples: Sequence[Counter[Place]], spacing: int
-) -> Cause | None:
+def cause_in(state: LocalState, samples: Sequence[Counter[Place]], spacing: int) -> Cause | None:
     """Return what grew in a program. The last three samples are `spacing` rounds apart."""
-    node = program._loop.clock.name
+    node = state.definition.name
     histories = {place: [sample[place] for sample in samples] for place in samples[-1]}
     rising = [place for place, history in histories.items() if keeps_rising(history)]
-    unreadable = unreadable_cause(program, references)
+    unreadable = unreadable_cause(state)
     own = [place for place in rising if not place.is_inner]
     if not rising or (unreadable and not own):
         return unreadable
@@ -240,14 +238,16 @@ def keeps_rising(history: Sequence[float]) -> bool:
     return history == sorted(history) and is_rising(history[-3:])
 
 
-def unreadable_cause(program: Any, references: References) -> Cause | None:
+def unreadable_cause(state: LocalState) -> Cause | None:
+    if not (kind := state.unreadable):
+        return None
+    program = state.peek()
+
     def first_unreadable(*more: str) -> str:
         ignore = (*type(program).ignore, *more)
-        return freeze(program, references, ignore=ignore, lenient=True).unreadable
+        return freeze(program, state.definition.references, ignore=ignore, lenient=True).unreadable
 
-    if not (kind := first_unreadable()):
-        return None
-    node = program._loop.clock.name
+    node = state.definition.name
     places: list[Place] = []
     attributes: list[str] = []
     left = kind

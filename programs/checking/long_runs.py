@@ -1,29 +1,34 @@
-"""Follow one execution of programs far beyond the depth of a search, on live objects.
+"""Follow one execution of programs far beyond the depth of a search.
 
-A step of the search costs milliseconds, so the sample runs of `cycles.py` take too long to explain
-a search that is still running. But an endless program nearly always has a timer that keeps it
-going. So a run lets one program's timer fire whenever its turn comes, and freezes nothing.
+A step of a program costs milliseconds, so the sample runs of `cycles.py`, which try every step in
+every state, take too long to explain a search that is still running. But an endless program nearly
+always has a timer that keeps it going. So a run takes one step in each state, and favours one
+program's timers.
+
+Live objects would be faster. But only a guarded step gives a program its own globals, so a live run
+would change those from which the search starts.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+import dis
 from itertools import count
+from math import inf
 from types import FrameType
-from typing import Any
+from typing import Any, cast
 
 from roamcheck.checker.core.diagnosis.deadline import Deadline
 from roamcheck.checker.core.diagnosis.sizes import fault_of
-from roamcheck.checker.core.live.networks import NetworkExecutor
 from roamcheck.checker.core.traces.elapsed import is_tick
 from roamcheck.checker.core.wording.changes import slot_runtime
-from roamcheck.model.interface import Step
+from roamcheck.model.classes.table import LocalState
+from roamcheck.model.interface import Disabled, Model, Step, fire
 from roamcheck.nodes.timing import CLOCK, PATIENT_CLOCK
 from roamcheck.programs.runtime.clock import Clock, Timer
 from roamcheck.programs.runtime.discarded import COPIES
 from roamcheck.programs.runtime.frames import function_name, suspended_frames
 
-STEPS_PER_ROUND = 32  # where no timer fires
+STEPS_PER_ROUND = 16  # where no timer fires
 MAX_WAIT = 300  # steps in a row in which only time passes
 
 
@@ -33,24 +38,32 @@ class LongRun:
     The timers of `leader` go before those of other nodes and, if it is `hasty`, before messages.
     """
 
-    def __init__(self, executor: NetworkExecutor, leader: str, is_hasty: bool) -> None:
-        self.executor = executor
+    def __init__(self, model: Model, leader: str, is_hasty: bool) -> None:
+        self.model = model
         self.leader = leader
         self.is_hasty = is_hasty
-        self.state: Any = executor.start()
-        slots = {name: executor.layout.slot[name] for name in executor.layout.nodes}
-        self.slots = {n: i for n, i in slots.items() if slot_runtime(self.state[i]).has_event_loop}
+        self.state: Any = model.initial_states[0]
+        self.slots = {
+            spec.name: slot
+            for slot, spec in enumerate(model.layout.slots)
+            if slot_runtime(self.state[slot]).has_event_loop
+        }
+        self.steps = [step for step in model.steps if not fault_of(step)]
+        self.visited = {self.state}
         self.rounds = 0
         self.turns = count(1)
-        self.last_turn: dict[int, int] = {}  # by step
-        self.frames: set[FrameType] = set()  # of the tasks, when `advance` last began
-        # What has happened since then.
+        self.last_turn: dict[int, int] = {}  # by the address of a step
+        # What has happened since `advance` last began.
         self.active: set[str] = set()  # the programs that have done more than wait
         self.fired: dict[tuple[str, str], Timer] = {}  # by program and place
         self.deliveries: dict[tuple[str, str], None] = {}  # sender and receiver
 
+    def local_state(self, name: str) -> LocalState:
+        state: LocalState = self.state[self.slots[name]].node.variants[0]
+        return state
+
     def program(self, name: str) -> Any:
-        return self.state[self.slots[name]].node.restore()
+        return self.local_state(name).peek()
 
     def clock(self, name: str) -> Clock:
         clock: Clock = self.program(name)._loop.clock
@@ -58,25 +71,23 @@ class LongRun:
 
     def advance(self, rounds: int, deadline: Deadline) -> bool:
         """Go on until there have been so many rounds. Return False if the run ends sooner."""
-        self.frames = {*self.task_frames()}
         self.active = set()
         self.fired = {}
         self.deliveries = {}
         steps = waits = 0
         while self.rounds < rounds:
             deadline.check()
-            before = self.state
-            timers = {name: [*self.clock(name).pending] for name in self.slots}
+            states = {name: self.local_state(name) for name in self.slots}
             if (step := self.take_step()) is None or waits > MAX_WAIT:
                 return False
             arguments = dict(step.arguments)
             node = arguments.get("node", "")
-            fired = [t for t in timers.get(node, ()) if t.deadline <= self.clock(node).now]
-            if is_tick(step) or (step.action == "timeout" and timers.get(node) and not fired):
+            fired = next_timers(states[node]) if step.action == "timeout" and node in states else []
+            if is_tick(step) or fired is None:
                 waits += 1
                 continue
             self.fired |= {(node, timer.place): timer for timer in fired}
-            self.active |= {n for n, i in self.slots.items() if self.state[i] is not before[i]}
+            self.active |= {n for n, state in states.items() if state is not self.local_state(n)}
             if "from" in arguments and "to" in arguments:
                 self.deliveries[arguments["from"], arguments["to"]] = None
             waits = 0
@@ -87,38 +98,63 @@ class LongRun:
         return True
 
     def take_step(self) -> Step | None:
-        executor = self.executor
-        steps = executor.model.steps
-        options = [i for i in executor.candidates(self.state) if not fault_of(steps[i])]
-        for index in sorted(options, key=lambda i: (self.rank(i), self.last_turn.get(i, 0))):
-            after = executor.take(self.state, index)
-            if after is not None and executor.is_within_bounds(after):
-                self.state = after
-                self.last_turn[index] = next(self.turns)
-                return steps[index]
+        """Return None at the end of the run, or if it has closed a cycle."""
+        for step in sorted(self.steps, key=lambda s: (self.rank(s), self.last_turn.get(id(s), 0))):
+            after = fire(self.model, step, self.state)
+            if isinstance(after, Disabled) or not self.model.satisfies_constraints(after):
+                continue
+            if after in self.visited:
+                return None
+            self.visited.add(after)
+            self.state = after
+            self.last_turn[id(step)] = next(self.turns)
+            return step
         return None
 
-    def rank(self, index: int) -> int:
+    def rank(self, step: Step) -> tuple[int, bool]:
         """The lowest goes first. Steps of one rank take turns."""
-        step = self.executor.model.steps[index]
-        if step.action != "timeout":
-            return 4 if is_tick(step) else 1
-        node = dict(step.arguments)["node"]
-        if node in self.slots:
-            timers = self.state[self.slots[node]].node.timers()
-            if timers.keys() - {CLOCK, PATIENT_CLOCK}:  # such as a paused loop
-                return 1
-        if node != self.leader:
-            return 3
-        return 0 if self.is_hasty else 2
+        arguments = dict(step.arguments)
+        node = arguments.get("node", "")
+        if is_tick(step):
+            rank = 4
+        elif step.action != "timeout" or (node in self.slots and is_busy(self.local_state(node))):
+            rank = 1
+        elif node != self.leader:
+            rank = 3
+        else:
+            rank = 0 if self.is_hasty else 2
+        return rank, "way" in arguments  # a step's first outcome is the one without an overlap
 
-    def task_frames(self) -> Iterator[FrameType]:
-        for name in self.slots:
-            for task in COPIES.hold(self.program(name)).tasks.values():
-                yield from suspended_frames(task.get_coro())
-
-    def looping_function(self, timer: Timer) -> str | None:
+    def looping_function(self, name: str, timer: Timer) -> str | None:
         """Return the function that keeps setting a timer, rather than a helper that it calls."""
-        lasting = {*map(function_name, self.frames.intersection(self.task_frames()))}
-        functions = [*filter(lasting.__contains__, timer.functions), *timer.functions]
+        tasks = COPIES.hold(self.program(name)).tasks.values()
+        frames = (frame for task in tasks for frame in suspended_frames(task.get_coro()))
+        looping = {function_name(frame) for frame in frames if is_in_loop(frame)}
+        functions = [*filter(looping.__contains__, timer.functions), *timer.functions]
         return next(iter(functions), None)
+
+
+def is_busy(state: LocalState) -> bool:
+    """Return whether a timeout may resume the loop or finish a job, instead of moving the clock."""
+    return any(name not in (CLOCK, PATIENT_CLOCK) for name, _ in state.timers)
+
+
+def next_timers(state: LocalState) -> list[Timer] | None:
+    """Return the timers that a timeout fires, or None if it is a tick on the way to them."""
+    if is_busy(state):
+        return []
+    clock: Clock = cast(Any, state.peek())._loop.clock
+    if (first := clock.next_timer()) is None:
+        return []
+    if not clock.is_timed and first.deadline - clock.now > (clock.tick or inf):
+        return None
+    return [timer for timer in clock.pending if timer.deadline == first.deadline]
+
+
+def is_in_loop(frame: FrameType) -> bool:
+    # Each `await` is a small loop too, whose jump is not interrupted.
+    return any(
+        each.argval <= frame.f_lasti < each.offset
+        for each in dis.get_instructions(frame.f_code)
+        if "JUMP_BACKWARD" in each.opname and "NO_INTERRUPT" not in each.opname
+    )

@@ -86,7 +86,7 @@ WAYS = {
 # A program does these on its own disk.
 ON_OWN_DISK = {
     *("create", "overwrite", "truncate", "rename", "delete", "delete a tree", "link", "chmod"),
-    *("touch", "temporary file", "dbm", "new database", "delete rows", "swallowed"),
+    *("touch", "temporary file", "dbm", "new database", "delete rows", "swallowed", "idle worker"),
 }
 NETWORK = """
 class Idle(Node):

@@ -59,7 +59,7 @@ class Runtime:
     stubs: Mapping[str, Callable[..., Any]] = {}  # as `Node.stubs`, but part of the semantics
     # More of them, by the library that needs them. They apply once the model has imported it.
     library_stubs: Mapping[str, Mapping[str, Callable[..., Any]]] = {}
-    served: Collection[str] = ()  # other clock and random functions that it answers itself
+    served: Collection[str] = ()  # other clock, random and file functions that it answers itself
     readers: Mapping[type, Reader] = {}  # they apply to all nodes of the network
     hashes: Callable[[Any], Hashes] | None = None  # takes the network's `References`
 

@@ -10,7 +10,7 @@ from typing import Any, TypeVar
 from roamcheck.nodes.runtime import Runtime
 
 from .disk.libraries import DISK_STUBS
-from .disk.mounting import DISK_READERS
+from .disk.mounting import DISK_READERS, FILE_FUNCTIONS
 from .entropy.serving import SERVED
 from .runtime.discarded import COPIES
 from .runtime.environment import ENVIRONMENT
@@ -44,7 +44,7 @@ class ProgramRuntime(Runtime):
     unrepeatable_advice = (
         "if it iterates over a set of functions or other objects, use a list or a dict"
     )
-    served = SERVED
+    served = (*SERVED, *FILE_FUNCTIONS)
     stubs = ENVIRONMENT | TIME_STUBS | REFUSED_FUNCTIONS | ORDERED_FUNCTIONS | DISK_STUBS
     stubs |= EXECUTOR_STUBS
     library_stubs = {"anyio": ANYIO_STUBS}  # noqa: RUF012

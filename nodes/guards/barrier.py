@@ -29,7 +29,7 @@ from roamcheck.nodes.errors import Interruption, ModelError
 
 from .external import declaration
 from .interception import Diversions, listen_to_events
-from .outside import EVENTS, FUNCTIONS, Harm, Rule
+from .outside import EVENTS, FUNCTIONS, Harm, Rule, names_a_file
 
 # These packages perform no I/O themselves, and whatever they call is under test.
 MODEL_PACKAGES = (
@@ -86,6 +86,7 @@ class Block:
         self.thread = threading.get_ident()
         self.harmless = {str(name) for name in harmless}
         self.failure: str | None = None
+        self.query: str | None = None  # the first use of a real database, which no guard sees
 
     def allows(self, rule: Rule) -> bool:
         return rule.name in self.harmless or (rule.harm is Harm.FILE and "open" in self.harmless)
@@ -228,6 +229,8 @@ def decide(path: str, frame: FrameType | None, arguments: tuple[Any, ...]) -> ob
     if path == OPEN:
         is_log_file = is_discarded and frames[0].f_code.co_qualname == "FileHandler._open"
         return open(os.devnull, "w", errors="replace") if is_log_file else None
+    if path == "sqlite3.connect" and is_checked(frames[0]) and names_a_file(arguments[0]):
+        block.query = block.query or f"a real database is opened {find_caller(frame).place}"
     rule = EVENTS.get(path) or FUNCTIONS.get(path)
     if rule is None or block.allows(rule) or not applies(rule, arguments):
         return None

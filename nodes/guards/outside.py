@@ -24,7 +24,8 @@ READING_STATEMENT = r"""(?isx) (\s | --[^\n]*\n | /\*.*?\*/)*+
     | PRAGMA \s+ ("?\w+"?\.)? ( foreign_keys | busy_timeout | query_only | read_uncommitted
                               | cache_size | \w+_(x?info|list) | \w+_version \s*;?\s*$ ))\b"""
 NAMES_ANOTHER_FILE = r"(?i)(^|;)\s*(ATTACH\b(?!\s+(DATABASE\s+)?':memory:')|VACUUM\b[^;]*\bINTO\b)"
-CREATES_NO_FILE = r"$|:memory:$|file::memory:|file:.*[?&](mode=(memory|ro|rw)\b|vfs=memdb)"
+IN_MEMORY = r"$|:memory:$|file::memory:|file:.*[?&](mode=memory\b|vfs=memdb)"
+CREATES_NO_FILE = rf"{IN_MEMORY}|file:.*[?&]mode=r[ow]\b"
 
 
 class Harm(Enum):
@@ -116,6 +117,10 @@ def is_in_use(socket: Any, *_: object) -> bool:
         address = socket.getsockname()
         return bool(address[1] if isinstance(address, tuple) else address)
     return False
+
+
+def names_a_file(database: Any) -> bool:
+    return not re.match(IN_MEMORY, os.fsdecode(database))
 
 
 def creates_database(path: Any) -> bool:

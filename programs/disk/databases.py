@@ -14,13 +14,13 @@ import sqlite3
 import stat
 from collections import deque
 from collections.abc import Callable, Iterable, Iterator
-from contextlib import closing, contextmanager, nullcontext, suppress
-from functools import cache
-from typing import Any, NoReturn
+from contextlib import closing, suppress
+from functools import cache, partial
+from typing import Any, NoReturn, TypeVar
 from urllib.parse import parse_qsl, unquote, urlsplit
 
 from roamcheck.nodes.errors import ModelError
-from roamcheck.nodes.guards.outside import READING_STATEMENT
+from roamcheck.nodes.guards.outside import names_a_file
 from roamcheck.nodes.runtime import Reader
 from roamcheck.programs.runtime.refusals import RUNNING
 
@@ -28,6 +28,7 @@ from . import calls
 from .sql_functions import CONNECT, add_functions
 from .tree import Detail, Disk, Inode, own_disk, refuse_real, running_disk
 
+T = TypeVar("T")
 Base: Any = sqlite3.Connection
 PARAMETERS = (
     *("timeout", "detect_types", "isolation_level", "check_same_thread", "factory"),
@@ -36,7 +37,7 @@ PARAMETERS = (
 UNLOCKED, READING, WRITING, EXCLUSIVE = range(4)
 FIRST_WORDS = re.compile(r"(?s)(?:\s|--[^\n]*\n|/\*.*?\*/)*+(\w*)\s*(\w*)")
 JOURNAL_MODE = re.compile(r"(?i)\s*PRAGMA\s+(?:main\.)?journal_mode\s*(?:[=(]\s*['\"]?(\w+))?")
-STORED_PRAGMA = r"(?i)(_version|application_id|auto_vacuum)\s*[=(]|incremental_vacuum|optimize"
+CHANGING = ("INSERT", "UPDATE", "DELETE", "REPLACE")
 WITHOUT_LOCK = ("BEGIN", "SAVEPOINT", "RELEASE", "COMMIT", "END", "ROLLBACK", "")
 # Of a file's header: the bytes that say whether it has a write-ahead log, and three counters.
 FORMAT = slice(18, 20)
@@ -68,6 +69,13 @@ class Session:
     def is_logged(self) -> bool:
         return self.inode.read(FORMAT.start, len(LOGGED)) == LOGGED
 
+    def is_stale(self) -> bool:
+        return self.loaded is not self.inode.data
+
+    def prepare_commit(self) -> None:
+        self.lock = EXCLUSIVE  # a commit that waits for the readers lets no new one in
+        self.require_no_rival()
+
     def rival_lock(self) -> int:
         """Return the strongest lock that another connection holds."""
         if (disk := running_disk()) is None:
@@ -77,7 +85,7 @@ class Session:
         others = ((s, lock) for s, lock in locks if s is not self and not s.is_closed)
         return max((lock for s, lock in others if s.inode is self.inode), default=UNLOCKED)
 
-    def require_no_reader(self) -> None:
+    def require_no_rival(self) -> None:
         if self.rival_lock() and not self.is_logged():
             raise_error("BUSY", "database is locked")
 
@@ -109,12 +117,10 @@ class Connection(sqlite3.Connection):
         return Connection.cursor(self).executescript(script)
 
     def commit(self) -> None:
-        with statement(self, "COMMIT", ends=True):
-            super().commit()
+        perform(self, "COMMIT", (), super().commit)
 
     def rollback(self) -> None:
-        with statement(self, "ROLLBACK", ends=True):
-            super().rollback()
+        perform(self, "ROLLBACK", (), super().rollback)
 
     def __exit__(self, kind: Any, *_: Any) -> Any:
         if RUNNING.effects is None:  # a discarded copy is being freed
@@ -134,13 +140,15 @@ class Connection(sqlite3.Connection):
         Base.close(self)  # without a ResourceWarning, which would appear outside any step
 
     def backup(self, target: Any, **options: Any) -> None:
-        writing = statement(target, "VACUUM") if isinstance(target, Connection) else nullcontext()
-        with statement(self, "SELECT"), writing:
-            super().backup(target, **options)
+        if isinstance(target, Connection):
+            begin_reading(target)
+            begin_writing(target._session)
+        perform(self, "SELECT", (), partial(super().backup, target, **options))
+        if isinstance(target, Connection):
+            store(target, own_disk())
 
     def serialize(self, **options: Any) -> bytes:
-        with statement(self, "SELECT"):
-            return super().serialize(**options)
+        return perform(self, "SELECT", (), partial(super().serialize, **options))
 
     def blobopen(self, *arguments: Any, **options: Any) -> NoReturn:
         refuse_real("blobopen()")
@@ -176,9 +184,7 @@ class Cursor(sqlite3.Cursor):
         self._rows = ()
         if match := JOURNAL_MODE.match(sql):
             sql = f"SELECT '{journal_mode(connection, match[1])}' AS journal_mode"
-        with statement(connection, sql, parameters):
-            super().execute(sql, parameters)
-            self._rows = deque(super().fetchall())
+        self._rows = perform(connection, sql, parameters, partial(fetch, self, sql, parameters))
         if self._rows and (disk := running_disk()):
             disk.cursors.add(self)
         return self
@@ -187,14 +193,13 @@ class Cursor(sqlite3.Cursor):
         connection: Any = self.connection
         self._rows = ()
         parameters = [*parameters]
-        with statement(connection, sql, parameters):
-            return super().executemany(sql, parameters)
+        return perform(connection, sql, parameters, partial(super().executemany, sql, parameters))
 
     def executescript(self, script: str, /) -> Any:
         """Run one statement at a time, as each may commit."""
         connection: Any = self.connection
         level = connection.isolation_level
-        if getattr(connection, "autocommit", -1) == -1:  # the transaction control of Python 3.11
+        if is_legacy(connection):
             Connection.commit(connection)
         for sql in statements_of(script):
             # A change of the isolation level to None would commit.
@@ -230,72 +235,105 @@ class Cursor(sqlite3.Cursor):
 # ---- statements ----------------------------------------------------------------------------------
 
 
-@contextmanager
-def statement(
-    connection: Connection, sql: str, parameters: Any = (), ends: bool = False
-) -> Iterator[None]:
-    """Lock and load the file for a statement, and store what it commits.
-
-    With `ends`, the transaction is over afterwards, though Python may begin another at once.
-    """
+def perform(connection: Connection, sql: str, parameters: Any, action: Callable[[], T]) -> T:
+    """Lock and load the file for `action`, which runs a statement, and store what it commits."""
     session = connection._session
-    word, lock = lock_for(sql)
-    held = session.lock
     disk = running_disk()
-    if RUNNING.effects is None and lock > READING:
-        raise ModelError("a property cannot change a program's database")
     if RUNNING.effects is not None and (disk is None or disk.life is not session.life):
         raise sqlite3.ProgrammingError("Cannot operate on a closed database.")
-    if lock > held:
-        acquire(connection, lock)
-    if word in ("COMMIT", "END") and held >= WRITING:
-        session.require_no_reader()
-    has_ended = False
+    word, second = first_words(sql)
+    takes_lock = word not in WITHOUT_LOCK or second in ("IMMEDIATE", "EXCLUSIVE")
+    if word in ("COMMIT", "END") and session.lock >= WRITING:
+        session.prepare_commit()
+    if takes_lock and not session.lock:
+        if word in CHANGING and begins_implicitly(connection):  # even if the file is locked
+            perform(connection, "BEGIN", (), partial(run, connection, "BEGIN"))
+        begin_reading(connection)
+    lock = session.lock
+    is_done = False
     try:
-        yield
-        has_ended = ends
+        if takes_lock and word != "SELECT" and lock < WRITING:
+            has_run, result = run_unless_writing(connection, sql, action)
+            if not has_run:
+                lock = begin_writing(session, is_exclusive=second == "EXCLUSIVE")
+                result = action()
+        else:
+            result = action()
+        lock = max(lock, READING * takes_lock)
+        is_done = True
+        return result
     finally:
-        if word == "PRAGMA" and lock == READING and re.search("[=(]", sql):
-            session.settings[re.split("[=(]", sql)[0]] = sql
+        if word == "PRAGMA" and lock < WRITING and len(parts := re.split("[=(]", sql)) > 1:
+            session.settings[parts[0]] = sql
         session.has_temporaries |= word == "CREATE" and "temp" in sql.lower()
         session.is_unreadable |= word == "ATTACH"
-        if connection.in_transaction and not has_ended:
+        # With autocommit=False, Python begins the next transaction at once.
+        is_over = is_done and sql in ("COMMIT", "ROLLBACK")
+        if connection.in_transaction and not is_over:
             # A query changes nothing, and a loop may repeat it for ever.
-            if lock != READING:
+            if word != "SELECT" and (lock >= WRITING or (is_done and not takes_lock)):
                 session.transaction.append((sql, copied(parameters)))
-            set_lock(connection, max(held, lock))
+            set_lock(connection, lock)
         else:
             session.transaction = [("BEGIN", ())] if connection.in_transaction else []
             set_lock(connection, UNLOCKED)
-            if max(held, lock) >= WRITING and disk is not None:
+            if lock >= WRITING and disk is not None:
                 store(connection, disk)
 
 
-def lock_for(sql: str) -> tuple[str, int]:
-    """Return the first word of a statement, and the lock that it may need."""
+def fetch(cursor: Cursor, sql: str, parameters: Any) -> deque[Any]:
+    return deque(sqlite3.Cursor.fetchall(sqlite3.Cursor.execute(cursor, sql, parameters)))
+
+
+def is_legacy(connection: Connection) -> bool:
+    """Return whether `isolation_level` controls its transactions, as always in Python 3.11."""
+    return getattr(connection, "autocommit", -1) == -1
+
+
+def begins_implicitly(connection: Connection) -> bool:
+    is_deferred = connection.isolation_level in ("", "DEFERRED")
+    return is_deferred and is_legacy(connection) and not connection.in_transaction
+
+
+def first_words(sql: str) -> tuple[str, str]:
     match: Any = FIRST_WORDS.match(sql)
-    word, second = match[1].upper(), match[2].upper()
-    if word == "BEGIN" and second in ("IMMEDIATE", "EXCLUSIVE"):
-        return word, WRITING if second == "IMMEDIATE" else EXCLUSIVE
-    if word in WITHOUT_LOCK:
-        return word, UNLOCKED
-    is_setting = word == "PRAGMA" and not re.search(STORED_PRAGMA, sql)
-    return word, READING if is_setting or re.match(READING_STATEMENT, sql) else WRITING
+    return match[1].upper(), match[2].upper()
 
 
-def acquire(connection: Connection, lock: int) -> None:
-    """Raise at once where SQLite would first wait: no other code of the program runs meanwhile."""
+def run_unless_writing(connection: Connection, sql: str, action: Any) -> tuple[bool, Any]:
+    """Only SQLite can tell whether a statement writes, such as `CREATE TABLE IF NOT EXISTS`."""
+    if "query_only" in sql.lower() or run(connection, "PRAGMA query_only")[0][0]:
+        return True, action()
+    run(connection, "PRAGMA query_only = ON")
+    try:
+        return True, action()
+    except sqlite3.OperationalError as error:
+        if getattr(error, "sqlite_errorcode", None) != sqlite3.SQLITE_READONLY:
+            raise
+        return False, None
+    finally:
+        run(connection, "PRAGMA query_only = OFF")
+
+
+def begin_reading(connection: Connection) -> None:
     session = connection._session
-    rival = session.rival_lock()
-    is_stale = session.loaded is not session.inode.data
-    if lock >= WRITING and session.is_read_only:
-        raise_error("READONLY", "attempt to write a readonly database")
-    if lock >= WRITING and (rival >= WRITING or (session.lock and is_stale)):
-        raise_error("BUSY", "database is locked")
-    if EXCLUSIVE in (lock, rival):
-        session.require_no_reader()
-    if is_stale and not session.lock:
+    if session.rival_lock() == EXCLUSIVE:
+        session.require_no_rival()
+    if session.is_stale():
         load(connection)
+
+
+def begin_writing(session: Session, is_exclusive: bool = False) -> int:
+    """Return the lock. SQLite would first wait, but the program cannot free it meanwhile."""
+    if RUNNING.effects is None:
+        raise ModelError("a property cannot change the database of a program")
+    if session.is_read_only:
+        raise_error("READONLY", "attempt to write a readonly database")
+    if session.rival_lock() >= WRITING or session.is_stale():
+        raise_error("BUSY", "database is locked")
+    if is_exclusive:
+        session.require_no_rival()
+    return EXCLUSIVE if is_exclusive else WRITING
 
 
 def set_lock(connection: Connection, lock: int) -> None:
@@ -327,7 +365,7 @@ def store(connection: Connection, disk: Disk, format: bytes | None = None) -> No
     data = with_header(image_of(connection), format)
     if data != session.inode.read():
         session.loaded = b"not stored"
-        session.require_no_reader()
+        session.require_no_rival()
         disk.store(session.inode, data)
     session.loaded = session.inode.data
 
@@ -354,7 +392,8 @@ def journal_mode(connection: Connection, mode: str | None) -> str:
     if mode is None:
         return "wal" if session.is_logged() else "delete"
     if (mode.lower() == "wal") != session.is_logged():
-        acquire(connection, WRITING)
+        begin_reading(connection)
+        begin_writing(session)
         if not session.inode.size():
             run(connection, "PRAGMA user_version = 0")  # writes the header
         store(connection, own_disk(), JOURNALED if session.is_logged() else LOGGED)
@@ -393,26 +432,17 @@ def raise_error(code: str, text: str) -> NoReturn:
 @calls.replaces("connect", module=sqlite3)
 def connect(database: Any, *arguments: Any, **options: Any) -> Any:
     options = dict(zip(PARAMETERS, arguments, strict=False)) | options
-    path, mode = parse(os.fsdecode(database), options.get("uri", False))
-    if path in ("", ":memory:") or mode == "memory":
+    if not names_a_file(database):
         return CONNECT(database, **options)
     return combined(options.pop("factory", Base), Connection)(database, **options)
 
 
-def parse(database: str, is_uri: bool) -> tuple[str, str]:
-    """Return the path and the mode."""
-    if not (is_uri and database.startswith("file:")):
-        return database, "rwc"
-    parts = urlsplit(database)
-    query = dict(parse_qsl(parts.query))
-    return unquote(parts.path), "memory" if query.get("vfs") == "memdb" else query.get(
-        "mode", "rwc"
-    )
-
-
-def open_session(database: str, is_uri: bool) -> Session:
+def open_session(path: str, is_uri: bool) -> Session:
     disk = own_disk()
-    path, mode = parse(database, is_uri)
+    mode = "rwc"
+    if is_uri and path.startswith("file:"):
+        parts = urlsplit(path)
+        path, mode = unquote(parts.path), dict(parse_qsl(parts.query)).get("mode", mode)
     with suppress(OSError):
         place = disk.locate(path)
         inode = place.inode
@@ -449,7 +479,7 @@ def read_connection(connection: Connection) -> Iterable[object]:
     yield from (session.life, session.inode, session.is_read_only, session.lock, session.settings)
     yield tuple(session.transaction)
     # With a write-ahead log, a reader keeps the database as it was.
-    yield session.loaded if session.lock and session.loaded is not session.inode.data else None
+    yield session.loaded if session.lock and session.is_stale() else None
     yield session.has_temporaries and with_header(image_of(connection, "temp"), JOURNALED)
     yield from run(connection, "SELECT last_insert_rowid(), changes()")
     yield Detail(session.clock, Base.total_changes.__get__(connection))

@@ -15,7 +15,7 @@ from contextlib import suppress
 from typing import TYPE_CHECKING, Any
 
 from roamcheck.nodes.errors import ModelError
-from roamcheck.programs.runtime.refusals import RUNNING
+from roamcheck.programs.runtime.refusals import RUNNING, UNSEEN_DISK
 
 from . import calls
 from .callers import is_logging
@@ -33,7 +33,6 @@ FLAGS = {
     "x": os.O_CREAT | os.O_EXCL,
     "a": os.O_CREAT | os.O_APPEND,
 }
-OUTSIDE_STEP = "a property cannot read a program's files; keep what it needs in an attribute"
 
 
 class Stream:
@@ -63,7 +62,7 @@ class FileIO(Stream, pyio.RawIOBase):  # type: ignore[misc]
     def _usable(self) -> int:
         self._checkClosed()
         if RUNNING.effects is None:
-            raise ModelError(OUTSIDE_STEP)
+            raise ModelError(UNSEEN_DISK)
         return self._descriptor if self._is_current() else fail(errno.EBADF)
 
     def fileno(self) -> int:

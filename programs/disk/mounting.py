@@ -6,6 +6,7 @@ from contextlib import AbstractContextManager, nullcontext
 from importlib.util import find_spec
 from typing import Any
 
+from roamcheck.nodes.guards.external import external_name
 from roamcheck.nodes.runtime import Reader
 
 from . import files  # noqa: F401  # it adds `open` to the calls
@@ -24,6 +25,7 @@ if find_spec("_sqlite3"):  # Python can be built without it
 
     DISK_READERS |= DATABASE_READERS
 
+FILE_FUNCTIONS = {name for function, _ in CALLS if (name := external_name(function))}
 REDIRECTIONS = Redirections(CALLS, is_called_by_program)
 
 

@@ -185,7 +185,9 @@ class Disk:
 
     def touch(self, *inodes: Inode) -> None:
         """Note that the program changes these."""
-        self.clock.precision.assume(self.clock.name, NEVER_LOST)
+        effects: Any = RUNNING.effects
+        effects.precision.assume(effects.name, NEVER_LOST)
+        effects.definition.guards.has_written = True
         for inode in inodes:
             inode.modified = Detail(self.clock, self.clock.now)
 

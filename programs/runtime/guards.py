@@ -10,7 +10,7 @@ from __future__ import annotations
 
 import os
 import socket
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Collection, Sequence
 from contextlib import ExitStack
 from types import FrameType
 from typing import Any, TypeVar
@@ -18,7 +18,7 @@ from typing import Any, TypeVar
 from roamcheck.nodes.analysis.origins import Origin, module_origin, origin_of, top_level
 from roamcheck.nodes.class_node import CURRENT
 from roamcheck.nodes.errors import ModelError
-from roamcheck.nodes.guards.barrier import OPEN_IN_PROGRAM, find_caller
+from roamcheck.nodes.guards.barrier import OPEN_IN_PROGRAM, current_block, find_caller
 from roamcheck.nodes.guards.external import uses_files
 from roamcheck.nodes.guards.purity import Guards, skip_frame
 from roamcheck.nodes.guards.stubs import Stubs
@@ -29,7 +29,7 @@ from .detection import prepare
 from .environment import INSTALLATION_MODULES
 from .object_ids import ONE_NUMBERING
 from .obstacles import Obstacle, report
-from .refusals import BLOCKING, EVENTS, FUNCTIONS, REAL_SOCKET, RUNNING, refuse, stop
+from .refusals import BLOCKING, EVENTS, FUNCTIONS, REAL_SOCKET, RUNNING, UNSEEN_DISK, refuse, stop
 from .sockets import STAND_INS
 
 T = TypeVar("T")
@@ -48,6 +48,7 @@ class ProgramGuards(Guards):
         self.declared = self.shared.harmless  # a dry run adds to those of `shared`
         # A model that declares files harmless has asked for the real ones.
         self.has_disks = os.name == "posix" and not any(map(names_real_files, self.declared))
+        self.has_written = False  # whether a program has changed its disk
         self.obstacles: dict[object, Obstacle] = {}
         self.is_dry_run = False
 
@@ -105,6 +106,14 @@ class ProgramGuards(Guards):
         outside = leave_program()
         outside.callback(self.shared.add_imported, name, ())
         return outside.close
+
+    def verify(self, others: Collection[Guards] = ()) -> None:
+        """Also refuse a property that may mistake the real files for those of a program."""
+        super().verify(others)
+        block = current_block()
+        uses = [guards.trial.causes.get("open") for guards in others]
+        if self.has_written and (use := next(filter(None, [*uses, block and block.query]), None)):
+            raise ModelError(f"{use}, outside the programs: {UNSEEN_DISK}")
 
     # ---- addresses -------------------------------------------------------------------------------
 

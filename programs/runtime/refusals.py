@@ -33,6 +33,7 @@ BLOCKING = "it blocks the event loop; await its counterpart in asyncio"
 JOB_WAITS = "an executor job runs in one piece, so it cannot wait; use asyncio, or stub the call"
 OTHER_LOOP = "a Program already runs in an event loop; await the coroutine"
 REAL_SOCKET = "a Program cannot use a real socket; use asyncio, or socket.socket() under that name"
+UNSEEN_DISK = "a property cannot read the disk of a program; keep what it needs in an attribute"
 RESOLVER = "it blocks on the real network; use asyncio.open_connection or loop.getaddrinfo"
 
 # By audit event: the function that raises it, and the advice.

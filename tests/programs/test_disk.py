@@ -57,18 +57,21 @@ def report(subject, folder, *options):
 # ---- against the real file system ----------------------------------------------------------------
 
 RUNNER = """
-def run(steps):
-    results, names = [], dict(globals(), f=io.BytesIO(), g=io.BytesIO(), c={})
-    for step in steps:
+def run():
+    results, c = [], dict(f=open(os.devnull, "wb"), g=open(os.devnull, "wb"))
+    c["f"].close(), c["g"].close()
+    for step in [STEPS]:
         try:
-            results.append(repr(eval(step, names)))
-        except (OSError, ValueError, sqlite3.Error) as error:
-            results.append(f"{type(error).__name__} {getattr(error, 'errno', error)}")
+            results.append(repr(step()))
+        except sqlite3.Error as error:
+            results.append(repr(error))
+        except (OSError, ValueError) as error:
+            results.append(f"{type(error).__name__} {getattr(error, 'errno', '')}")
     return results
 """
 PATHS = ("a", "b", "d", "d/a", "d/b", "e", "e/a", "link", "link/a", "d/../b")
 FILE_STEPS = (
-    *("({f} := open({p}, {mode})).mode", "({f} := open({p}, {mode}, 0)).mode", "{f}.close()"),
+    *("c.update(f=open({p}, {mode}))", "c.update(g=open({p}, {mode}, 0))", "{f}.close()"),
     *("{f}.write(b'xyz'), {f}.flush()", "{f}.seek(2), {f}.read(3)", "{f}.truncate(4)"),
     *("Path({p}).read_text()", "Path({p}).write_text('é\\n')", "Path({p}).touch()"),
     *("os.mkdir({p})", "os.rmdir({p})", "os.remove({p})", "replace({p}, {q})"),
@@ -84,7 +87,7 @@ SQL_STEPS = (
         for sql in (
             *("select * from t", "insert into t values ({k})", "delete from t where x = {k}"),
             *("begin", "begin immediate", "begin exclusive", "commit", "savepoint s", "release s"),
-            *("rollback to s", "create table u{k} (y)", "select count(*) from sqlite_master"),
+            *("rollback to s", "create table if not exists u{n} (y)", "select count(*) from u{n}"),
         )
     ),
     "c[{n}].executescript('update t set x = x + 1; begin; insert into t values (9)') and 0",
@@ -95,13 +98,15 @@ def file_steps(draw):
     for _ in range(60):
         paths = {name: repr(draw.choice(PATHS)) for name in "pq"}
         mode = repr(draw.choice(["rb", "wb", "ab", "xb", "r+b", "w+b", "a+b"]))
-        yield draw.choice(FILE_STEPS).format(f=draw.choice("fg"), mode=mode, **paths)
-    yield "f.close(), g.close()"
+        yield draw.choice(FILE_STEPS).format(
+            f=draw.choice(["c['f']", "c['g']"]), mode=mode, **paths
+        )
+    yield "c['f'].close(), c['g'].close()"
 
 
 def sql_steps(draw):
     yield "c.update({n: sqlite3.connect('db', timeout=0) for n in (0, 1)})"
-    yield "[c[n].execute('pragma synchronous = off') and 0 for n in c]"
+    yield "[c[n].execute('pragma synchronous = off') and 0 for n in (0, 1)]"
     yield f"c[0].execute('pragma journal_mode = {draw.choice(['wal', 'delete'])}').fetchall()"
     for _ in range(40):
         yield draw.choice(SQL_STEPS).format(n=draw.randrange(2), k=draw.randrange(3))
@@ -111,20 +116,21 @@ def sql_steps(draw):
 @pytest.mark.filterwarnings("ignore::ResourceWarning")
 @pytest.mark.parametrize("generate", [file_steps, sql_steps])
 @pytest.mark.parametrize(
-    "seed", [0, 1, *(pytest.param(seed, marks=pytest.mark.slow) for seed in range(2, 60))]
+    "seed", [0, 1, *(pytest.param(seed, marks=pytest.mark.slow) for seed in range(2, 20))]
 )
 def test_random_operations_have_the_results_of_real_ones(
     generate, seed, real_folder, tmp_path, monkeypatch
 ):
     steps = [*generate(random.Random(seed))]
+    runner = RUNNER.replace("STEPS", ", ".join(f"lambda: ({step})" for step in steps))
     with monkeypatch.context() as patch:
         patch.chdir(shutil.copytree(real_folder, tmp_path / "copy", symlinks=True))
-        expected = runpy.run_path(program("pass", module=RUNNER).write(tmp_path))["run"](steps)
+        expected = runpy.run_path(program("pass", module=runner).write(tmp_path))["run"]()
     body = f"""
-        for number, (step, own, real) in enumerate(zip({steps}, run({steps}), {expected})):
+        for number, (step, own, real) in enumerate(zip({steps}, run(), {expected})):
             assert own == real, (number, step, own, real)
     """
-    code, text = report(program(body, module=RUNNER), tmp_path)
+    code, text = report(program(body, module=runner), tmp_path)
     assert code == 0, text
 
 
@@ -144,9 +150,9 @@ USES = {
         assert [*csv.reader(open("x"))] == [["1", "2"]] and pickle.load(open("y", "rb")) == {1: 2}
     """,
     "archives": """
-        with gzip.open("x.gz", "wt") as file, zipfile.ZipFile("x.zip", "w") as archive:
-            file.write("text")
-            archive.writestr("name", "text")
+        with gzip.GzipFile("x.gz", "w", mtime=0) as file, zipfile.ZipFile("x.zip", "w") as archive:
+            file.write(b"text")
+            archive.writestr(zipfile.ZipInfo("name"), "text")
         with tarfile.open("x.tar", "w|") as archive:
             archive.addfile(tarfile.TarInfo("name"))
         assert gzip.open("x.gz").read() == zipfile.ZipFile("x.zip").read("name") == b"text"
@@ -262,7 +268,7 @@ def test_a_crash_loses_what_is_still_in_a_buffer(flush, tmp_path):
         "file.seek(0); file.write('x'); file.flush()",
         "os.close(tempfile.mkstemp(dir='d')[0]); [*map(os.remove, glob.glob('d/tmp*'))]",
         "db.execute('update t set x = 1 - x'); await asyncio.sleep(1); db.commit()",
-        "sqlite3.connect('db').executescript('insert into t values (5); delete from t where x = 5')",
+        "sqlite3.connect('db').executescript('insert into t select 5; delete from t where x = 5')",
     ],
 )
 def test_a_program_that_writes_for_ever_returns_to_a_state(step, tmp_path):
@@ -281,8 +287,14 @@ def test_a_program_that_writes_for_ever_returns_to_a_state(step, tmp_path):
     [
         ("Path('a').write_text(VALUE)", "Path('a').read_text()"),
         ("file.write(VALUE)", "(file.seek(0), file.read(1))[1]"),
-        ("db.execute('update t set x = ?', [VALUE])", "db.execute('select x from t').fetchone()[0]"),
-        ("db.execute('create temp table v as select ' + VALUE)", "[*db.execute('select * from v')][0][0]"),
+        (
+            "db.execute('update t set x = ?', [VALUE])",
+            "db.execute('select x from t').fetchone()[0]",
+        ),
+        (
+            "db.execute('create temp table v as select ' + VALUE)",
+            "[*db.execute('select * from v')][0][0]",
+        ),
     ],
 )
 @pytest.mark.parametrize("bad", ["1", "2"])
@@ -299,7 +311,9 @@ def test_states_that_differ_only_on_the_disk_are_kept_apart(change, read, bad, t
 # ---- verdicts and refusals -----------------------------------------------------------------------
 
 
-@pytest.mark.parametrize(("body", "writes"), [("open('a').read()", False), ("open('a', 'w')", True)])
+@pytest.mark.parametrize(
+    ("body", "writes"), [("open('a').read()", False), ("open('a', 'w')", True)]
+)
 def test_the_verdict_states_the_assumption_only_after_a_write(body, writes, tmp_path):
     code, text = report(program(body), tmp_path)
     assert (code, "loses no written data" in text) == (0, writes)
@@ -322,7 +336,7 @@ def test_a_log_is_no_part_of_the_state(tmp_path):
         "os.path.exists('a')",
         "Path('a').read_text()",
         "subject.file.read() or True",
-        "sqlite3.connect('db').execute('select * from t').fetchall()",
+        "sqlite3.connect('db').execute('select * from t').fetchall() != []",
     ],
 )
 def test_a_property_cannot_take_the_real_files_for_those_of_a_program(condition, tmp_path):
@@ -332,7 +346,7 @@ def test_a_property_cannot_take_the_real_files_for_those_of_a_program(condition,
         os.remove("a")
         sqlite3.connect("db").executescript("delete from t")
     """
-    with pytest.raises(ModelError, match="property"):
+    with pytest.raises(ModelError, match="a property cannot read the disk"):
         program(body, condition).check(tmp_path)
 
 

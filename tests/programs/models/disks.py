@@ -39,8 +39,12 @@ class Bank(Program):
         with db:
             db.execute("create table if not exists money (owner primary key, amount)")
             db.execute("insert or ignore into money values ('x', 2), ('y', 0)")
-        self.total, self.loaded = db.execute("select sum(amount), min(amount) from money").fetchone()
-        while db.execute("update money set amount = amount - 1 where owner = 'x' and amount").rowcount:
+        self.total, self.loaded = db.execute(
+            "select sum(amount), min(amount) from money"
+        ).fetchone()
+        while db.execute(
+            "update money set amount = amount - 1 where owner = 'x' and amount"
+        ).rowcount:
             if not self.is_atomic:
                 db.commit()
             await asyncio.sleep(1)

@@ -19,6 +19,7 @@ from roamcheck.nodes.objects.adapters import Adapter
 from roamcheck.nodes.objects.class_layout import HEAP_TYPE, ClassLayout
 from roamcheck.nodes.objects.definitions import WRAPPERS
 from roamcheck.nodes.objects.forms import OPAQUE
+from roamcheck.nodes.objects.references import References
 
 IMMUTABLE_TYPE = 1 << 8  # CPython's Py_TPFLAGS_IMMUTABLETYPE
 # The module's name depends on how the model was loaded. The others describe the rest of the class.
@@ -26,6 +27,7 @@ METADATA = INTERPRETER_CACHES | {
     *("__module__", "__doc__", "__annotate_func__", "__orig_bases__", "__parameters__"),
     "__dataclass_params__",
 }
+OWN_CLASS = ".__class__"  # the slot by which an instance refers to such a class
 FIELDS = (GetSetDescriptorType, MemberDescriptorType, TupleField)
 
 
@@ -52,10 +54,14 @@ class StepClasses:
             adapter = Adapter(OPAQUE, read_class)
             layout = replace(layout, adapter=adapter, slots={}, has_dict=False, has_identity=True)
         if is_step_class:
-            layout = replace(
-                layout, slots={**layout.slots, ".__class__": vars(object)["__class__"]}
-            )
+            layout = replace(layout, slots={**layout.slots, OWN_CLASS: vars(object)["__class__"]})
         return layout
+
+    def forget(self, references: References) -> None:
+        """Drop the layouts of the classes that steps have made, which keep their copies alive."""
+        for kind, (layout, _) in [*references.classes.items()]:
+            if OWN_CLASS in layout.slots:
+                del references.classes[kind]
 
     def first_equal(self, code: CodeType) -> CodeType:
         """Return one object for the equal codes that `dataclass` generates for each copy."""

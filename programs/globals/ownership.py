@@ -13,6 +13,7 @@ from __future__ import annotations
 import sys
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
+from contextvars import ContextVar
 from functools import cached_property, partial
 from itertools import islice
 from operator import call
@@ -151,7 +152,9 @@ class OwnGlobals(SharedState):
         self.unswappable = []
         for watch in touched(self.scan.watches):
             is_settled = True
-            for path, name in changes(watch):
+            # A program has a context of its own already. Imports are for all programs.
+            is_exempt = type(watch.target) is ContextVar or watch.target is sys.modules
+            for path, name in () if is_exempt else changes(watch):
                 if self.is_declared(path, watch):
                     self.changed_harmless[path] = None
                     if name is None:
@@ -234,6 +237,8 @@ class OwnGlobals(SharedState):
         variables = [
             (each, each.read()) for each in self.owned.values() if isinstance(each, Variable)
         ]
+        assert self.references is not None
+        self.references.step_classes.forget(self.references)
         environment = Environment()
         environment.swap_in({}, {})
         try:
@@ -241,7 +246,8 @@ class OwnGlobals(SharedState):
         finally:
             environment.swap_out({}, {})
             for watch in {*touched(self.scan.watches), *before}:
-                watch.restore(before.get(watch, watch.recorded))
+                if not is_same(contents := before.get(watch, watch.recorded), watch.contents()):
+                    watch.restore(contents)
             for variable, value in variables:
                 if not is_same(variable.read(), value):
                     variable.write(value)

@@ -10,9 +10,12 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager
+from types import CodeType
 from typing import Any
 
 from roamcheck.model.compiler.properties import function_label
+from roamcheck.nodes.analysis.bytecode import nested_code
+from roamcheck.nodes.analysis.origins import is_roamcheck
 from roamcheck.nodes.class_node import Node
 from roamcheck.nodes.errors import ModelError
 from roamcheck.nodes.guards.reachability import Scan
@@ -29,7 +32,7 @@ OPERATORS = (
     *("__bool__", "__call__", "__contains__", "__eq__", "__getattr__", "__getitem__"),
     *("__iter__", "__len__", "__str__"),
 )
-REFLECTION = ("attrgetter", "getattr", "vars", "__dict__")
+REFLECTION = ("attrgetter", "getattr", "vars", "__dict__")  # may read any attribute
 
 
 class Reach(Scan):
@@ -39,12 +42,18 @@ class Reach(Scan):
     program itself, which leads to all of its globals.
     """
 
-    def __init__(self, names: Iterable[str] = ()) -> None:
+    def __init__(self, values: Iterable[object], reader: Reach | None = None) -> None:
+        """`reader` is the reach of the code that gets these values."""
         super().__init__(lambda _: False)
-        self.attributes = dict.fromkeys(names)
+        self.attributes = dict(reader.attributes) if reader else {}
+        self.reflects: bool = reader is not None and reader.reflects
         self.members: list[tuple[str, object]] = []  # of classes and nodes; not named so far
+        self.queue.extend(("", value) for value in values)
+        self.finish()
 
     def visit_class(self, kind: type) -> None:
+        if is_roamcheck(kind):
+            return
         self.members += vars(kind).items()
         self.queue.extend(("", base) for base in kind.__bases__ if base is not object)
 
@@ -60,15 +69,22 @@ class Reach(Scan):
             super().finish()
             members, self.members = self.members, []
             for name, value in members:
-                if self.is_named(name) or name in OPERATORS:
+                if self.is_named(name, value) or name in OPERATORS:
                     self.queue.append((name, value))
                 else:
                     self.members.append((name, value))
 
-    def is_named(self, name: str) -> bool:
-        if name in self.attributes:
-            return True
-        return not name.startswith("_") and not self.attributes.keys().isdisjoint(REFLECTION)
+    def visit_code(self, outer: CodeType, namespace: dict[str, Any]) -> None:
+        super().visit_code(outer, namespace)
+        for code in nested_code(outer):
+            for constant in code.co_consts:  # as in `getattr(node, "log", None)`
+                if type(constant) is str and constant.isidentifier():
+                    self.add_attribute(constant)
+            self.reflects |= not {*code.co_names}.isdisjoint(REFLECTION)
+
+    def is_named(self, name: str, value: object = None) -> bool:
+        is_data = not (name.startswith("__") or callable(value))
+        return name in self.attributes or (self.reflects and is_data)
 
     def includes(self, owned: Global) -> bool:
         address = id(owned.target)
@@ -86,13 +102,6 @@ def is_queue(value: object) -> bool:
     return type(value).__module__ in ("asyncio.queues", "asyncio.locks")
 
 
-def reach_of(values: Iterable[object], names: Iterable[str] = ()) -> Reach:
-    reach = Reach(names)
-    for value in values:
-        reach.add("", value)
-    return reach
-
-
 class PropertyGlobals:
     """Shows the globals of programs to the property `functions` of one network."""
 
@@ -102,33 +111,34 @@ class PropertyGlobals:
         self.shared = shared
         self.roots = [*functions, *kinds]
         self.reach: Reach | None = None  # of all the properties
-        # By the address of a property: itself, what it names, and the programs that it has got.
-        self.known: dict[int, tuple[Any, Reach, set[str]]] = {}
+        self.known: dict[int, tuple[Any, Reach]] = {}  # by address: a property, and what it names
+        self.given: dict[int, set[str]] = {}  # likewise, the programs that its calls have got
 
     def may_be_read(self, node: Any, values: Iterable[object]) -> bool:
         """Return whether a property that reads these values of a node may see its globals."""
         if not is_program(node) or not node._loop.globals:
             return False
-        self.reach = self.reach or reach_of(self.roots)
+        self.reach = self.reach or Reach(self.roots)
         owned = [self.shared.owned[label] for label in node._loop.globals]
         if any(map(self.reach.includes, owned)):
             return True
         if not (objects := [value for value in values if type(value) not in ATOMS]):
             return False
         with self.shared.applied(node):
-            return any(map(reach_of(objects, self.reach.attributes).includes, owned))
+            return any(map(Reach(objects, self.reach).includes, owned))
 
     def adapt(self, function: Callable[..., Any], call: PropertyCall) -> PropertyCall:
         """Return a version of `call`, which evaluates `function` on live nodes, that swaps."""
         if id(function) not in self.known:
-            self.known[id(function)] = function, reach_of([function]), set()
-        _, named, given = self.known[id(function)]
+            self.known[id(function)] = function, Reach([function])
+        _, named = self.known[id(function)]
 
         def call_with_globals(arguments: dict[str, Any]) -> bool | str:
             nodes = [value for name, value in arguments.items() if name != "net"]
-            if "net" in arguments and named.is_named("nodes"):
+            if "net" in arguments and "nodes" in named.attributes:
                 nodes += arguments["net"].nodes.values()
             programs = [*{id(node): node for node in nodes if is_program(node)}.values()]
+            given = self.given.setdefault(id(function), set())
             given.update(program._loop.clock.name for program in programs)
             if not any(program._loop.globals for program in programs):
                 return call(arguments)
@@ -145,7 +155,7 @@ class PropertyGlobals:
         reaches = []
         for program in programs:
             with self.shared.applied(program):
-                reaches.append(reach_of([program], named.attributes))
+                reaches.append(Reach([program], named))
         chosen = {}
         for label in {label: None for program in programs for label in program._loop.globals}:
             owned = self.shared.owned[label]
@@ -176,14 +186,15 @@ class PropertyGlobals:
 
     def unseen(self) -> Iterator[tuple[Any, Global, set[str]]]:
         """Yield each property that names a global which only other programs than its own change."""
-        for function, named, given in self.known.values():
+        for address, given in self.given.items():
+            function, named = self.known[address]
             for label, changers in self.shared.changers.items():
                 if given.isdisjoint(changers) and named.includes(self.shared.owned[label]):
                     yield function, self.shared.owned[label], given
 
     def verify(self) -> None:
         for function, owned, given in self.unseen():
-            if not given and "nodes" not in self.known[id(function)][1].attributes:
+            if not given:
                 raise ambiguity(function, owned)
 
     def warnings(self) -> Iterator[str]:

@@ -13,6 +13,7 @@ from array import array
 from ast import literal_eval
 from collections import deque
 from collections.abc import Callable
+from copy import copy
 from functools import partial
 from io import BytesIO, StringIO
 from operator import is_
@@ -32,11 +33,12 @@ from roamcheck.nodes.guards.watches import (
     read_dict,
 )
 
-from .caches import is_pure, read_entries, write_entries
-from .containers import EXCHANGES, exchange_fields
+from .caches import is_pure, object_at, read_entries, write_entries
+from .containers import EXCHANGES, exchange_fields, words
 
 DELETED = ("<deleted>",)  # stands for UNSET in a state
 COUNT_FIELDS = range(3)  # cnt, long_cnt, long_step
+CYCLE_SOURCE, CYCLE_SAVED, CYCLE_INDEX = range(3)
 Store = dict[str, Any]  # by label
 
 
@@ -208,6 +210,23 @@ def count_arguments(text: str) -> Any:
     return literal_eval(f"[{text.partition('(')[2][:-1]}]")
 
 
+def read_cycle(cycle: Any) -> tuple[Any, ...]:
+    """Return the items that it has yet to take from its source, those taken, and its position."""
+    fields = words(cycle)
+    source = object_at(fields[CYCLE_SOURCE]) if fields[CYCLE_SOURCE] else iter(())
+    if not hasattr(source, "__length_hint__"):
+        raise ValueError("the source may be endless")
+    return tuple(copy(source)), tuple(object_at(fields[CYCLE_SAVED])), fields[CYCLE_INDEX]
+
+
+def write_cycle(cycle: Any, state: tuple[Any, ...]) -> None:
+    remaining, saved, index = state
+    new = itertools.cycle(remaining)
+    object_at(words(new)[CYCLE_SAVED]).extend(saved)
+    words(new)[CYCLE_INDEX] = index
+    exchange_fields((CYCLE_SOURCE, CYCLE_SAVED, CYCLE_INDEX), cycle, new)
+
+
 def write_stream(stream: Any, state: tuple[Any, int]) -> None:
     stream.seek(0)
     stream.truncate()
@@ -218,6 +237,7 @@ def write_stream(stream: Any, state: tuple[Any, int]) -> None:
 # How to read and write the C objects of which a watch keeps no more than a checksum or a text.
 ACCESSORS: dict[type, tuple[Callable[[Any], Any], Callable[[Any, Any], object]]] = {
     itertools.count: (itertools.count.__repr__, write_count),
+    itertools.cycle: (read_cycle, write_cycle),
     _random.Random: (_random.Random.getstate, _random.Random.setstate),
     bytearray: (bytes, lambda data, content: data.__setitem__(slice(None), content)),
     array: (tuple, lambda data, items: data.__setitem__(slice(None), array(data.typecode, items))),
@@ -236,6 +256,6 @@ def native_variable(target: object) -> Variable | None:
         variable = Variable(target, *(partial(accessor, target) for accessor in accessors))
         if isinstance(target, itertools.count):
             count_arguments(variable.initial)
-    except (ValueError, SyntaxError):  # a closed stream, or a count of fractions
+    except (ValueError, SyntaxError, TypeError):  # such as a closed stream
         return None
     return variable

@@ -19,7 +19,7 @@ from roamcheck.nodes.values.set_order import SkippedOrders
 from .external import CONVERSIONS, NO_SOURCE, external_name
 from .reachability import CachedFunction, Scan
 from .set_flow import SetFlow
-from .shared_state import SharedState, cached_results
+from .shared_state import SharedState
 
 ONE_ORDER = "a set may be iterated at {}, where only one of its orders is checked; "
 OWN_SET = SkippedOrders(ONE_ORDER + "iterate over sorted(...) instead")
@@ -56,7 +56,7 @@ def find_holes(
     functions, unreadable = parse_functions(relevant)
     caches = library_caches(shared, {name for code, _ in relevant for name in code.co_names})
     if all_run_libraries:  # nearly every asyncio library has caches, mostly of strings and URLs
-        caches = (cache for cache in caches if not all(map(is_value, cached_results(cache))))
+        caches = (cache for cache in caches if not all(map(is_value, shared.shared_results(cache))))
     places: dict[str, list[str]] = {  # source locations, by the template of their warning
         CACHE: [location(inspect.unwrap(cache).__code__, None) for cache in caches],
         ENVIRON: [],
@@ -67,7 +67,7 @@ def find_holes(
     for function in functions:
         for warning, line in external_uses(function, attributes, exempt):
             places[warning].append(location(function.code, line))
-    # A program is refused if it writes to the environment, and its finalizers are in its state.
+    # A program's environment and its finalizers are in its state.
     if all_run_libraries or shared.is_harmless("os.environ") or "os.environ" in exempt:
         del places[ENVIRON]
     if all_run_libraries:

@@ -92,6 +92,10 @@ class SharedState:
                     for result in cached_results(cache):
                         self.add_result(Cache(path, cache), result)
 
+    def shared_results(self, cache: Any) -> list[object]:
+        """Return what a cached function may hand to all nodes."""
+        return cached_results(cache)
+
     def add_result(self, cache: Cache, result: object) -> None:
         """Watch what a cached function has returned, since later calls get the same object."""
         self.results.add(f"{cache.path}.<result>", result)

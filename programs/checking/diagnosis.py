@@ -97,6 +97,9 @@ class ProgramDiagnosis(RuntimeDiagnosis):
         nodes = [*next(iter(system.network.initial_nodes()))]
 
         def try_runs(model: Model) -> GrowingCycle | None:
+            # These runs are the first to take their steps, and must not leave a global changed.
+            assert builder.class_nodes is not None
+            builder.class_nodes.guards.watches_live_steps = True
             for is_hasty, leader in product((False, True), nodes):
                 # An exception ends only this run. To report it is up to the search.
                 with COPIES.uncollected(), suppress(HandlerError):

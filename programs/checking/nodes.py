@@ -46,6 +46,10 @@ class ProgramTable(LocalStateTable):
         super().__init__(**options)
         self.stream_servers: set[str] = set()  # the nodes that have run a `start_server` handler
 
+    def run(self, definition: NodeDefinition, *rest: Any, **options: Any) -> Any:
+        definition.references.globals.accept_imports()
+        return super().run(definition, *rest, **options)
+
     def intern(
         self, definition: NodeDefinition, node: Node, *rest: Any, **options: Any
     ) -> LocalState:

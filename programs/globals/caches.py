@@ -65,10 +65,11 @@ def write_entries(cache: Any, entries: Entries) -> None:
         fields[TYPED], fields[FUNCTION] = saved
 
 
+@lru_cache
 def has_known_layout() -> bool:
-    cache = lru_cache(typed=True)(len)
-    is_large = type(cache).__basicsize__ > object.__basicsize__ + FUNCTION * WORD
-    return is_large and words(cache)[FUNCTION] == id(len) and words(cache)[NEXT] == id(cache)
+    sample = lru_cache(len)
+    is_large = type(sample).__basicsize__ > object.__basicsize__ + FUNCTION * WORD
+    return is_large and words(sample)[FUNCTION] == id(len) and words(sample)[NEXT] == id(sample)
 
 
 def may_hold_state(cache: Any) -> bool:

@@ -13,13 +13,15 @@ from types import CodeType, GetSetDescriptorType, MemberDescriptorType
 from typing import Any
 from weakref import WeakValueDictionary
 
-from roamcheck.nodes.guards.reachability import TupleField
+from roamcheck.nodes.guards.reachability import CachedFunction, TupleField
 from roamcheck.nodes.guards.watches import INTERPRETER_CACHES
 from roamcheck.nodes.objects.adapters import Adapter
 from roamcheck.nodes.objects.class_layout import HEAP_TYPE, ClassLayout
 from roamcheck.nodes.objects.definitions import WRAPPERS
 from roamcheck.nodes.objects.forms import OPAQUE
 from roamcheck.nodes.objects.references import References
+
+from .caches import has_known_layout, read_entries
 
 IMMUTABLE_TYPE = 1 << 8  # CPython's Py_TPFLAGS_IMMUTABLETYPE
 # The module's name depends on how the model was loaded. The others describe the rest of the class.
@@ -34,7 +36,8 @@ FIELDS = (GetSetDescriptorType, MemberDescriptorType, TupleField)
 class StepClasses:
     """Tells the classes that steps have made from those that existed before the first."""
 
-    def __init__(self) -> None:
+    def __init__(self, references: References) -> None:
+        self.references = references
         self.earlier: WeakValueDictionary[int, type] = WeakValueDictionary()
         self.codes: dict[CodeType, CodeType] = {}
         queue = [object]
@@ -42,6 +45,8 @@ class StepClasses:
             if id(kind) not in self.earlier:
                 self.earlier[id(kind)] = kind
                 queue += type.__subclasses__(kind)
+        for kind, (layout, name) in references.classes.items():
+            references.classes[kind] = self.layout(layout, is_step_class=False), name
 
     def __contains__(self, item: object) -> bool:
         if not isinstance(item, type) or id(item) in self.earlier:
@@ -53,19 +58,25 @@ class StepClasses:
         if issubclass(layout.kind, type):
             adapter = Adapter(OPAQUE, read_class)
             layout = replace(layout, adapter=adapter, slots={}, has_dict=False, has_identity=True)
+        elif layout.kind is CachedFunction and has_known_layout():  # a step may make one too
+            layout = replace(layout, adapter=Adapter(OPAQUE, read_cache))
         if is_step_class:
             layout = replace(layout, slots={**layout.slots, OWN_CLASS: vars(object)["__class__"]})
         return layout
 
-    def forget(self, references: References) -> None:
+    def forget(self) -> None:
         """Drop the layouts of the classes that steps have made, which keep their copies alive."""
-        for kind, (layout, _) in [*references.classes.items()]:
+        for kind, (layout, _) in [*self.references.classes.items()]:
             if OWN_CLASS in layout.slots:
-                del references.classes[kind]
+                del self.references.classes[kind]
 
     def first_equal(self, code: CodeType) -> CodeType:
         """Return one object for the equal codes that `dataclass` generates for each copy."""
         return self.codes.setdefault(code, code) if code.co_filename.startswith("<") else code
+
+
+def read_cache(cache: Any) -> tuple[object, ...]:
+    return cache.cache_parameters()["maxsize"], read_entries(cache)
 
 
 def read_class(kind: Any) -> Iterator[object]:

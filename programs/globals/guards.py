@@ -15,6 +15,8 @@ from .classes import StepClasses
 from .ownership import OwnGlobals
 from .properties import PropertyGlobals
 
+NOT_VARIABLES = ("id", "open")  # among the names that `harmless` takes
+
 
 class OwningGuards(ProgramGuards):
     """Gives a program the globals that it changes. Other nodes are still refused for that."""
@@ -29,7 +31,7 @@ class OwningGuards(ProgramGuards):
         self.suspects: list[Watch] | None = None  # all that may still differ after the last call
         references.globals = self.shared
         references.property_globals = self.properties
-        references.step_classes = StepClasses()
+        references.step_classes = StepClasses(references)
 
     def finish_call(self, node: Any) -> bool:
         if not node.__runtime__.has_event_loop:
@@ -55,6 +57,7 @@ class OwningGuards(ProgramGuards):
         self.shared.is_outdated = False
 
     def verify(self, *others: Any) -> None:
+        self.shared.accept_imports()
         super().verify(*others)
         self.properties.verify()
 
@@ -63,12 +66,14 @@ class OwningGuards(ProgramGuards):
         yield from self.properties.warnings()
 
     def unrepeatable_advice(self, kind: Any) -> str:
-        if not self.declared:
-            return super().unrepeatable_advice(kind)
-        changed = ", ".join(self.shared.changed_harmless)
-        names = ", ".join(self.declared)
-        cause = f"{changed} changes, and " if changed else ""
-        return (
-            f"{cause}all copies of a program share what harmless lists ({names}); remove a"
-            " variable from it, and each program gets its own"
+        advice = super().unrepeatable_advice(kind)
+        changed = self.shared.changed_harmless
+        # The content of a harmless object is not watched, so it may have changed unseen.
+        names = changed or [name for name in self.declared if name not in NOT_VARIABLES]
+        if not names:
+            return advice
+        shared = (
+            f"harmless makes all copies of a program share {', '.join(names)}; remove it from"
+            " there, and each gets its own"
         )
+        return shared if changed else f"{shared}; otherwise, {advice}"

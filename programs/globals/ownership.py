@@ -11,7 +11,7 @@ does not depend on when a global was found, so `replay` and `search` need not be
 from __future__ import annotations
 
 import sys
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
 from functools import cached_property, partial
@@ -35,7 +35,7 @@ from roamcheck.nodes.guards.watches import (
 from roamcheck.programs.runtime.discarded import COPIES
 from roamcheck.programs.runtime.refusals import RUNNING
 
-from .caches import has_known_layout, may_hold_state
+from .caches import has_known_layout, may_hold_state, read_entries
 from .variables import Cache, Environment, Global, Store, Variable, changed_global, native_variable
 
 
@@ -67,6 +67,8 @@ class OwnGlobals(SharedState):
         self.is_outdated = False  # whether an import has changed what programs start from
         self.is_undiscovered = False  # whether the running step has changed a shared global
         self.watches_seen = 0
+        self.missing_modules: dict[tuple[str, ...], str] = {}  # see `import_unless_missing`
+        self.modules = len(sys.modules)  # when the changes of imports were last accepted
         self.unswappable: list[Watch] = []  # those with a change that no program can own
         super().__init__(*arguments)
         if not self.is_harmless(Environment.label):
@@ -203,6 +205,11 @@ class OwnGlobals(SharedState):
                     self.own(self.new_label(f"{path}()"), Cache(cache))
         super().find_caches()
 
+    def shared_results(self, cache: Any) -> list[object]:
+        if not has_known_layout():
+            return super().shared_results(cache)
+        return [] if (id(cache), None) in self.keys else [r for _, r in read_entries(cache)]
+
     def add_running(self, code: CodeType, namespace: dict[str, Any]) -> None:
         if id(code) not in self.scan.code:
             self.scan.add_running(code, namespace, may_have_stubs=RUNNING.effects is None)
@@ -222,13 +229,20 @@ class OwnGlobals(SharedState):
 
     # ---- changes outside steps -------------------------------------------------------------------
 
-    def accept_changes(self, watches: Any) -> None:
-        for watch in touched(watches):
+    def accept_imports(self) -> None:
+        """Allow for imports between steps, as by a diagnosis, which builds the network again."""
+        if self.modules != len(sys.modules):
+            self.accept_changes(self.scan.watches)
+
+    def accept_changes(self, watches: Iterable[Watch]) -> None:
+        watches = touched(watches)
+        for watch in watches:
             for _, name in changes(watch):
                 self.is_outdated |= (id(watch.target), name) in self.keys
         for each in self.owned.values():
             each.rebase()
         super().accept_changes(watches)
+        self.modules = len(sys.modules)
 
     @contextmanager
     def preserved(self) -> Iterator[None]:
@@ -238,7 +252,7 @@ class OwnGlobals(SharedState):
             (each, each.read()) for each in self.owned.values() if isinstance(each, Variable)
         ]
         assert self.references is not None
-        self.references.step_classes.forget(self.references)
+        self.references.step_classes.forget()
         environment = Environment()
         environment.swap_in({}, {})
         try:

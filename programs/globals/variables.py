@@ -240,7 +240,7 @@ ACCESSORS: dict[type, tuple[Callable[[Any], Any], Callable[[Any, Any], object]]]
     itertools.cycle: (read_cycle, write_cycle),
     _random.Random: (_random.Random.getstate, _random.Random.setstate),
     bytearray: (bytes, lambda data, content: data.__setitem__(slice(None), content)),
-    array: (tuple, lambda data, items: data.__setitem__(slice(None), array(data.typecode, items))),
+    array: (bytes, lambda data, raw: data.__setitem__(slice(None), array(data.typecode, raw))),
     **dict.fromkeys(
         (BytesIO, StringIO), (lambda file: (file.getvalue(), file.tell()), write_stream)
     ),

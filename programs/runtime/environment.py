@@ -29,6 +29,7 @@ INSTALLATION_MODULES = (
     *("pkg_resources", "pkgutil", "platform", "sysconfig", "mimetypes", "zoneinfo", "gettext"),
 )
 REAL_PLATFORM = platform.uname
+FIND_AND_LOAD = vars(sys.modules["_frozen_importlib"])["_find_and_load"]
 INIT_LOG_RECORD = logging.LogRecord.__init__
 
 
@@ -58,6 +59,20 @@ def make_log_record(_node: Node, /, *arguments: Any, **options: Any) -> None:
         INIT_LOG_RECORD(*arguments, **options)
     finally:
         CURRENT.reset(previous)
+
+
+def import_unless_missing(_node: Node, name: str, importer: object) -> object:
+    """Remember a failed import, which is slow. Some libraries try one on every call."""
+    effects: Any = CURRENT.get()
+    missing = effects.references.globals.missing_modules
+    if (key := (name, *sys.path)) in missing and name not in sys.modules:
+        raise ModuleNotFoundError(missing[key], name=name)
+    try:
+        return FIND_AND_LOAD(name, importer)
+    except ModuleNotFoundError as error:
+        if error.name == name:
+            missing[key] = str(error)
+        raise
 
 
 def for_programs(name: str, answer: Callable[..., Any]) -> Callable[..., Any]:
@@ -92,6 +107,7 @@ if hasattr(os, "uname"):
 ENVIRONMENT = {name: for_programs(name, answer) for name, answer in ANSWERS.items()}
 # A program has an `os.environ` of its own, and no subprocess that could inherit the real one.
 ENVIRONMENT |= dict.fromkeys(("os.putenv", "os.unsetenv"), lambda node, *_: None)
+ENVIRONMENT["_frozen_importlib._find_and_load"] = import_unless_missing
 ENVIRONMENT["logging.LogRecord.__init__"] = make_log_record
 
 

@@ -33,6 +33,10 @@ def outline(program: Any) -> Outline:
     copier = Copier(program)
     result = Outline()
     vars(result).update(copier.public_attributes(program))
+    for label, value in program._loop.globals.items():
+        module, _, name = label.partition(".")
+        if module.startswith("<") or module_origin(module) is Origin.USER:
+            vars(result)[f"global {name}"] = copier.copy(value)
     for name in RULES:  # the verdict states them
         vars(result).pop(name, None)
     return result

@@ -33,7 +33,7 @@ from roamcheck.checker.core.verdicts.diagnosis import GrowingCycle
 from roamcheck.model.classes.table import LocalState
 from roamcheck.model.interface import Model
 from roamcheck.model.network import ALL
-from roamcheck.nodes.errors import HandlerError, RoamcheckError
+from roamcheck.nodes.errors import HandlerError
 from roamcheck.nodes.objects.freezing import freeze
 from roamcheck.programs.runtime.clock import ABSOLUTE, Clock
 from roamcheck.programs.runtime.clock_readings import SECOND, ClockReading
@@ -56,6 +56,7 @@ INNER_PACKAGES = (
 # seen to fall. The first and the last three are evenly spaced, for `per_round`.
 SAMPLED_ROUNDS = (10, 21, 32, 45, 64, 96, 128)
 MIN_SAMPLES = 3  # a run in which nothing has risen by then is given up
+CONFIRMING_SECONDS = 2  # of CPU time, for the later samples
 ROUNDS_TO_ALLOW = 3  # by a proposed `clock_limit`
 HISTORY_ADVICE = (
     "It is compared by history while {holder} holds a {kind}, whose state cannot be read, so no"
@@ -110,12 +111,7 @@ class ProgramDiagnosis(RuntimeDiagnosis):
                         return found
             return None
 
-        try:
-            return replace(system, merges_dicts=False).with_model(try_runs)
-        except OutOfTime:
-            raise
-        except (RoamcheckError, MemoryError):  # in states that the search may never reach
-            return None
+        return replace(system, merges_dicts=False).with_model(try_runs)
 
     def may_overlap(self, snapshot: Any) -> bool:
         return bool(snapshot.restore().overlaps)
@@ -149,7 +145,7 @@ def growing_cycle(run: LongRun, deadline: Deadline, counts_queues: bool) -> Grow
         for name, history in samples.items():
             history.append(totals(run.program(name)) if name in run.active else Counter())
         lengths.append(sum(len(run.state[slot]) for slot in queues))
-        if number not in (MIN_SAMPLES, len(SAMPLED_ROUNDS)):
+        if number < MIN_SAMPLES:
             continue
         spacing = rounds - SAMPLED_ROUNDS[number - 2]
         causes = {
@@ -161,6 +157,8 @@ def growing_cycle(run: LongRun, deadline: Deadline, counts_queues: bool) -> Grow
             cause = Cause("number of messages in flight")
         if cause is None:
             return None
+        if cycle is None:
+            deadline = Deadline(CONFIRMING_SECONDS)
         cycle = cycle_in_words(run, holder, cause, has_pile_up=is_rising(lengths))
     return cycle
 

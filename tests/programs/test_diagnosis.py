@@ -90,7 +90,6 @@ def diagnosis_of(**nodes):
         (InVariable, "variable attempts of main() in a", "1", '.InVariable.main",)'),
         (InLibrary, "attribute _sequence of Session in a", "1", 'ignore = ("_sequence",)'),
         (Unreadable, "history of inputs of a", None, 'ignore = ("compressor",)'),
-        (InGlobal, "global BEATS of a", "1", "clock_limit = 3"),
         (Absolute, "clock of a", None, "absolute time"),
     ],
 )
@@ -98,6 +97,11 @@ def test_the_growing_part_is_named(program, part, adds, advice):
     cycle = diagnosis_of(a=program()).cycle
     assert (cycle.part, cycle.adds) == (part, adds)
     assert advice in "\n".join(cycle.lines(""))
+
+
+def test_a_diagnosis_changes_no_global():
+    assert diagnosis_of(a=InGlobal()).cycle.part == "global BEATS of a"
+    assert BEATS == 0
 
 
 def test_the_advice_to_ignore_ends_the_search():

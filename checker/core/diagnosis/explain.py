@@ -16,7 +16,7 @@ from roamcheck.model.interface import Model
 from roamcheck.model.network import network_runtime
 from roamcheck.nodes.errors import RoamcheckError
 
-from .cycles import Budget, CycleSearch
+from .cycles import MAX_CPU_SECONDS, Budget, CycleSearch
 from .deadline import Deadline, OutOfTime
 from .growth import RuntimeDiagnosis
 from .sizes import CountingBuilder, count_states, factors
@@ -48,7 +48,8 @@ def diagnose(
     exact = replace(system, merges_dicts=False)
     try:
         # Of a queue, the sample runs can prove that it grows forever.
-        if (cycle := quick_cycle(system, deadline, counts_queues=False)) is not None:
+        cycle = quick_cycle(system, min(seconds, MAX_CPU_SECONDS), counts_queues=False)
+        if cycle is not None:
             return Diagnosis(cycle)
         budget = Budget(max(effort // 2, MIN_SAMPLE_STEPS), deadline)
         cycle, runs = exact.with_model(
@@ -70,11 +71,12 @@ def diagnose(
         return Diagnosis()
 
 
-def quick_cycle(
-    system: NetworkSystem, deadline: Deadline, counts_queues: bool
-) -> GrowingCycle | None:
+def quick_cycle(system: NetworkSystem, seconds: float, counts_queues: bool) -> GrowingCycle | None:
     diagnosis = network_runtime(system.network).subclass(RuntimeDiagnosis)()
-    return diagnosis.quick_cycle(system, deadline, counts_queues)
+    try:
+        return diagnosis.quick_cycle(system, Deadline(seconds), counts_queues)
+    except (RoamcheckError, MemoryError):  # out of time, or as in `diagnose`
+        return None
 
 
 def impossible_growth(system: BuildableNetwork) -> Conflict | None:

@@ -21,7 +21,7 @@ from roamcheck.checker.core.verdicts.verdict import Progress
 from roamcheck.model.network import network_runtime
 from roamcheck.nodes.records import record
 
-from .deadline import Deadline, OutOfTime
+from .deadline import OutOfTime
 
 if TYPE_CHECKING:
     from roamcheck.checker.core.verdicts.diagnosis import Diagnosis
@@ -32,8 +32,8 @@ SECONDS_BEFORE_NOTE = 10
 NOTE_SHARE = 0.08
 RETRY_GROWTH = 3  # if that is too short, it is repeated once the CPU time has grown by this factor
 # Programs are often endless, and searched slowly. So they get a quick diagnosis much sooner.
-SECONDS_BEFORE_QUICK_NOTE = 3
-QUICK_NOTE_SECONDS = 4  # of CPU time, at most
+SECONDS_BEFORE_QUICK_NOTE = 2
+QUICK_NOTE_SECONDS = 4  # of CPU time, to find something that grows
 NOTE_WIDTH = 80
 UNFINISHED = "the search did not finish"
 NOTE_EFFORT = 4_000  # states in one count; few, because the search may yet finish
@@ -78,10 +78,7 @@ class Diagnostician:
 
         system = self.builder.system
         assert isinstance(system, NetworkSystem)
-        try:
-            cycle = quick_cycle(system, Deadline(QUICK_NOTE_SECONDS), counts_queues=True)
-        except OutOfTime:
-            return None
+        cycle = quick_cycle(system, QUICK_NOTE_SECONDS, counts_queues=True)
         if cycle is None:
             return None
         assert isinstance(self.builder, NetworkBuilder)

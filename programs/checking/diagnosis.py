@@ -94,13 +94,14 @@ class ProgramDiagnosis(RuntimeDiagnosis):
     def quick_cycle(
         self, system: NetworkSystem, deadline: Deadline, counts_queues: bool
     ) -> GrowingCycle | None:
+        builder = replace(system, merges_dicts=False).builder()
         counts_queues &= system.network.capacity == ALL
         nodes = [*next(iter(system.network.initial_nodes()))]
 
         def try_runs(model: Model) -> GrowingCycle | None:
-            # These runs are the first to take their steps, and must not leave a global changed.
+            # The search tests that steps are repeatable. Each test runs the whole history again.
             assert builder.class_nodes is not None
-            builder.class_nodes.guards.watches_live_steps = True
+            builder.class_nodes.table.should_repeat = lambda: False
             for is_hasty, leader in product((False, True), nodes):
                 # An exception ends only this run. To report it is up to the search.
                 with COPIES.uncollected(), suppress(HandlerError):
@@ -111,7 +112,7 @@ class ProgramDiagnosis(RuntimeDiagnosis):
                         return found
             return None
 
-        return replace(system, merges_dicts=False).with_model(try_runs)
+        return builder.with_model(try_runs)
 
     def may_overlap(self, snapshot: Any) -> bool:
         return bool(snapshot.restore().overlaps)
@@ -326,6 +327,8 @@ def placed_parts(value: Any, outer: Place, program: Any) -> Iterator[tuple[Place
     for name, part in parts.items():
         if isinstance(value, Clock):
             yield Place(True, "timers of {}"), part
+        elif name == "draws" and value is program._loop:
+            yield Place(False, "number of random identifiers of {}"), part
         elif name == "globals" and value is program._loop:
             for label, each in part.items():
                 yield Place(False, f"global {MODEL_MODULE.sub('', label)} of {{}}"), each

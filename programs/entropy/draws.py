@@ -31,7 +31,10 @@ T = TypeVar("T")
 MAX_OPTIONS = 16  # of a draw whose values are all tried
 MAX_RANGE = 10_000  # a wider range is taken to be one of identifiers
 MAX_COMBINATIONS = 128  # of the draws in one step, which runs once for each
-ALMOST_ONE = 1 - 2**-53  # the greatest result of `random.random`
+MAX_EXCESS = 8  # draws beyond these that are not fresh
+# The extremes of `random.random`. With 0 itself, `random() > rate` would fail for a rate of 0.
+ALMOST_ZERO = 2**-53
+ALMOST_ONE = 1 - ALMOST_ZERO
 SOURCES = (
     "random.",
     "secrets.",
@@ -53,7 +56,9 @@ class Draws:
     def __init__(self, effects: Any) -> None:
         self.effects = effects
         self.loop = effects.node._loop
+        self.harmless = effects.definition.guards.declared
         self.combinations = 1
+        self.excess = 0
 
     def assume(self, assumption: str) -> None:
         if "{place}" in assumption:
@@ -76,6 +81,18 @@ class Draws:
         # This also ends a loop that draws until it likes the result.
         return TOO_MANY if self.combinations * count > MAX_COMBINATIONS else None
 
+    def one_number(self, limit: int, reason: str) -> int:
+        """Return the only number that is tried.
+
+        A loop that keeps drawing the shortest sleep stays within one step. The longest ends that
+        step, and leaves no trace in the state.
+        """
+        self.excess += 1
+        if reason != TOO_MANY or self.excess > MAX_EXCESS:
+            return self.fresh_number(limit, reason)
+        self.assume(reason)
+        return limit - 1
+
     def choose(self, options: Sequence[T]) -> T:
         self.combinations *= len(options)
         chosen: T = self.effects.select(options) if len(options) > 1 else options[0]
@@ -93,15 +110,15 @@ class Draws:
             return value(self.fresh_number(limit))
         numbers = range(limit) if limit <= MAX_OPTIONS else (0, limit - 1)
         if reason := self.reason_not_to_choose(len(numbers)):
-            return value(self.fresh_number(limit, reason))
+            return value(self.one_number(limit, reason))
         if len(numbers) < limit:
             self.assume(EXTREMES)
         return self.choose([*map(value, numbers)])
 
     def fraction(self) -> float:
         if reason := self.reason_not_to_choose(2):
-            return self.fresh_number(2**53, reason) / 2**53
-        return self.extreme(0.0, ALMOST_ONE)
+            return self.one_number(2**53, reason) / 2**53
+        return self.extreme(ALMOST_ZERO, ALMOST_ONE)
 
 
 class Running(threading.local):
@@ -133,4 +150,4 @@ def current_draws(name: str) -> Draws | None:
     is_checker = origin is Origin.CHECKER and not module_of(frame).startswith("roamcheck.programs.")
     if is_checker or origin is Origin.DIAGNOSTIC:
         return None
-    return None if (outer_name or name) in draws.effects.definition.guards.declared else draws
+    return None if (outer_name or name) in draws.harmless else draws

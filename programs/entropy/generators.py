@@ -36,7 +36,10 @@ DISTRIBUTIONS = (
     *("gauss", "normalvariate", "lognormvariate", "expovariate", "vonmisesvariate"),
     *("gammavariate", "betavariate", "paretovariate", "weibullvariate"),
 )
+# With `latency`, a tick must divide each delay. The other distributions have bounds to keep to.
+ROUNDED = ("gauss", "normalvariate", "expovariate")
 SEEDED: WeakValueDictionary[int, Any] = WeakValueDictionary()  # the generators, by address
+UNSEEDED_STATES: set[int] = set()  # as hashes
 
 
 # ---- Which generators have a seed ----------------------------------------------------------------
@@ -66,12 +69,14 @@ def has_short_seed(state: tuple[int, ...]) -> bool:
 
 def is_seeded(generator: Any) -> bool:
     """One that was used before any step had seen it counts as unseeded, which covers its values."""
-    if id(generator) not in SEEDED:
-        state = NATIVE["getstate"](generator)
-        is_unused = state[0] == 2**31 and state[-1] == WORDS
-        if not (is_unused and has_short_seed(state)):
-            return False
-        SEEDED[id(generator)] = generator
+    state = NATIVE["getstate"](generator)
+    is_unused = state[0] == 2**31 and state[-1] == WORDS
+    # A global generator has each program's state in turn, so its address alone cannot decide.
+    if not (has_short_seed(state) if is_unused else id(generator) in SEEDED):
+        UNSEEDED_STATES.add(hash(state))
+    if hash(state) in UNSEEDED_STATES:
+        return False
+    SEEDED[id(generator)] = generator
     return True
 
 
@@ -82,8 +87,7 @@ def source_of(generator: Any, method: str) -> Any:
         name = f"random.{method}"
     elif isinstance(generator, SystemRandom):
         name = "os.urandom"
-    draws = None if id(generator) in SEEDED else current_draws(name)
-    if draws is None:
+    if (draws := current_draws(name)) is None:
         return generator
     if generator is GLOBAL_RANDOM:
         return draws.loop.generator or draws
@@ -114,8 +118,8 @@ def seed(generator: Any, value: object = None) -> None:
         draws.loop.generator = seeded(value)
     elif value is None:
         NATIVE["seed"](generator, SYSTEM_SEED)
-        SEEDED.pop(id(generator), None)
     else:
+        is_seeded(generator)  # notes the state that other programs still have
         NATIVE["seed"](generator, value)
         SEEDED[id(generator)] = generator
 
@@ -182,7 +186,7 @@ def choice(draws: Draws, original: Any, generator: Any, seq: Any) -> Any:
         return original(generator, seq)  # raises
     if is_alphabet(seq):
         return seq[draws.fresh_number(len(seq))]
-    return draws.below(len(seq), seq.__getitem__)
+    return draws.below(len(seq), lambda index: seq[index])
 
 
 def randrange(
@@ -243,14 +247,20 @@ def binomial(draws: Draws, original: Any, _generator: Any, n: int = 1, p: float 
 def extremes_of(distribution: Any, /, *arguments: Any, **options: Any) -> tuple[float, float]:
     generator = seeded(0)
     values = [distribution(generator, *arguments, **options) for _ in range(SAMPLES)]
-    return min(values), max(values)
+    least, greatest = min(values), max(values)
+    if distribution.__name__ in ROUNDED and 0 < greatest - least < math.inf:
+        digits = 1 - math.floor(math.log10(greatest - least))
+        return round(least, digits), round(greatest, digits)
+    return least, greatest
 
 
 def variate(draws: Draws, original: Any, _generator: Any, *arguments: Any, **options: Any) -> Any:
-    if reason := draws.reason_not_to_choose(2):
-        return original(fresh_generator(draws, reason), *arguments, **options)
     find = partial(extremes_of, original, *arguments, **options)
-    return draws.extreme(*draws.effects.unguarded(find))
+    least, greatest = draws.effects.unguarded(find)
+    if not (reason := draws.reason_not_to_choose(2)):
+        return draws.extreme(least, greatest)
+    number = draws.one_number(2**64, reason)
+    return greatest if number == 2**64 - 1 else original(seeded(number), *arguments, **options)
 
 
 PYTHON_METHODS: dict[tuple[type, str], Callable[..., Any]] = {

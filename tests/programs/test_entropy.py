@@ -11,7 +11,7 @@ import pytest
 from roamcheck import ModelError, Network, Program, check
 from roamcheck.model.classes.lowering import class_nodes
 from roamcheck.nodes.outcomes import HandlerCall
-from roamcheck.programs.entropy.draws import ALMOST_ONE, MAX_COMBINATIONS
+from roamcheck.programs.entropy.draws import ALMOST_ONE, ALMOST_ZERO, MAX_COMBINATIONS
 from roamcheck.programs.entropy.generators import is_seeded
 from support.one_program import OneProgram
 
@@ -63,8 +63,8 @@ def test_all_values_of_a_small_or_seeded_draw_are_tried(source, values):
 @pytest.mark.parametrize(
     ("source", "values"),
     [
-        ("CAPTURED['random']()", [0, ALMOST_ONE]),
-        ("CAPTURED['other']()", [0, ALMOST_ONE]),
+        ("CAPTURED['random']()", [ALMOST_ZERO, ALMOST_ONE]),
+        ("CAPTURED['other']()", [ALMOST_ZERO, ALMOST_ONE]),
         ("random.SystemRandom().uniform(1, 2)", [1, 2]),
         ("random.randint(1, 100)", [1, 100]),
         ("round(CAPTURED['gauss'](10, 0.3))", [9, 11]),
@@ -153,12 +153,13 @@ def test_functions_that_an_import_has_kept_are_served(tmp_path):
 
 
 @pytest.mark.integration
-def test_jitter_closes_its_cycle_and_the_verdict_names_its_line(tmp_path):
-    program = OneProgram("while True: await asyncio.sleep(1 + random.random())")
+@pytest.mark.parametrize("delay", ["1 + random.random()", "random.expovariate(1)"])
+def test_jitter_closes_its_cycle_and_the_verdict_names_its_line(delay, tmp_path):
+    program = OneProgram(f"while True: await asyncio.sleep({delay})")
     result = program.check(tmp_path)
     assert result.ok
     assert not result.warnings
-    assert f"extremes of the random number at {program.location('random()')}" in str(result)
+    assert f"extremes of the random number at {program.location(delay)}" in str(result)
 
 
 def test_a_draw_in_the_constructor_has_one_value_which_the_verdict_states():
@@ -184,3 +185,16 @@ def test_the_error_names_a_stub_that_makes_a_step_unrepeatable(tmp_path):
     members = 'stubs = {"os.urandom": lambda node, n: repr(object.__repr__(node)).encode()}'
     with pytest.raises(ModelError, match=r"the stub for 'os\.urandom'"):
         OneProgram("self.result = os.urandom(4)", members=members).check(tmp_path)
+
+
+@pytest.mark.integration
+@pytest.mark.parametrize("use", ["", "RNG.random()"])
+def test_a_generator_of_a_module_is_unseeded_until_the_program_seeds_it(use, tmp_path):
+    body = """
+        if self.choose([True, False]):
+            RNG.seed(1)
+            assert RNG.random() == random.Random(1).random()
+        else:
+            assert not 0.00001 < RNG.random() < 0.99999
+    """
+    assert OneProgram(body, module=f"RNG = random.Random()\n{use}").check(tmp_path).ok

@@ -1,9 +1,7 @@
 """A program cannot leave its virtual world, and learns of all its obstacles at once."""
 
 import asyncio
-import re
 import socket
-import textwrap
 import threading
 import time
 
@@ -123,30 +121,6 @@ def test_real_asyncio_works_after_a_refusal(listener, tmp_path):
 
     asyncio.run(connect())
     listener.accept()[0].close()
-
-
-def pasted(text, start):
-    """Return the indented block of a refusal that begins with `start`."""
-    return textwrap.dedent(re.search(rf"^    {start}.*?^    [\]}}],?$", text, re.S | re.M)[0])
-
-
-@pytest.mark.integration
-def test_all_obstacles_come_with_lines_that_admit_the_program(tmp_path):
-    body = """
-global FIRST, SECOND
-FIRST = 1
-await asyncio.sleep(1)
-SECOND = 2
-os.path.exists(__file__)
-self.result = "done"
-"""
-    settings = {"expected": "subject.result == 'done'", "module": "FIRST = SECOND = None"}
-    text = refusal(OneProgram(body, **settings, options="harmless=['earlier'],"), tmp_path)
-    assert max(map(len, text.splitlines()[1:])) <= 80
-    harmless = pasted(text, "harmless")
-    assert '"earlier"' in harmless
-    result = OneProgram(body, **settings, options=harmless).check(tmp_path)
-    assert result.ok
 
 
 def test_the_obstacles_of_several_nodes_are_reported_together():

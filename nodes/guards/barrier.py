@@ -97,7 +97,7 @@ class ThisThread(threading.local):
     is_live = False  # see `uncontained`
     collection_start: int | None = None  # the address of the frame that a collection interrupts
     # While a program runs, this sees each operation first. It raises if it refuses that.
-    program_rule: Callable[[str], None] | None = None
+    program_rule: Callable[[str, FrameType | None, tuple[Any, ...]], None] | None = None
 
 
 THIS_THREAD = ThisThread()
@@ -217,7 +217,7 @@ DIVERSIONS = Diversions({**FUNCTIONS, **REGISTRATIONS, OPEN: None}, on_operation
 
 def decide(path: str, frame: FrameType | None, arguments: tuple[Any, ...]) -> object:
     if THIS_THREAD.program_rule is not None:
-        THIS_THREAD.program_rule(path)
+        THIS_THREAD.program_rule(path, frame, arguments)
     if (block := current_block()) is None or not (frames := frames_under_test(frame)):
         return None
     if path in REGISTRATIONS:  # the standard library registers its own clean-ups once

@@ -58,9 +58,10 @@ def module_role(namespace: dict[str, Any]) -> Role:
 
 def is_called_by_program(depth: int = 2) -> bool:
     """Return whether the frame at this depth of the stack acts for the running program."""
-    if RUNNING.effects is None:
-        return False
-    frame: FrameType | None = sys._getframe(depth - 1).f_back
+    return RUNNING.effects is not None and acts_for_program(sys._getframe(depth - 1).f_back)
+
+
+def acts_for_program(frame: FrameType | None) -> bool:
     is_program = False
     while frame is not None and (role := role_of(frame)) is not Role.STEP:
         if role is Role.PROGRAM:

@@ -167,10 +167,10 @@ def open_file(
     kind = BufferedRandom if "+" in mode else BufferedReader if "r" in mode else BufferedWriter
     buffer = kind(raw, buffering if buffering > 1 else io.DEFAULT_BUFFER_SIZE)
     if "b" in mode:
-        return buffer
+        return own_disk().add_stream(buffer)
     text = TextIOWrapper(buffer, io.text_encoding(encoding), errors, newline, buffering == 1)
     text.mode = mode
-    return text
+    return own_disk().add_stream(text)
 
 
 def open_raw(file: Any, kind: str, is_updated: bool, closefd: bool, opener: Any) -> FileIO:

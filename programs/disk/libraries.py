@@ -39,6 +39,7 @@ class Database(DumbDatabase):  # type: ignore[misc, valid-type]
     def __init__(self, *arguments: Any) -> None:
         self._life = own_disk().life
         super().__init__(*arguments)
+        own_disk().add_stream(self)
 
     def _is_current(self) -> bool:
         disk = running_disk()

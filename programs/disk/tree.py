@@ -12,23 +12,27 @@ import stat
 import sys
 import weakref
 from collections.abc import Iterator
+from contextlib import suppress
 from itertools import count
-from types import SimpleNamespace
-from typing import Any, NamedTuple, NoReturn
+from types import FrameType, SimpleNamespace
+from typing import Any, NamedTuple, NoReturn, TypeVar
 
 from roamcheck.nodes.guards.barrier import find_caller
 from roamcheck.nodes.guards.outside import FIRST_VIRTUAL_DESCRIPTOR, OUTPUT_PATHS, is_real
 from roamcheck.programs.runtime.clock import ABSOLUTE, Clock
 from roamcheck.programs.runtime.obstacles import Obstacle
-from roamcheck.programs.runtime.refusals import RUNNING, stop
+from roamcheck.programs.runtime.refusals import RUNNING, refuse, stop
 
+from .callers import acts_for_program
 from .redirection import copy_of
 
+T = TypeVar("T")
 REAL = SimpleNamespace(
     open=copy_of(open),
     **{name: copy_of(getattr(os, name)) for name in ("lstat", "listdir", "readlink", "getcwd")},
 )
 MAX_LINKS = 40  # in one path, as on Linux
+BYPASS = "it cannot see the program's own disk; use open() or sqlite3.connect()"
 NEVER_LOST = "a crash of {} falls between steps, and loses no written data, even without fsync"
 
 
@@ -169,6 +173,7 @@ class Disk:
         # The connections to SQLite that hold a lock. They keep it if the program drops them.
         self.transactions: list[Any] = []
         self.cursors: weakref.WeakSet[Any] = weakref.WeakSet()  # those that have had rows
+        self.streams: weakref.WeakValueDictionary[int, Any] = weakref.WeakValueDictionary()
         self.first_working = self.working = self.folder(REAL.getcwd())
 
     def compared(self) -> tuple[object, ...]:
@@ -182,6 +187,29 @@ class Disk:
         self.working = self.first_working
         self.transactions.clear()
         self.cursors.clear()
+        self.streams.clear()
+
+    def close_streams(self) -> None:
+        """Write what is still in their buffers, as Python does when it exits."""
+        for stream in [*self.streams.values()]:
+            with suppress(OSError, ValueError):
+                stream.close()
+
+    def add_stream(self, stream: T) -> T:
+        self.streams[id(stream)] = stream
+        return stream
+
+    def refuse_bypass(self, name: str, frame: FrameType | None, file: Any) -> None:
+        """Refuse C code that would see the real file in place of the program's own."""
+        if frame is None or frame.f_globals is globals() or not acts_for_program(frame):
+            return
+        if isinstance(file, int):
+            is_own = not is_real(file)
+        else:
+            path = os.path.normpath(os.path.join(self.working.path(), os.fsdecode(file)))
+            is_own = any(changed == path for changed, _ in self.root.changes())
+        if is_own:
+            refuse(name, BYPASS)
 
     def touch(self, *inodes: Inode) -> None:
         """Note that the program changes these."""

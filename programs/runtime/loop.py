@@ -188,6 +188,8 @@ class Loop(RefusingLoop, SelectorLoop):  # type: ignore[misc]
         for sock in [*self.kernel.sockets.values()]:
             sock.close()
         self.kernel._fd_to_key.clear()
+        if self.disk:
+            self.disk.close_streams()
         self.clock.forget_timers()
         # Code that was still to run must not be finalized within this step.
         tasks = self.unfinished_tasks()

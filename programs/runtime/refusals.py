@@ -15,7 +15,7 @@ import threading
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from pkgutil import resolve_name
-from types import CoroutineType
+from types import CoroutineType, FrameType
 from typing import Any, NoReturn
 
 from roamcheck.nodes.analysis.origins import top_level
@@ -57,6 +57,12 @@ EVENTS = {
     },
     "subprocess.Popen": ("subprocess.Popen", PROCESS),
     "builtins.input": ("input", BLOCKING),
+}
+# These classes are written in C, and open a file without a call that a program's disk could serve.
+OPENING_EVENTS = {
+    "open": "io.FileIO",
+    "sqlite3.connect": "sqlite3.Connection",
+    "mmap.__new__": "mmap.mmap",
 }
 FUNCTIONS = {
     **dict.fromkeys(("time.sleep", "select.select", "threading.Condition.wait"), BLOCKING),
@@ -133,9 +139,12 @@ def is_forbidden() -> bool:
     return top_level(find_caller(sys._getframe(1)).function) != "platform"
 
 
-def refuse_event(event: str) -> None:
+def refuse_event(event: str, frame: FrameType | None, arguments: tuple[Any, ...]) -> None:
     if event in EVENTS and is_forbidden():
         refuse(*EVENTS[event])
+    effects: Any = RUNNING.effects
+    if event in OPENING_EVENTS and effects and (disk := effects.node._loop.disk):
+        disk.refuse_bypass(OPENING_EVENTS[event], frame, arguments[0])
 
 
 def refusing_stub(name: str, advice: str) -> Callable[..., Any]:

@@ -87,7 +87,7 @@ SQL_STEPS = (
         for sql in (
             *("select * from t", "insert into t values ({k})", "delete from t where x = {k}"),
             *("begin", "begin immediate", "begin exclusive", "commit", "savepoint s", "release s"),
-            *("rollback to s", "create table if not exists u{n} (y)", "select count(*) from u{n}"),
+            *("rollback to s", "create table u{step} (y)", "select count(*) from sqlite_master"),
         )
     ),
     "c[{n}].executescript('update t set x = x + 1; begin; insert into t values (9)') and 0",
@@ -108,15 +108,16 @@ def sql_steps(draw):
     yield "c.update({n: sqlite3.connect('db', timeout=0) for n in (0, 1)})"
     yield "[c[n].execute('pragma synchronous = off') and 0 for n in (0, 1)]"
     yield f"c[0].execute('pragma journal_mode = {draw.choice(['wal', 'delete'])}').fetchall()"
-    for _ in range(40):
-        yield draw.choice(SQL_STEPS).format(n=draw.randrange(2), k=draw.randrange(3))
+    for step in range(40):
+        yield draw.choice(SQL_STEPS).format(n=draw.randrange(2), k=draw.randrange(3), step=step)
     yield "c[0].close(), c[1].close()"
 
 
+@pytest.mark.integration
 @pytest.mark.filterwarnings("ignore::ResourceWarning")
 @pytest.mark.parametrize("generate", [file_steps, sql_steps])
 @pytest.mark.parametrize(
-    "seed", [0, 1, *(pytest.param(seed, marks=pytest.mark.slow) for seed in range(2, 20))]
+    "seed", [0, *(pytest.param(seed, marks=pytest.mark.slow) for seed in range(1, 20))]
 )
 def test_random_operations_have_the_results_of_real_ones(
     generate, seed, real_folder, tmp_path, monkeypatch
@@ -261,6 +262,16 @@ def test_a_crash_loses_what_is_still_in_a_buffer(flush, tmp_path):
     assert program(body, options="crashes=1").check(tmp_path).ok
 
 
+def test_an_exit_writes_what_is_still_in_a_buffer(tmp_path):
+    body = """
+        assert not os.path.exists("x") or Path("x").read_text() == "data"
+        self.file = open("x", "w")
+        self.file.write("data")
+    """
+    subject = program(body, members="exits_with_main = True", options="crashes=1")
+    assert subject.check(tmp_path).ok
+
+
 @pytest.mark.parametrize(
     "step",
     [
@@ -317,6 +328,15 @@ def test_states_that_differ_only_on_the_disk_are_kept_apart(change, read, bad, t
 def test_the_verdict_states_the_assumption_only_after_a_write(body, writes, tmp_path):
     code, text = report(program(body), tmp_path)
     assert (code, "loses no written data" in text) == (0, writes)
+
+
+@pytest.mark.parametrize(
+    "call",
+    ["io.FileIO('db')", "sqlite3.Connection('db')", "mmap.mmap(file.fileno(), 0, access=1)"],
+)
+def test_c_code_that_would_miss_the_disk_is_refused(call, tmp_path):
+    with pytest.raises(ModelError, match="cannot see the program's own disk"):
+        program(f"file = open('db', 'w+'); {call}", module="import mmap").check(tmp_path)
 
 
 def test_a_log_is_no_part_of_the_state(tmp_path):

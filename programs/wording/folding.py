@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
 from itertools import groupby
+from typing import Any
 
 from roamcheck.checker.core.presenter.fault_text import message_changes
 from roamcheck.checker.core.presenter.presenter import NodePresenter
@@ -66,7 +67,8 @@ def routine_changes(step: TraceStep) -> Iterator[SlotChange]:
             yield from (SlotChange(name, text) for text in moves)
     for slot, spec in enumerate(step.model.layout.slots):
         if spec.name.startswith("(links of "):
-            dials = (dial for request in step.after[slot] for dial in sends_of(request))
+            queue: Any = step.after[slot]
+            dials = (dial for request in queue for dial in sends_of(request))
             if all(map(is_orderly, dials)):
                 yield from presenter.slot_changes(step, slot, is_channel=False)
 

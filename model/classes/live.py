@@ -8,7 +8,6 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager, nullcontext, suppress
-from functools import partial
 from typing import Any, NamedTuple, TypeVar
 
 from roamcheck.nodes.class_node import (
@@ -66,6 +65,7 @@ class LiveCall(Effects):
 
     def __init__(self, live: LiveNode, chooser: Chooser) -> None:
         super().__init__(live.definition.name, live.timers)
+        self.definition = live.definition
         self.node = live.node  # passed to stubs
         self.definition = live.definition
         # Makes an immutable copy of each message that the handler sends.
@@ -82,9 +82,6 @@ class LiveCall(Effects):
             return self.packer.pack(message, "action" if self.event == "actions" else "message")
         except ModelError as error:
             self.refuse(str(error))
-
-    def unguarded(self, function: Callable[..., T], *arguments: Any) -> T:
-        return self.definition.guards.paused(function, *arguments)
 
     def pick(self, count: int) -> int:
         return self.select(range(count))
@@ -141,35 +138,28 @@ class LiveNode:
 
         Returns a query's items, or else whether the event was handled rather than deferred.
         """
-        packer, guards = self.definition.packer, self.definition.guards
+        packer = self.definition.packer
         # The packer caches every distinct message, which would grow forever in a long run.
         if len(packer.by_form) > MAX_CACHED_MESSAGES:
             packer.by_form.clear()
         try:
             with self.stubs:
-                run = partial(self.dispatch, effects, call)
-                return guards.run(run, effects.refuse) if guards.watches_live_steps else run()
+                if call.event in QUERIES:
+                    return run_query(effects, self.node, call.event)
+                if call.event in CONSTRUCTION:
+                    # `sets={}` gives ordinary sets: only the checker explores iteration orders.
+                    args, keywords = packer.for_handler(self.definition.arguments, sets={})
+                    if type(self.node) is not self.definition.kind:  # undo a change of class
+                        self.node.__class__ = self.definition.kind
+                    initialize(effects, self.node, args, dict(keywords))
+                    return True
+                arguments = [packer.for_handler(value, sets={}) for value in call.arguments]
+                return run_handler(effects, self.node, call.event, arguments, call.connection)
         except ModelError as error:
             raise ModelError(f"{call}: {error}") from None
         finally:
-            if guards.watches_live_steps:
-                guards.finish_call(self.node)
             if effects.precision.needed:  # which also voids an exception
                 effects.precision.verify()
-
-    def dispatch(self, effects: LiveCall, call: HandlerCall) -> Any:
-        packer = self.definition.packer
-        if call.event in QUERIES:
-            return run_query(effects, self.node, call.event)
-        if call.event in CONSTRUCTION:
-            # `sets={}` gives ordinary sets: only the checker explores iteration orders.
-            args, keywords = packer.for_handler(self.definition.arguments, sets={})
-            if type(self.node) is not self.definition.kind:  # undo a change of class
-                self.node.__class__ = self.definition.kind
-            initialize(effects, self.node, args, dict(keywords))
-            return True
-        arguments = [packer.for_handler(value, sets={}) for value in call.arguments]
-        return run_handler(effects, self.node, call.event, arguments, call.connection)
 
     def form(self) -> Form:
         """Return the frozen form of as much of the state as can be read."""

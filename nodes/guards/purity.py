@@ -63,7 +63,6 @@ class Guards:
     file_advice = "keep the data in the node, or add {}"
     history_advice = "keep it in self"
     all_run_libraries = False
-    watches_live_steps = False  # not needed where a search has run each step before
     shared_class: type[SharedState] = SharedState
 
     def __init__(

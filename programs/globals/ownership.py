@@ -194,6 +194,9 @@ class OwnGlobals(SharedState):
             found = is_new and native_variable(watch.target)
             if found and not self.is_declared(watch.path, watch):
                 self.own(self.new_label(watch.path), found)
+                # A swap may leave other objects inside it, with the same meaning.
+                watch.read = partial(read_variable, found)
+                watch.record()
         self.watches_seen = len(self.scan.watches)
         super().update()
 
@@ -265,6 +268,10 @@ class OwnGlobals(SharedState):
             for variable, value in variables:
                 if not is_same(variable.read(), value):
                     variable.write(value)
+
+
+def read_variable(variable: Variable, _target: object) -> tuple[object]:
+    return (variable.read(),)
 
 
 def changes(watch: Watch) -> Iterator[tuple[str, str | None]]:

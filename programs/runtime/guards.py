@@ -2,8 +2,8 @@
 
 A library may start a thread in three places and a subprocess in two others. Each ends the
 check, as for any node. Before the error is shown, a *dry run* runs some more steps to find the
-rest. Nothing else that a dry run computes is ever used. It admits no use of files or of the
-environment: only the user can declare those harmless.
+rest. Nothing else that a dry run computes is ever used. It admits no use of files: only the
+user can declare that harmless.
 """
 
 from __future__ import annotations

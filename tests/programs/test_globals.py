@@ -1,4 +1,4 @@
-"""Each program has its own copy of the globals that it changes, and a property sees the right one."""
+"""Each program has its own globals, and a property sees the right ones."""
 
 import gc
 import os
@@ -264,7 +264,7 @@ def test_replay_and_search_find_the_globals_again(tmp_path):
     for command in ("check", "search"):
         traces = tmp_path / command
         assert roamcheck(command, path, "--traces", traces).returncode == 1
-        (trace,) = traces.rglob("*.json")
-        replayed = roamcheck("replay", trace)
+        (trace,) = traces.rglob("*.jsonl")
+        replayed = roamcheck("replay", trace, "--model", path)
         assert "global LOG" in replayed.stdout
         assert "warning" not in replayed.stderr

@@ -8,7 +8,7 @@ import zlib
 import pytest
 
 from roamcheck import Network, Program, check
-from roamcheck.checker.core.diagnosis import run
+from roamcheck.checker.core.diagnosis import quick_note, run
 from roamcheck.checker.core.search import reference
 
 pytestmark = pytest.mark.integration
@@ -117,6 +117,7 @@ class ThroughHelper(InVariable):
         await asyncio.sleep(1)
 
 
+@pytest.mark.slow
 def test_each_proposed_bound_ends_the_search():
     dormant, limit, _ = diagnosis_of(a=ThroughHelper()).cycle.fixes
     assert dormant.endswith('.ThroughHelper.main",)')
@@ -148,7 +149,7 @@ class Misspelt(ThroughHelper):
     ],
 )
 def test_only_an_endless_search_gets_an_early_note(program, texts, monkeypatch, caplog):
-    monkeypatch.setattr(run, "SECONDS_BEFORE_QUICK_NOTE", -1)
+    monkeypatch.setattr(quick_note, "SECONDS_BEFORE_NOTE", -1)
     monkeypatch.setattr(reference, "PROGRESS_INTERVAL", 0)
     monkeypatch.setattr(run.Diagnostician, "explained", lambda self, result: result)
     check(Network({"a": program()}), max_states=10)

@@ -9,7 +9,6 @@ from math import inf
 from time import monotonic, process_time
 from typing import TYPE_CHECKING
 
-from roamcheck.checker.core.networks.builder import NetworkBuilder
 from roamcheck.checker.core.networks.system import NetworkSystem
 from roamcheck.checker.core.results.result import Result
 from roamcheck.checker.core.support.options import EngineOptions
@@ -31,9 +30,6 @@ SECONDS_BEFORE_NOTE = 10
 # The search may yet finish, so its diagnosis gets only this share of the CPU time used so far.
 NOTE_SHARE = 0.08
 RETRY_GROWTH = 3  # if that is too short, it is repeated once the CPU time has grown by this factor
-# Programs are often endless, and searched slowly. So they get a quick diagnosis much sooner.
-SECONDS_BEFORE_QUICK_NOTE = 2
-QUICK_NOTE_SECONDS = 4  # of CPU time, to find something that grows
 NOTE_WIDTH = 80
 UNFINISHED = "the search did not finish"
 NOTE_EFFORT = 4_000  # states in one count; few, because the search may yet finish
@@ -55,35 +51,9 @@ class Diagnostician:
         usual = with_note(observe, self.outlook(), self.note)
         if not network_runtime(self.builder.system.network).has_event_loop:
             return usual
-        due = monotonic() + SECONDS_BEFORE_QUICK_NOTE
-        following: Callable[[Progress], None] | None = usual
+        from .quick_note import with_quick_note
 
-        def callback(progress: Progress) -> None:
-            nonlocal due, following
-            if monotonic() > due:
-                due = inf
-                if (note := self.quick_note()) is not None:
-                    LOG.warning("note: still searching: %s", note)
-                    following = observe
-            if following is not None:
-                following(progress)
-
-        return callback
-
-    def quick_note(self) -> str | None:
-        """Return why the search may never end, or None if it may be merely large."""
-        from roamcheck.checker.core.verdicts.diagnosis import Diagnosis
-
-        from .explain import quick_cycle
-
-        system = self.builder.system
-        assert isinstance(system, NetworkSystem)
-        cycle = quick_cycle(system, QUICK_NOTE_SECONDS, counts_queues=True)
-        if cycle is None:
-            return None
-        assert isinstance(self.builder, NetworkBuilder)
-        assert self.builder.class_nodes is not None
-        return self.note_text(Diagnosis(cycle), *self.builder.class_nodes.idle_settings())
+        return with_quick_note(self.builder, self.note_text, usual, observe)
 
     def outlook(self) -> str:
         limit = self.state_limit()

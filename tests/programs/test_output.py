@@ -5,6 +5,8 @@ import logging
 import sys
 import warnings
 
+import pytest
+
 from roamcheck import Network, Program, check
 from roamcheck.checker.core.audit.rerun import output_of
 from roamcheck.checker.core.search import reference

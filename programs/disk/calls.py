@@ -380,9 +380,19 @@ def control(fd: int, command: int, argument: Any = 0) -> Any:
     return flags if command == fcntl.F_GETFL else argument if isinstance(argument, bytes) else 0
 
 
-@replaces("sendfile", "copy_file_range")
-def copy_in_kernel(*_: object, **options: object) -> None:
-    fail(errno.EINVAL)  # the callers then read and write
+@replaces("copy_file_range")
+def copy_file_range(
+    src: int, dst: int, count: int, offset_src: int | None = None, offset_dst: int | None = None
+) -> int:
+    data = read(src, count) if offset_src is None else pread(src, count, offset_src)
+    return write(dst, data) if offset_dst is None else pwrite(dst, data, offset_dst)
+
+
+@replaces("sendfile")
+def sendfile(out_fd: int, in_fd: int, offset: int | None, count: int) -> int:
+    if is_real(out_fd):  # a socket; asyncio then reads and sends
+        fail(errno.EINVAL)
+    return copy_file_range(in_fd, out_fd, count, offset)
 
 
 @replaces("flock", module=fcntl, by_descriptor=True)

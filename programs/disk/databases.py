@@ -16,7 +16,7 @@ from collections import deque
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import closing, suppress
 from functools import cache, partial
-from typing import Any, NoReturn, TypeVar
+from typing import Any, NoReturn
 from urllib.parse import parse_qsl, unquote, urlsplit
 
 from roamcheck.nodes.errors import ModelError
@@ -28,7 +28,6 @@ from . import calls
 from .sql_functions import CONNECT, add_functions
 from .tree import Detail, Disk, Inode, own_disk, refuse_real, running_disk
 
-T = TypeVar("T")
 Base: Any = sqlite3.Connection
 PARAMETERS = (
     *("timeout", "detect_types", "isolation_level", "check_same_thread", "factory"),
@@ -96,8 +95,8 @@ class Connection(sqlite3.Connection):
     def __init__(self, database: Any, *arguments: Any, **options: Any) -> None:
         options = dict(zip(PARAMETERS, arguments, strict=False)) | options
         self._session = open_session(os.fsdecode(database), options.pop("uri", False))
-        # The checker may compare it in another thread.
-        super().__init__(":memory:", **options | {"check_same_thread": False})
+        options["check_same_thread"] = False  # the checker may compare it in another thread
+        super().__init__(":memory:", **options)
         run(self, "PRAGMA secure_delete = ON")  # deleted rows would tell equal databases apart
         add_functions(self)
         self._session.settings["detect_types"] = options.get("detect_types", 0)
@@ -148,7 +147,7 @@ class Connection(sqlite3.Connection):
             store(target, own_disk())
 
     def serialize(self, **options: Any) -> bytes:
-        return perform(self, "SELECT", (), partial(super().serialize, **options))
+        return bytes(perform(self, "SELECT", (), partial(super().serialize, **options)))
 
     def blobopen(self, *arguments: Any, **options: Any) -> NoReturn:
         refuse_real("blobopen()")
@@ -235,7 +234,7 @@ class Cursor(sqlite3.Cursor):
 # ---- statements ----------------------------------------------------------------------------------
 
 
-def perform(connection: Connection, sql: str, parameters: Any, action: Callable[[], T]) -> T:
+def perform(connection: Connection, sql: str, parameters: Any, action: Callable[[], Any]) -> Any:
     """Lock and load the file for `action`, which runs a statement, and store what it commits."""
     session = connection._session
     disk = running_disk()

@@ -6,13 +6,13 @@ their buffers. So these are built on `_pyio`, the standard library's version of 
 
 from __future__ import annotations
 
-import _pyio
 import errno
 import io
 import os
 import sys
 from contextlib import suppress
-from typing import TYPE_CHECKING, Any
+from importlib import import_module
+from typing import Any
 
 from roamcheck.nodes.errors import ModelError
 from roamcheck.programs.runtime.refusals import RUNNING, UNSEEN_DISK
@@ -22,11 +22,7 @@ from .callers import is_logging
 from .status import posing_as
 from .tree import Folder, fail, own_disk, running_disk
 
-if TYPE_CHECKING:  # it has no stubs
-    pyio: Any
-else:
-    pyio = _pyio
-
+pyio: Any = import_module("_pyio")  # it has no stubs
 FLAGS = {
     "r": 0,
     "w": os.O_CREAT | os.O_TRUNC,

@@ -85,12 +85,10 @@ def on_own_disk(name: str, replacement: Callable[..., Any]) -> Callable[..., Any
     return stub
 
 
-DISK_STUBS = {
-    name: on_own_disk(name, replacement)
-    for name, replacement in {
-        "tempfile._get_candidate_names": temporary_names,
-        "tempfile._get_default_tempdir": temporary_folder,
-        "dbm.open": open_database,
-        "dbm.dumb.open": open_dumb_database,
-    }.items()
+REPLACEMENTS: dict[str, Callable[..., Any]] = {
+    "tempfile._get_candidate_names": temporary_names,
+    "tempfile._get_default_tempdir": temporary_folder,
+    "dbm.open": open_database,
+    "dbm.dumb.open": open_dumb_database,
 }
+DISK_STUBS = {name: on_own_disk(name, function) for name, function in REPLACEMENTS.items()}

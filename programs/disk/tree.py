@@ -321,7 +321,7 @@ def refuse_real(what: str) -> NoReturn:
 def running_disk() -> Disk | None:
     """Return the disk of the program whose step is running, if it has used files."""
     effects: Any = RUNNING.effects
-    return None if effects is None else effects.node._loop.disk  # type: ignore[no-any-return]
+    return None if effects is None else effects.node._loop.disk
 
 
 def own_disk() -> Disk:

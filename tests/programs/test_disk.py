@@ -218,9 +218,12 @@ USES = {
         assert copy.execute("select sum(x) from t").fetchone() == (row["x"] * 2,)
     """,
 }
+FAST_USES = ("formats", "temporary files", "shelve", "jobs", "sqlite")
 
 
-@pytest.mark.parametrize("use", USES)
+@pytest.mark.parametrize(
+    "use", [use if use in FAST_USES else pytest.param(use, marks=pytest.mark.slow) for use in USES]
+)
 def test_the_standard_library_works_on_it(use, tmp_path):
     subject = program(USES[use], module="class Own(sqlite3.Connection): pass")
     code, text = report(subject, tmp_path, "--strict")
@@ -242,6 +245,7 @@ def test_sql_reads_the_clock_of_the_program(tmp_path):
 # ---- crashes and states --------------------------------------------------------------------------
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize("model", ["saved_counter", "transfer"])
 @pytest.mark.parametrize("is_atomic", [False, True])
 def test_a_crash_exposes_a_change_that_is_not_atomic(model, is_atomic):
@@ -272,6 +276,7 @@ def test_an_exit_writes_what_is_still_in_a_buffer(tmp_path):
     assert subject.check(tmp_path).ok
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize(
     "step",
     [
@@ -308,7 +313,7 @@ def test_a_program_that_writes_for_ever_returns_to_a_state(step, tmp_path):
         ),
     ],
 )
-@pytest.mark.parametrize("bad", ["1", "2"])
+@pytest.mark.parametrize("bad", [pytest.param("1", marks=pytest.mark.slow), "2"])
 def test_states_that_differ_only_on_the_disk_are_kept_apart(change, read, bad, tmp_path):
     body = f"""
         file, db = open("a", "r+"), sqlite3.connect("db")

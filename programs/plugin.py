@@ -9,6 +9,7 @@ from typing import Any, TypeVar
 
 from roamcheck.nodes.runtime import Runtime
 
+from .certificates import CERTIFICATE_STUBS, CONTEXT_READERS
 from .disk.libraries import DISK_STUBS
 from .disk.mounting import DISK_READERS, FILE_FUNCTIONS
 from .entropy.serving import SERVED
@@ -46,9 +47,9 @@ class ProgramRuntime(Runtime):
     )
     served = (*SERVED, *FILE_FUNCTIONS)
     stubs = ENVIRONMENT | TIME_STUBS | REFUSED_FUNCTIONS | ORDERED_FUNCTIONS | DISK_STUBS
-    stubs |= EXECUTOR_STUBS
+    stubs |= EXECUTOR_STUBS | CERTIFICATE_STUBS
     library_stubs = {"anyio": ANYIO_STUBS}  # noqa: RUF012
-    readers = READERS | DISK_READERS
+    readers = READERS | DISK_READERS | CONTEXT_READERS
     hashes = ConstantHashes
 
     def uncollected(self) -> AbstractContextManager[None]:

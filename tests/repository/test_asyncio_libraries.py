@@ -1,6 +1,6 @@
 """The asyncio examples and library models have their documented verdicts.
 
-Only redis and aiohttp are development dependencies. The other cases run if their release is there.
+Some libraries are development dependencies. The other cases run if their release is there.
 """
 
 import subprocess
@@ -30,6 +30,19 @@ def test_the_streams_example_charges_twice_with_a_replayable_trace(tmp_path):
     trace = check(model, first=True).assert_violated("charged_once")["charged_once"].trace
     trace.save(tmp_path / "trace.jsonl")
     assert replay(tmp_path / "trace.jsonl", model).length == trace.length
+
+
+def test_the_web_service_charges_twice_and_another_process_replays_that(tmp_path):
+    model = EXAMPLES / "checkout.py"
+    command = [sys.executable, "-m", "roamcheck"]
+    done = subprocess.run([*command, "check", model, "--first", "--traces", tmp_path])
+    assert done.returncode == 1
+    assert replay(tmp_path / "checkout.charged_once.jsonl", model).violation
+
+
+@pytest.mark.slow
+def test_the_fixed_web_service_passes_a_strict_gate():
+    assert check(load(EXAMPLES / "checkout.py", version=2)).passes_strict
 
 
 CACHED_URL = """

@@ -41,11 +41,19 @@ def replay_recording(system: System, recording: Recording) -> Trace:
 
 def starts_in(recording: Recording, model: Model) -> bool:
     """Return whether the model has the recorded initial state."""
-    header = recording.header
+    return bool(matching_starts(recording.for_model(model), model))
+
+
+def matching_starts(recording: Recording, model: Model) -> list[int]:
+    """Return the indices of the initial states that may be the recorded one, the likeliest first.
+
+    They are numbered by exact digests, so where those may differ, any can be meant.
+    """
+    stored = recording.header.initial
     states = model.initial_states
-    return header.initial < len(states) and recording.for_model(model).has_state(
-        0, states[header.initial]
-    )
+    indices = sorted(range(len(states)), key=lambda index: index != stored)
+    candidates = [i for i in indices if i == stored or recording.is_followed_portably]
+    return [index for index in candidates if recording.has_state(0, states[index])]
 
 
 def replay_in(system: System, recording: Recording, model: Model) -> Trace:
@@ -54,8 +62,9 @@ def replay_in(system: System, recording: Recording, model: Model) -> Trace:
     try:
         return replay_as_labelled(system, recording, model)
     except ReplayMismatch:
-        if recording.is_followed_portably and starts_in(recording, model):
-            for relabelled in relabellings(system.presenter, model, recording):
+        for start in matching_starts(recording, model) if recording.is_followed_portably else ():
+            moved = replace(recording, header=replace(recording.header, initial=start))
+            for relabelled in relabellings(system.presenter, model, moved):
                 with suppress(ReplayMismatch):
                     return replay_as_labelled(system, relabelled, model)
         raise
@@ -105,7 +114,7 @@ def relabellings(presenter: Presenter, model: Model, recording: Recording) -> It
 
 def replay_as_labelled(system: System, recording: Recording, model: Model) -> Trace:
     header = recording.header
-    if not starts_in(recording, model):
+    if header.initial not in matching_starts(recording, model):
         raise ReplayMismatch(
             "no step replays: the initial state differs from the recorded one; the model or the"
             " header has changed; --steps-only (steps_only=True) runs the same schedule against"

@@ -89,6 +89,7 @@ class Scan:
         self.watches: list[Watch] = []
         self.namespaces: dict[int, GlobalsWatch] = {}  # by the address of a module's globals
         self.modules: list[ModuleType] = []  # those that the code holds as values
+        self.user_modules: set[int] = set()  # the addresses of the user's among them
         self.attributes: dict[str, None] = {}  # the names that it may look up in them
         self.queue: deque[tuple[str, object]] = deque()  # (path, value) pairs still to visit
         self.is_in_handler = False
@@ -211,8 +212,10 @@ class Scan:
 
     def visit_module(self, module: ModuleType) -> None:
         """Add those globals of a module under test that any scanned code names as attributes."""
-        if origin_of(vars(module)).is_checked:
+        if (origin := origin_of(vars(module))).is_checked:
             self.modules.append(module)
+            if origin is Origin.USER:
+                self.user_modules.add(id(module))
             for name in self.attributes:
                 self.add_module_attribute(module, name)
 
@@ -225,7 +228,7 @@ class Scan:
 
     def add_module_attribute(self, module: ModuleType, name: str) -> None:
         """Watch a module's global. In the user's modules, a handler may also create it."""
-        if name in vars(module) or origin_of(vars(module)) is Origin.USER:
+        if name in vars(module) or id(module) in self.user_modules:
             self.add_global(vars(module), name)
 
     def add_all_globals(self, code: CodeType, namespace: dict[str, Any]) -> None:

@@ -35,7 +35,10 @@ def outline(program: Any) -> Outline:
     vars(result).update(copier.public_attributes(program))
     for label, value in program._loop.globals.items():
         module, _, name = label.partition(".")
-        if module.startswith("<") or module_origin(module) is Origin.USER:
+        is_own = module.startswith("<") or module_origin(module) is Origin.USER
+        # Leave out caches, and what a library keeps in the user's objects, such as a web app.
+        is_library = module_origin(type(value).__module__) is Origin.LIBRARY
+        if is_own and not is_library and not name.endswith("()"):
             vars(result)[f"global {name}"] = copier.copy(value)
     for name in RULES:  # the verdict states them
         vars(result).pop(name, None)

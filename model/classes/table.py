@@ -361,8 +361,8 @@ class LocalStateTable:
         finally:
             must_repeat = is_guarded and definition.guards.finish_call(node)
         if must_repeat:
-            for known in self.states.values():
-                known.spares.clear()
+            for each in self.states.values():  # they may be in a loop over a replaced container
+                each.spares.clear()
             return self.run(definition, derivation, is_guarded, runner)
         if not is_handled:
             return effects, failure

@@ -40,7 +40,7 @@ class StepClasses:
         self.references = references
         self.earlier: WeakValueDictionary[int, type] = WeakValueDictionary()
         self.codes: dict[CodeType, CodeType] = {}
-        queue = [object]
+        queue: list[type] = [object]
         for kind in queue:  # the queue grows during the loop
             if id(kind) not in self.earlier:
                 self.earlier[id(kind)] = kind

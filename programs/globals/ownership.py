@@ -10,6 +10,7 @@ does not depend on when a global was found, so `replay` and `search` need not be
 
 from __future__ import annotations
 
+import re
 import sys
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager
@@ -37,6 +38,8 @@ from roamcheck.programs.runtime.refusals import RUNNING
 
 from .caches import has_known_layout, may_hold_state, read_entries
 from .variables import Cache, Environment, Global, Store, Variable, changed_global, native_variable
+
+ADDRESS = re.compile(r"(0x|\.\.\.x?)[0-9a-f]+(?=>)")  # in the text of a dict's key, maybe shortened
 
 
 class ImportAlarm:
@@ -142,7 +145,7 @@ class OwnGlobals(SharedState):
 
     def new_label(self, path: str) -> str:
         assert self.references is not None
-        label = self.references.portable_path(path)
+        label = self.references.portable_path(ADDRESS.sub("", path))
         while label in self.owned:
             label += "'"
         return label
@@ -201,9 +204,10 @@ class OwnGlobals(SharedState):
         super().update()
 
     def find_caches(self) -> None:
-        for cache in [*islice(self.scan.visited.values(), self.inspected, None)]:
+        values: list[Any] = [*islice(self.scan.visited.values(), self.inspected, None)]
+        for cache in values:
             if type(cache) is CachedFunction and may_hold_state(cache) and has_known_layout():
-                path = f"{cache.__module__}.{cache.__qualname__}"
+                path = f"{cache.__module__}.{vars(cache).get('__qualname__')}"
                 if not self.is_harmless(path):
                     self.own(self.new_label(f"{path}()"), Cache(cache))
         super().find_caches()

@@ -21,6 +21,7 @@ from roamcheck.programs.runtime.settings import RULES
 from roamcheck.programs.runtime.waits import peer_of
 
 MAX_VISITS = 5_000  # objects behind one value; a larger one is summarized too
+RANDOM_WORDS = 625  # in the state of a `random.Random`, which would tell the reader nothing
 LOOP_MODULES = ("asyncio.", "_asyncio.", "roamcheck.programs.")
 HAS_PEER = (asyncio.StreamReader, asyncio.StreamWriter, asyncio.BaseTransport, asyncio.BaseProtocol)
 
@@ -36,9 +37,10 @@ def outline(program: Any) -> Outline:
     for label, value in program._loop.globals.items():
         module, _, name = label.partition(".")
         is_own = module.startswith("<") or module_origin(module) is Origin.USER
-        # Leave out caches, and what a library keeps in the user's objects, such as a web app.
+        # Leave out caches, private attributes, and what a library keeps in the user's objects.
         is_library = module_origin(type(value).__module__) is Origin.LIBRARY
-        if is_own and not is_library and not name.endswith("()"):
+        is_internal = is_library or name.endswith("()") or "._" in name
+        if is_own and not is_internal and not (type(value) is tuple and len(value) == RANDOM_WORDS):
             vars(result)[f"global {name}"] = copier.copy(value)
     for name in RULES:  # the verdict states them
         vars(result).pop(name, None)

@@ -13,10 +13,10 @@ from stat import S_IFDIR, S_IFLNK, S_IFMT, S_IFREG, S_IMODE, S_ISDIR, S_ISLNK, S
 from typing import Any, TypeVar
 
 from roamcheck.nodes.guards.outside import is_real
+from roamcheck.programs.redirection import unredirected
 from roamcheck.programs.runtime.clock_readings import SECOND, revealed
 from roamcheck.programs.runtime.refusals import refuse
 
-from .redirection import copy_of
 from .status import Entries, Entry, Status
 from .tree import (
     REAL,
@@ -51,7 +51,9 @@ def replaces(*names: str, module: Any = os, by_descriptor: bool = False) -> Call
 
     def register(function: F) -> F:
         for original in filter(None, (getattr(module, name, None) for name in names)):
-            replacement = unless_real(copy_of(original), function) if by_descriptor else function
+            replacement = (
+                unless_real(unredirected(original), function) if by_descriptor else function
+            )
             CALLS.append((original, replacement))
         return function
 

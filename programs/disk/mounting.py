@@ -4,15 +4,16 @@ from __future__ import annotations
 
 from contextlib import AbstractContextManager, nullcontext
 from importlib.util import find_spec
+from types import BuiltinFunctionType, ModuleType
 from typing import Any
 
 from roamcheck.nodes.guards.external import external_name
 from roamcheck.nodes.runtime import Reader
+from roamcheck.programs.redirection import Redirections, native_change, unredirected
 
 from . import files  # noqa: F401  # it adds `open` to the calls
 from .callers import is_called_by_program
 from .calls import CALLS
-from .redirection import Redirections
 from .tree import Detail, Disk, Inode
 
 DISK_READERS: dict[type, Reader] = {
@@ -26,7 +27,25 @@ if find_spec("_sqlite3"):  # Python can be built without it
     DISK_READERS |= DATABASE_READERS
 
 FILE_FUNCTIONS = {name for function, _ in CALLS if (name := external_name(function))}
-REDIRECTIONS = Redirections(CALLS, is_called_by_program)
+
+
+def stand_in(original: Any, replacement: Any) -> ModuleType:
+    """Return a module that can be called. A function of anything else would look like a method."""
+
+    class StandIn(ModuleType):
+        # A method would leave its frame on the stack, from which the barrier tells who is calling.
+        @property
+        def __call__(self) -> Any:
+            return replacement if is_called_by_program() else original
+
+    return StandIn(__name__)
+
+
+REDIRECTIONS = Redirections(
+    native_change(function, stand_in(unredirected(function), replacement))
+    for function, replacement in CALLS
+    if type(function) is BuiltinFunctionType
+)
 
 
 def mounted(effects: Any) -> AbstractContextManager[None]:

@@ -13,11 +13,10 @@ from datetime import UTC, datetime
 from functools import partial
 from typing import Any
 
+from roamcheck.programs.redirection import unredirected
 from roamcheck.programs.runtime.clock_readings import revealed
 
-from .redirection import copy_of
-
-CONNECT = copy_of(sqlite3.connect)
+CONNECT = unredirected(sqlite3.connect)
 # How many arguments come before the time. Without that one, it is now.
 DATE_FUNCTIONS = dict.fromkeys(("date", "time", "datetime", "julianday", "unixepoch"), 0)
 DATE_FUNCTIONS["strftime"] = 1

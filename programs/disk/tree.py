@@ -19,17 +19,19 @@ from typing import Any, NamedTuple, NoReturn, TypeVar
 
 from roamcheck.nodes.guards.barrier import find_caller
 from roamcheck.nodes.guards.outside import FIRST_VIRTUAL_DESCRIPTOR, OUTPUT_PATHS, is_real
+from roamcheck.programs.redirection import unredirected
 from roamcheck.programs.runtime.clock import ABSOLUTE, Clock
 from roamcheck.programs.runtime.obstacles import Obstacle
 from roamcheck.programs.runtime.refusals import RUNNING, refuse, stop
 
 from .callers import acts_for_program
-from .redirection import copy_of
 
 T = TypeVar("T")
 REAL = SimpleNamespace(
-    open=copy_of(open),
-    **{name: copy_of(getattr(os, name)) for name in ("lstat", "listdir", "readlink", "getcwd")},
+    open=unredirected(open),
+    **{
+        name: unredirected(getattr(os, name)) for name in ("lstat", "listdir", "readlink", "getcwd")
+    },
 )
 MAX_LINKS = 40  # in one path, as on Linux
 BYPASS = "it cannot see the program's own disk; use open() or sqlite3.connect()"

@@ -21,9 +21,9 @@ from typing import Any
 from weakref import WeakValueDictionary
 
 from roamcheck.nodes.guards.reachability import GLOBAL_RANDOM
+from roamcheck.programs.redirection import Change, class_change, code_change
 
 from .draws import IDENTIFIERS, MAX_OPTIONS, Draws, current_draws
-from .redirection import Change, class_change, code_change
 
 NATIVE: dict[str, Any] = dict(vars(_random.Random))
 WORDS = 624  # in the state of a Mersenne Twister

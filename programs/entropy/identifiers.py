@@ -13,8 +13,9 @@ from functools import partial
 from hashlib import shake_128
 from typing import Any
 
+from roamcheck.programs.redirection import Change, code_change
+
 from .draws import Draws, current_draws
-from .redirection import Change, code_change
 
 GREGORIAN_OFFSET = 0x01B21DD213814000  # from 1582 to 1970, in units of 100 ns
 VARIANT = 0b10 << 62  # of RFC 9562

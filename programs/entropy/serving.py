@@ -9,13 +9,23 @@ import random
 import ssl
 import time
 from collections.abc import Iterable, Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, nullcontext
 from functools import cache, partial
 from types import BuiltinFunctionType
 from typing import Any
 from weakref import WeakSet, ref
 
 from roamcheck.nodes.guards.reachability import GLOBAL_RANDOM
+from roamcheck.programs.redirection import (
+    DEFINITION,
+    Change,
+    Redirections,
+    attribute_change,
+    class_change,
+    fields_of,
+    native_change,
+    unredirected,
+)
 from roamcheck.programs.runtime.clock_readings import CHECKER, module_of
 from roamcheck.programs.runtime.object_ids import ID_STUB, own_id
 from roamcheck.programs.runtime.time_functions import CLOCKS, DATE_METHODS, TIME_STUBS
@@ -23,7 +33,6 @@ from roamcheck.programs.runtime.time_functions import CLOCKS, DATE_METHODS, TIME
 from .draws import RUNNING, Draws, current_draws, outside_caller
 from .generators import NATIVE, NATIVE_METHODS, generator_changes
 from .identifiers import random_bytes, uuid_changes
-from .redirection import DEFINITION, Change, class_change, fields_of, native_change, unredirected
 
 BYTES = ("os.urandom", "os.getrandom", "ssl.RAND_bytes")
 TIMES = tuple(f"time.{name}{unit}" for name in CLOCKS for unit in ("", "_ns"))
@@ -84,6 +93,7 @@ class BoundMethods:
     def __init__(self) -> None:
         self.searched_for: WeakSet[type] = WeakSet()
         self.changes: dict[int, Change] = {}  # by the address of the object, which they keep
+        self.redirections = Redirections(())  # also those of `fixed_changes`
         samples = [original.__get__(None, owner) for owner, _, original, _ in DATE_METHODS]
         samples += [NATIVE[name].__get__(GLOBAL_RANDOM) for name in NATIVE_METHODS]
         self.definitions = {fields_of(sample)[DEFINITION] for sample in samples}
@@ -95,6 +105,7 @@ class BoundMethods:
         # Those of earlier checks would slow down each step.
         earlier = [(ref(each.owner), each._replace(owner=None)) for each in self.changes.values()]
         self.changes.clear()
+        self.redirections = Redirections(fixed_changes())
         for reference, change in earlier:
             if (method := reference()) is not None:
                 self.changes[id(method)] = change._replace(owner=method)
@@ -105,6 +116,7 @@ class BoundMethods:
             if fields_of(method)[DEFINITION] in self.definitions and id(method) not in self.changes:
                 replacement = partial(call_method, method.__self__, method.__name__)
                 self.changes[id(method)] = native_change(method, replacement)
+        self.redirections = Redirections([*fixed_changes(), *self.changes.values()])
 
 
 def call_method(owner: Any, name: str, /, *arguments: Any, **options: Any) -> Any:
@@ -124,16 +136,12 @@ def own_entropy(effects: Any) -> Iterator[None]:
     if kind not in BOUND_METHODS.searched_for:
         reachable = effects.definition.guards.shared.scan.visited.values()
         effects.unguarded(BOUND_METHODS.search, kind, reachable)
-    changes = [*fixed_changes(), *BOUND_METHODS.changes.values()]
     draws = Draws(effects)
-    if draws.loop.clock.limit("ids") and ID_STUB not in kind.stubs:
-        changes.append(Change(setattr, builtins, "id", builtins.id, own_id))
+    has_own_ids = draws.loop.clock.limit("ids") and ID_STUB not in kind.stubs
+    ids = Redirections([attribute_change(builtins, "id", own_id)]) if has_own_ids else nullcontext()
     try:
         RUNNING.draws = draws
-        for assign, owner, key, _, new in changes:
-            assign(owner, key, new)
-        yield
+        with BOUND_METHODS.redirections, ids:
+            yield
     finally:
-        for assign, owner, key, old, _ in changes:
-            assign(owner, key, old)
         RUNNING.draws = None

@@ -1,0 +1,163 @@
+"""Replace a function for every reference to it, and not just under its name.
+
+A stub replaces an attribute of a module. That misses `default_factory=time.time`, a default
+argument, and `from os import replace` in the standard library, all of which took the function
+during an import. So for the length of a step, the function object itself is changed to call
+another. All threads see that, so a replacement must call the original for those that run no step.
+
+A function object that is written in C points to a definition, and holds the first argument for it,
+usually its module. Here they become `PyObject_Vectorcall`, which calls its first argument, and the
+replacement. The barrier diverts the original definition instead (`nodes/guards/interception.py`),
+so it still sees each real call. Its way cannot serve here: it passes no keywords, as in
+`now(tz=UTC)`, and has no way to return None.
+"""
+
+from __future__ import annotations
+
+import ctypes
+import gc
+import sys
+from collections import deque
+from collections.abc import Callable, Iterable, Mapping
+from ctypes import c_char_p, c_int, c_void_p, py_object, pythonapi
+from functools import partial
+from operator import call, setitem
+from types import BuiltinFunctionType, FunctionType
+from typing import Any, NamedTuple
+
+from roamcheck.nodes.errors import ModelError
+
+FASTCALL_WITH_KEYWORDS = 0x80 | 0x02  # CPython's METH_FASTCALL and METH_KEYWORDS
+# The fields of a `PyCFunctionObject` after its header.
+Fields = ctypes.c_size_t * 5
+DEFINITION, OWNER, MODULE, WEAK_REFERENCES, VECTORCALL = range(5)
+new_function = ctypes.PYFUNCTYPE(py_object, c_void_p, c_void_p, c_void_p)(
+    ("PyCFunction_NewEx", pythonapi)
+)
+type_modified = ctypes.PYFUNCTYPE(None, py_object)(("PyType_Modified", pythonapi))
+
+
+class Definition(ctypes.Structure):
+    """CPython's `PyMethodDef`."""
+
+    _fields_ = (("name", c_char_p), ("code", c_void_p), ("flags", c_int), ("doc", c_void_p))
+
+
+class Change(NamedTuple):
+    """The calls that make a change, and those that undo it. All are written in C."""
+
+    make: list[Callable[[], object]]
+    undo: list[Callable[[], object]]
+    owner: object = None  # keeps alive the memory that the calls write to
+
+
+class Redirections:
+    """A context in which these changes are made. It may be entered again meanwhile."""
+
+    def __init__(self, changes: Iterable[Change]) -> None:
+        self.changes = [*changes]
+        self.make = [each for change in self.changes for each in change.make]
+        self.undo = [each for change in self.changes for each in change.undo]
+        self.depth = 0
+
+    def __enter__(self) -> None:
+        self.depth += 1
+        # No bytecode runs in between, so no thread or signal handler sees a function half changed.
+        deque(map(call, self.make), maxlen=0)
+
+    def __exit__(self, *_: object) -> None:
+        self.depth -= 1
+        if not self.depth:
+            deque(map(call, self.undo), maxlen=0)
+
+
+def fields_of(function: object) -> memoryview:
+    return memoryview(Fields.from_address(id(function) + object.__basicsize__)).cast("B").cast("N")
+
+
+def unredirected(function: Any) -> Any:
+    """Return a copy of a function, which stays as it is."""
+    if type(function) is not BuiltinFunctionType:  # without the extension, the barrier wraps some
+        return function
+    return new_function(*fields_of(function)[:WEAK_REFERENCES])
+
+
+def native_change(function: Any, replacement: object) -> Change:
+    """Make a function that is written in C call `replacement`."""
+    fields = fields_of(function)
+    definition = Definition.from_buffer_copy(Definition.from_address(fields[DEFINITION]))
+    definition.code = ctypes.cast(pythonapi.PyObject_Vectorcall, c_void_p)
+    definition.flags = FASTCALL_WITH_KEYWORDS
+    # Neither is ever freed: the collector takes the function's pointer for a counted reference,
+    # and another thread may still be in the call when the change is undone.
+    for each in (definition, replacement):
+        pythonapi.Py_IncRef(py_object(each))
+    model = new_function(ctypes.addressof(definition), id(replacement), None)
+    new = fields_of(model)
+    places = [place for place in (DEFINITION, OWNER, VECTORCALL) if fields[place] != new[place]]
+    return Change(
+        make=[partial(setitem, fields, place, new[place]) for place in places],
+        undo=[partial(setitem, fields, place, fields[place]) for place in places],
+        owner=function,
+    )
+
+
+def class_change(kind: type, members: Mapping[str, object]) -> Change:
+    """Replace members of a class that is written in C, and so may refuse `setattr`."""
+    [namespace] = gc.get_referents(vars(kind))
+    old = {name: namespace[name] for name in members}
+    forget_lookups = partial(type_modified, kind)
+    return Change(
+        make=[partial(namespace.update, members), forget_lookups],
+        undo=[partial(namespace.update, old), forget_lookups],
+    )
+
+
+def attribute_change(owner: object, name: str, value: object) -> Change:
+    assign = partial(setattr, owner, name)
+    return Change([partial(assign, value)], [partial(assign, getattr(owner, name))])
+
+
+def forward(*arguments: Any, **options: Any) -> Any:
+    target: Any = "replacement"
+    return target(*arguments, **options)
+
+
+def code_change(function: FunctionType, replacement: Callable[..., Any]) -> Change:
+    """Make a Python function without a closure call `replacement(original, *arguments)`."""
+    code = function.__code__
+    original = FunctionType(code, function.__globals__, None, function.__defaults__)
+    original.__kwdefaults__ = function.__kwdefaults__
+
+    def replace(*arguments: Any, **options: Any) -> Any:
+        return replacement(original, *arguments, **options)
+
+    constants = [replace if each == "replacement" else each for each in forward.__code__.co_consts]
+    new = forward.__code__.replace(
+        co_consts=tuple(constants), co_name=code.co_name, co_qualname=code.co_qualname
+    )
+    return attribute_change(function, "__code__", new)
+
+
+def has_known_layout() -> bool:
+    """Try it all on a private copy of a function. Each test makes the next one safe."""
+    if not getattr(sys, "_is_gil_enabled", lambda: True)():
+        return False
+    if BuiltinFunctionType.__basicsize__ != object.__basicsize__ + ctypes.sizeof(Fields):
+        return False
+    fields = fields_of(abs)
+    if (fields[OWNER], fields[MODULE]) != (id(abs.__self__), id(abs.__module__)):  # type: ignore[attr-defined]
+        return False
+    sample = unredirected(abs)
+    if fields_of(sample)[WEAK_REFERENCES] or fields_of(sample)[VECTORCALL] != fields[VECTORCALL]:
+        return False
+    known = Definition.from_address(fields_of(sorted)[DEFINITION])
+    if (known.name, known.flags) != (b"sorted", FASTCALL_WITH_KEYWORDS):
+        return False
+    with Redirections([native_change(sample, dict)]):
+        redirected = sample({"a": 1}, b=2)
+    return bool(redirected == {"a": 1, "b": 2} and sample(-1) == 1)
+
+
+if not has_known_layout():
+    raise ModelError("a Program cannot be checked on this build of Python; use CPython with a GIL")

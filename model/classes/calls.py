@@ -211,7 +211,7 @@ class ScriptedCall(Effects):
         except MemoryError:  # a limit of the checker, not a bug in the handler
             raise
         except ModelError as error:
-            raise ModelError(f"{call}: {error}") from None
+            raise ModelError(self.definition.guards.refusal or f"{call}: {error}") from None
         except BaseException as error:
             pass_interruption(error)
             # A variable may be a coroutine that the exception kept from being awaited.

@@ -8,7 +8,7 @@ which dict orders are irrelevant, and is replaced when an assumption fails.
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
+from collections.abc import Collection, Iterable, Iterator, Mapping
 from dataclasses import replace
 from functools import cached_property
 from typing import Any
@@ -16,11 +16,9 @@ from typing import Any
 from roamcheck.model.compiler.faults.ticks import exact_scale
 from roamcheck.model.compiler.guards import observes_send_order, property_functions
 from roamcheck.model.compiler.validation import may_restart, validate_keywords
-from roamcheck.model.interface import Model
 from roamcheck.model.network import Inject, Network, network_runtime
 from roamcheck.nodes.analysis.origins import top_level
 from roamcheck.nodes.class_node import Blueprint, Node
-from roamcheck.nodes.errors import RebuildModel
 from roamcheck.nodes.guards.external import NO_SOURCE
 from roamcheck.nodes.guards.lint import Mentions, accepted_warnings
 from roamcheck.nodes.guards.purity import Guards
@@ -169,15 +167,6 @@ class ClassNodes:
     def idle_settings(self) -> Iterable[str]:
         """Return a warning for each setting of a node that has had no effect so far."""
         return ()
-
-    def all_refusals(
-        self, build: Callable[[], Model], learn: Callable[[RebuildModel], None]
-    ) -> str | None:
-        """After a ModelError, return a text that also has the user's next errors, or None.
-
-        `build` returns the current model, and `learn` prepares the next.
-        """
-        return None
 
     def define(self, name: str, blueprint: Blueprint) -> NodeDefinition:
         """Return the definition of one node, with its constructor arguments packed."""

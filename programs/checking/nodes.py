@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import ChainMap
-from collections.abc import Callable, Collection, Iterator
+from collections.abc import Collection, Iterator
 from difflib import SequenceMatcher
 from typing import Any, NamedTuple
 from weakref import WeakKeyDictionary
@@ -11,17 +11,14 @@ from weakref import WeakKeyDictionary
 from roamcheck.model.classes.calls import NodeDefinition
 from roamcheck.model.classes.lowering import ClassNodes
 from roamcheck.model.classes.table import NOT_REPEATABLE, Derivation, LocalState, LocalStateTable
-from roamcheck.model.interface import Model
 from roamcheck.nodes.class_node import Blueprint, Node
-from roamcheck.nodes.errors import ModelError, RebuildModel
+from roamcheck.nodes.errors import ModelError
 from roamcheck.nodes.learned import Learned
 from roamcheck.programs.globals.guards import OwningGuards
 from roamcheck.programs.runtime.discarded import COPIES
 from roamcheck.programs.runtime.frames import is_any_named
 from roamcheck.programs.runtime.object_ids import recording_addresses
 from roamcheck.programs.runtime.settings import Bounds, Settings
-
-from .dry_run import dry_run
 
 
 class BuiltProgram(NamedTuple):
@@ -137,11 +134,6 @@ class ProgramNodes(ClassNodes):
         for name, functions in seen.items():
             if not is_any_named(functions, [name]):
                 yield unmatched_warning(name, functions)
-
-    def all_refusals(
-        self, build: Callable[[], Model], learn: Callable[[RebuildModel], None]
-    ) -> str | None:
-        return dry_run(self.guards, build, learn) if self.guards.needs_dry_run() else None
 
 
 def unmatched_warning(name: str, functions: Collection[str]) -> str:

@@ -21,8 +21,7 @@ from roamcheck.nodes.guards.barrier import find_caller
 from roamcheck.nodes.guards.outside import FIRST_VIRTUAL_DESCRIPTOR, OUTPUT_PATHS, is_real
 from roamcheck.programs.redirection import unredirected
 from roamcheck.programs.runtime.clock import ABSOLUTE, Clock
-from roamcheck.programs.runtime.obstacles import Obstacle
-from roamcheck.programs.runtime.refusals import RUNNING, refuse, stop
+from roamcheck.programs.runtime.refusals import RUNNING, USE_REAL_FILES, refuse, stop
 
 from .callers import acts_for_program
 
@@ -317,7 +316,7 @@ def fail(code: int, path: Any = None, other: Any = None) -> NoReturn:
 
 def refuse_real(what: str) -> NoReturn:
     place = find_caller(sys._getframe(1)).place
-    stop(Obstacle(f"uses {what} {place}, which is not on its own disk", harmless="open"))
+    stop(f"uses {what} {place}, which is not on its own disk; {USE_REAL_FILES}")
 
 
 def running_disk() -> Disk | None:

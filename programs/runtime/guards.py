@@ -1,21 +1,19 @@
-"""The guards of a network with programs: the same rules, but all refusals are reported together.
+"""The guards of a network with programs.
 
-A library may start a thread in three places and a subprocess in two others. Each ends the
-check, as for any node. Before the error is shown, a *dry run* runs some more steps to find the
-rest. Nothing else that a dry run computes is ever used. It admits no use of files: only the
-user can declare that harmless.
+A program may catch any exception and go on, so it is stopped where a class node is only noted. It
+also runs libraries, which import modules and read their installation in the middle of a step.
 """
 
 from __future__ import annotations
 
 import os
 import socket
-from collections.abc import Callable, Collection, Sequence
+from collections.abc import Callable, Collection
 from contextlib import ExitStack
 from types import FrameType
-from typing import Any, TypeVar
+from typing import Any
 
-from roamcheck.nodes.analysis.origins import Origin, module_origin, origin_of, top_level
+from roamcheck.nodes.analysis.origins import origin_of
 from roamcheck.nodes.class_node import CURRENT
 from roamcheck.nodes.errors import ModelError
 from roamcheck.nodes.guards.barrier import OPEN_IN_PROGRAM, current_block, find_caller
@@ -28,11 +26,19 @@ from roamcheck.nodes.runtime import runtime_of
 from .detection import prepare
 from .environment import INSTALLATION_MODULES
 from .object_ids import ONE_NUMBERING
-from .obstacles import Obstacle, report
-from .refusals import BLOCKING, EVENTS, FUNCTIONS, REAL_SOCKET, RUNNING, UNSEEN_DISK, refuse, stop
+from .refusals import (
+    BLOCKING,
+    EVENTS,
+    FUNCTIONS,
+    REAL_SOCKET,
+    RUNNING,
+    UNSEEN_DISK,
+    USE_REAL_FILES,
+    refuse,
+    stop,
+)
 from .sockets import STAND_INS
 
-T = TypeVar("T")
 REAL_MEMBERS = {name: getattr(socket, name) for name in STAND_INS}
 # The advice, by function, as the profile hook names it.
 FORBIDDEN = {name.lstrip("_"): advice for name, advice in (*EVENTS.values(), *FUNCTIONS.items())}
@@ -40,27 +46,15 @@ WAITING_MODULES = ("queue.", "threading.")  # they read the clock before they bl
 
 
 class ProgramGuards(Guards):
-    """Keeps each obstacle that it has refused, or in a dry run has let pass."""
-
     def __init__(self, *arguments: Any) -> None:
         super().__init__(*arguments)
         self.all_run_libraries = all(runtime_of(kind).runs_libraries for kind in self.kinds)
-        self.declared = self.shared.harmless  # a dry run adds to those of `shared`
+        self.declared = self.shared.harmless
         # A model that declares files harmless has asked for the real ones.
         self.has_disks = os.name == "posix" and not any(map(names_real_files, self.declared))
         self.has_written = False  # whether a program has changed its disk
-        self.obstacles: dict[object, Obstacle] = {}
-        self.is_dry_run = False
 
     # ---- calls -----------------------------------------------------------------------------------
-
-    def run(self, function: Callable[[], T], refuse: Callable[[str], object]) -> T:
-        previous = RUNNING.obstacles
-        RUNNING.obstacles = self.obstacles
-        try:
-            return super().run(function, refuse)
-        finally:
-            RUNNING.obstacles = previous
 
     def objection(self, frame: FrameType, name: str) -> str | None:
         """Return why `frame` may not call `name`, or None. A program is stopped instead."""
@@ -76,11 +70,11 @@ class ProgramGuards(Guards):
         stubs: Stubs = effects.definition.stubs
         call = f"calls {caller.function or name}() {caller.place}"
         if name in stubs.paths:
-            stop(Obstacle(f"{call}, by a reference that no stub replaces: stub its caller"))
+            stop(f"{call}, by a reference that no stub replaces: stub its caller")
         if uses_files(name):
             advice = OPEN_IN_PROGRAM if self.has_disks else "files are not modelled"
-            stop(Obstacle(f"{call}: {advice}", harmless="open"))
-        stop(Obstacle(f"{call}, whose result varies: add {name!r} to its stubs"))
+            stop(f"{call}: {advice}; {USE_REAL_FILES}")
+        stop(f"{call}, whose result varies: add {name!r} to its stubs")
 
     def tolerates(self, name: str) -> bool:
         return False
@@ -125,49 +119,8 @@ class ProgramGuards(Guards):
 
     # ---- shared state ----------------------------------------------------------------------------
 
-    def require_unchanged(self, watches: Sequence[Watch], where: object, others: str = "") -> None:
-        if self.refusal is None and self.admit_changes(watches) and not self.is_dry_run:
-            self.refusal = self.report()
-        if self.refusal is not None:
-            raise ModelError(self.refusal)
-
-    def admit_changes(self, watches: Sequence[Watch]) -> bool:
-        """Note each change as an obstacle, and stop watching it. Return whether there was any."""
-        before = len(self.obstacles)
-        while change := self.shared.first_change(watches):
-            path, difference = change
-            text = f"{path} changes during the check: {difference}"
-            if module_origin(top_level(path)) is not Origin.LIBRARY:
-                text += "; all nodes share it, so keep state in self"
-            self.obstacles[path] = Obstacle(text, harmless=path)
-            self.shared.harmless += (path,)
-            watches = [*self.shared.scan.watches]
-        return len(self.obstacles) > before
-
-    # ---- the dry run -----------------------------------------------------------------------------
-
-    def needs_dry_run(self) -> bool:
-        return bool(self.obstacles) and not self.is_dry_run
-
-    def should_repeat(self) -> bool:
-        return super().should_repeat() and not self.is_dry_run
-
-    def apply_fixes(self) -> bool:
-        """Begin or continue a dry run. Return whether a step that was refused may now succeed."""
-        self.is_dry_run = True
-        self.refusal = None
-        before = len(self.shared.harmless)
-        self.admit_changes([*self.shared.scan.watches])  # a refused call has not been compared
-        return len(self.shared.harmless) > before
-
-    def end_dry_run(self) -> str:
-        """Return the refusal. It is final, since the memoized reactions rest on the fixes."""
-        self.apply_fixes()
-        self.refusal = self.report()
-        return self.refusal
-
-    def report(self) -> str:
-        return report([*self.obstacles.values()], self.declared)
+    def admit(self, watch: Watch, path: str) -> bool:
+        return False
 
 
 def names_real_files(harmless: str) -> bool:

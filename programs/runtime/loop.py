@@ -24,7 +24,7 @@ from .environment import own_finalizers
 from .hang_ups import excuse, is_excused, is_hang_up, note_handler
 from .hashes import Future, Task
 from .jobs import Job, Workers
-from .refusals import RUNNING, RefusingLoop, refusing
+from .refusals import RefusingLoop, refusing
 from .sockets import STAND_INS, Kernel, may_happen
 
 if TYPE_CHECKING:  # the stubs of asyncio omit the private methods that a loop must override
@@ -115,7 +115,7 @@ class Loop(RefusingLoop, SelectorLoop):  # type: ignore[misc]
                 refusing(effects),
                 own_finalizers(self.finalizers),
                 # A step that is run again, to restore a program, has been watched before.
-                nullcontext() if RUNNING.obstacles is None else watchable(),
+                watchable() if effects.definition.guards.is_hooked else nullcontext(),
             ):
                 if self.clock.is_exposed:
                     self.clock.expose()

@@ -21,9 +21,8 @@ from typing import Any, NoReturn
 from roamcheck.nodes.analysis.origins import top_level
 from roamcheck.nodes.class_node import Effects
 from roamcheck.nodes.guards.barrier import THIS_THREAD, find_caller, install_audit_hook
+from roamcheck.nodes.guards.external import declaration
 from roamcheck.nodes.progress import PROGRESS
-
-from .obstacles import Obstacle
 
 THREAD = "threads are not modelled; use asyncio.to_thread or an executor, or stub the call"
 PROCESS = "subprocesses are not modelled; make it another Program, or stub the call"
@@ -34,6 +33,7 @@ JOB_WAITS = "an executor job runs in one piece, so it cannot wait; use asyncio, 
 OTHER_LOOP = "a Program already runs in an event loop; await the coroutine"
 REAL_SOCKET = "a Program cannot use a real socket; use asyncio, or socket.socket() under that name"
 UNSEEN_DISK = "a property cannot read the disk of a program; keep what it needs in an attribute"
+USE_REAL_FILES = f"if no result depends on it, add {declaration('open')}"
 RESOLVER = "it blocks on the real network; use asyncio.open_connection or loop.getaddrinfo"
 
 # By audit event: the function that raises it, and the advice.
@@ -84,7 +84,6 @@ class Refused(BaseException):
 
 class Running(threading.local):
     effects: Effects | None = None  # of the program that this thread runs
-    obstacles: dict[object, Obstacle] | None = None  # where a guarded run collects its refusals
     job: Any = None  # the `Run` of an executor's job, while its function runs
 
 
@@ -118,18 +117,18 @@ def refuse(name: str, advice: str) -> NoReturn:
     effects: Any = RUNNING.effects
     for path in () if effects is None else effects.definition.stubs.idle_namesakes(name):
         advice += f"; the stub {path!r} has no effect on this call, so stub its caller"
-    stop(Obstacle(f"calls {caller.function or name}() {caller.place}: {advice}"))
+    stop(f"calls {caller.function or name}() {caller.place}: {advice}")
 
 
-def stop(obstacle: Obstacle) -> NoReturn:
-    """Record an obstacle, whose text lacks the node's name, and unwind the running task."""
-    if (effects := RUNNING.effects) is not None:
-        effects.refusal = effects.refusal or obstacle.text
-        if RUNNING.obstacles is not None:
-            # The nodes of one class need one fix, so only the first is named.
-            named = obstacle._replace(text=f"{effects.name} {obstacle.text}")
-            RUNNING.obstacles.setdefault(obstacle, named)
-    raise Refused(obstacle.text)
+def stop(reason: str) -> NoReturn:
+    """Record a refusal, whose text lacks the node's name, and unwind the running task."""
+    effects: Any = RUNNING.effects
+    if effects is not None:
+        effects.refusal = effects.refusal or reason
+        guards = effects.definition.guards
+        if guards.is_hooked:  # the name of the handler would mean nothing to the user
+            guards.refusal = guards.refusal or f"{effects.name} {reason}"
+    raise Refused(reason)
 
 
 def is_forbidden() -> bool:

@@ -189,7 +189,7 @@ def test_harmless_keeps_a_variable_shared_and_is_named_if_it_matters(tmp_path):
 
 def test_a_global_that_cannot_be_copied_is_refused(tmp_path):
     module = "IDS = (n for n in range(99))"
-    with pytest.raises(ModelError, match=r"workers\.IDS changes during the check"):
+    with pytest.raises(ModelError, match=r"workers\.IDS.*harmless"):
         check(write(tmp_path, module, "next(IDS)"))
 
 
@@ -199,7 +199,7 @@ def test_another_kind_of_node_may_not_change_a_global(tmp_path):
     )
     path = write(tmp_path, module, LOGGING)
     path.write_text(path.read_text().replace('"b": Worker()', '"b": Plain()'))
-    with pytest.raises(ModelError, match=r"workers\.LOG changes during the check"):
+    with pytest.raises(ModelError, match=r"workers\.LOG.*harmless"):
         check(path)
 
 

@@ -1,13 +1,11 @@
-"""A program cannot leave its virtual world, and learns of all its obstacles at once."""
+"""A program cannot leave its virtual world."""
 
 import asyncio
 import socket
-import threading
-import time
 
 import pytest
 
-from roamcheck import ModelError, Network, Program, check
+from roamcheck import ModelError
 from roamcheck.programs.runtime.discarded import COPIES
 from support.one_program import OneProgram
 
@@ -92,9 +90,12 @@ def test_a_stub_admits_a_refused_function(tmp_path):
 )
 def test_no_real_socket_is_opened(call, listener, tmp_path):
     module = f"{REAL_SOCKETS}ADDRESS = {listener.getsockname()}"
+    alone = OneProgram(swallowing(call), module=module)
+    (tmp_path / "alone").mkdir()
     # The second attempt comes after a refusal, which removes the guards' profile hook.
     program = OneProgram(f"{swallowing('time.process_time()')}\n{swallowing(call)}", module=module)
-    assert program.location(call) in refusal(program, tmp_path)
+    assert "time.process_time" in refusal(program, tmp_path)
+    assert alone.location(call) in refusal(alone, tmp_path / "alone")
     with pytest.raises(BlockingIOError):
         listener.accept()
 
@@ -121,23 +122,6 @@ def test_real_asyncio_works_after_a_refusal(listener, tmp_path):
 
     asyncio.run(connect())
     listener.accept()[0].close()
-
-
-def test_the_obstacles_of_several_nodes_are_reported_together():
-    class Sleeper(Program):
-        async def main(self):
-            await asyncio.sleep(1)
-            time.sleep(1)
-
-    class Worker(Program):
-        async def main(self):
-            await asyncio.sleep(1)
-            threading.Thread(target=int).start()
-
-    with pytest.raises(ModelError, match="2 reasons") as caught:
-        check(Network({"a": Sleeper(), "b": Worker()}, transport="tcp"))
-    assert "a calls time.sleep()" in str(caught.value)
-    assert "b calls threading.Thread.start()" in str(caught.value)
 
 
 @pytest.mark.parametrize("owner", ["AbstractEventLoop", "BaseEventLoop", "SelectorEventLoop"])

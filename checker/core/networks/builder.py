@@ -38,7 +38,6 @@ from roamcheck.model.interface import Layout, Model, Predicate, Step, StepContex
 from roamcheck.model.network import ALL, Network, network_runtime
 from roamcheck.nodes.errors import (
     HandlerError,
-    ModelError,
     RebuildModel,
     RoamcheckError,
     UsageError,
@@ -106,9 +105,6 @@ class NetworkBuilder(ModelBuilder):
                         if self.lowering is None or not self.lowering.nodes.precision.needed:
                             raise
                         self.learn(RebuildWith(self.lowering.nodes.precision.needed))
-            except ModelError:
-                self.raise_all_refusals()
-                raise
             except (RoamcheckError, MemoryError):
                 raise
             except BaseException as error:  # in a property or a move
@@ -131,12 +127,6 @@ class NetworkBuilder(ModelBuilder):
         if not network_runtime(self.system.network).runs_libraries:
             return nullcontext()
         return catch_warnings(action="ignore", category=ResourceWarning)
-
-    def raise_all_refusals(self) -> None:
-        """Raise a ModelError that also lists the user's next errors, if those can be found."""
-        nodes = self.class_nodes
-        if nodes is not None and (text := nodes.all_refusals(lambda: self.build()[0], self.learn)):
-            raise ModelError(text) from None
 
     def learn(self, reason: RebuildModel) -> None:
         """Replace the system by one whose model will not raise `reason` again."""

@@ -16,10 +16,11 @@ from .entropy.serving import SERVED
 from .runtime.discarded import COPIES
 from .runtime.environment import ENVIRONMENT
 from .runtime.hashes import ORDERED_FUNCTIONS, ConstantHashes
-from .runtime.jobs import ANYIO_STUBS, EXECUTOR_STUBS
+from .runtime.jobs import ANYIO_3_STUBS, ANYIO_STUBS, EXECUTOR_STUBS
 from .runtime.readers import READERS
 from .runtime.refusals import REFUSED_FUNCTIONS
 from .runtime.time_functions import TIME_STUBS
+from .sqlite_threads import AIOSQLITE_STUBS
 from .wording.outline import outline
 
 T = TypeVar("T")
@@ -48,7 +49,11 @@ class ProgramRuntime(Runtime):
     served = (*SERVED, *FILE_FUNCTIONS)
     stubs = ENVIRONMENT | TIME_STUBS | REFUSED_FUNCTIONS | ORDERED_FUNCTIONS | DISK_STUBS
     stubs |= EXECUTOR_STUBS | CERTIFICATE_STUBS
-    library_stubs = {"anyio": ANYIO_STUBS}  # noqa: RUF012
+    library_stubs = {  # noqa: RUF012
+        "anyio": ANYIO_STUBS,
+        "anyio.to_thread": ANYIO_3_STUBS,
+        "aiosqlite": AIOSQLITE_STUBS,
+    }
     readers = READERS | DISK_READERS | CONTEXT_READERS
     hashes = ConstantHashes
 

@@ -9,7 +9,7 @@ import weakref
 from collections.abc import Container, Iterable, Iterator, Mapping, Sequence
 from dis import get_instructions
 from functools import partial
-from types import BuiltinFunctionType, CodeType, ModuleType
+from types import BuiltinFunctionType, CodeType, MappingProxyType, ModuleType
 from typing import Any
 
 from roamcheck.nodes.analysis.origins import Origin, format_places, location, origin_of
@@ -192,6 +192,8 @@ def is_value(result: Any) -> bool:
     """Return whether an object is hashed by its content, and so is not meant to change."""
     if isinstance(result, tuple | frozenset):
         return all(map(is_value, result))
+    if type(result) is MappingProxyType:
+        return all(map(is_value, result.values()))
     if result is None or isinstance(result, type) or inspect.isroutine(result):
         return True
     hasher: object = type(result).__hash__

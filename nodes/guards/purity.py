@@ -334,6 +334,7 @@ class Guards:
         ]
         exempt = set.intersection(*stubs or [set()]).union(self.trial.causes)
         yield from find_holes(self.shared, self.executed, exempt, self.all_run_libraries)
+        yield from self.shared.warnings(self.executed.values())
 
     def doubts(self) -> Iterator[Doubt]:
         for address, (name, _) in [*EVER_CHANGED.items()]:

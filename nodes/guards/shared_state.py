@@ -92,6 +92,10 @@ class SharedState:
                     for result in cached_results(cache):
                         self.add_result(Cache(path, cache), result)
 
+    def warnings(self, executed: Iterable[CodeType]) -> Iterable[str]:
+        """Return a runtime's own warnings about the globals, given the code that has run."""
+        return ()
+
     def shared_results(self, cache: Any) -> list[object]:
         """Return what a cached function may hand to all nodes."""
         return cached_results(cache)

@@ -84,6 +84,9 @@ class Session:
         others = ((s, lock) for s, lock in locks if s is not self and not s.is_closed)
         return max((lock for s, lock in others if s.inode is self.inode), default=UNLOCKED)
 
+    def has_rival_writer(self) -> bool:
+        return self.rival_lock() >= WRITING
+
     def require_no_rival(self) -> None:
         if self.rival_lock() and not self.is_logged():
             raise_error("BUSY", "database is locked")
@@ -100,6 +103,7 @@ class Connection(sqlite3.Connection):
         run(self, "PRAGMA secure_delete = ON")  # deleted rows would tell equal databases apart
         add_functions(self)
         self._session.settings["detect_types"] = options.get("detect_types", 0)
+        self._session.settings["timeout"] = options.get("timeout")
         if self.in_transaction:  # with autocommit=False
             self._session.transaction.append(("BEGIN", ()))
 
@@ -134,6 +138,12 @@ class Connection(sqlite3.Connection):
         super().close()
         self._session.is_closed = True
         set_lock(self, UNLOCKED)
+
+    def _busy_timeout(self) -> float:
+        """Return how long SQLite would wait for a lock. A reader never waits: it could deadlock."""
+        if self._session.is_closed or self._session.lock == READING:
+            return 0
+        return float(run(self, "PRAGMA busy_timeout")[0][0] / 1000)
 
     def __del__(self) -> None:
         Base.close(self)  # without a ResourceWarning, which would appear outside any step
@@ -328,7 +338,7 @@ def begin_writing(session: Session, is_exclusive: bool = False) -> int:
         raise ModelError("a property cannot change the database of a program")
     if session.is_read_only:
         raise_error("READONLY", "attempt to write a readonly database")
-    if session.rival_lock() >= WRITING or session.is_stale():
+    if session.has_rival_writer() or session.is_stale():
         raise_error("BUSY", "database is locked")
     if is_exclusive:
         session.require_no_rival()

@@ -182,6 +182,12 @@ class Disk:
         opened = tuple(sorted(self.descriptors.items()))
         return self.life, self.working, opened, tuple(self.transactions), *sorted(changes.items())
 
+    def written(self) -> Iterator[tuple[str, bytes | None]]:
+        """Yield each file that differs from the real one, with its data; None if it is deleted."""
+        for path, inode in self.root.changes():
+            if not isinstance(inode, Folder):
+                yield portable(path)[:-1], inode and inode.read()
+
     def crash(self) -> None:
         self.life = Life()
         self.descriptors.clear()

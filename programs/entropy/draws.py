@@ -33,13 +33,13 @@ MAX_RANGE = 10_000  # a wider range is taken to be one of identifiers
 MAX_COMBINATIONS = 128  # of the draws in one step, which runs once for each
 MAX_EXCESS = 8  # draws beyond these that are not fresh
 # The extremes of `random.random`. With 0 itself, `random() > rate` would fail for a rate of 0.
-ALMOST_ZERO = 2**-53
-ALMOST_ONE = 1 - ALMOST_ZERO
+FRACTIONS = {"almost 0": 2**-53, "almost 1": 1 - 2**-53}  # by their names in a trace
 SOURCES = (
     "random.",
     "secrets.",
     "uuid.",
     "roamcheck.programs.entropy.",
+    "roamcheck.programs.redirection.",
     "roamcheck.nodes.guards.stubs.",
 )
 EXTREMES = "only the extremes of the random number {place} are tried in {{}}"
@@ -118,7 +118,7 @@ class Draws:
     def fraction(self) -> float:
         if reason := self.reason_not_to_choose(2):
             return self.one_number(2**53, reason) / 2**53
-        return self.extreme(ALMOST_ZERO, ALMOST_ONE)
+        return FRACTIONS[self.extreme(*FRACTIONS)]
 
 
 class Running(threading.local):

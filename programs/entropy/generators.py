@@ -22,6 +22,7 @@ from weakref import WeakValueDictionary
 
 from roamcheck.nodes.guards.reachability import GLOBAL_RANDOM
 from roamcheck.programs.redirection import Change, class_change, code_change
+from roamcheck.programs.runtime.clock import ABSOLUTE
 
 from .draws import IDENTIFIERS, MAX_OPTIONS, Draws, current_draws
 
@@ -38,6 +39,7 @@ DISTRIBUTIONS = (
 )
 # With `latency`, a tick must divide each delay. The other distributions have bounds to keep to.
 ROUNDED = ("gauss", "normalvariate", "expovariate")
+ONE_SEED = "only one seed of the random numbers {place} is tried in {{}}"
 SEEDED: WeakValueDictionary[int, Any] = WeakValueDictionary()  # the generators, by address
 UNSEEDED_STATES: set[int] = set()  # as hashes
 
@@ -110,6 +112,10 @@ def seeded(seed: object) -> Random:
 def seed(generator: Any, value: object = None) -> None:
     is_global = generator is GLOBAL_RANDOM
     draws = current_draws("random.seed" if is_global else "random.Random")
+    if draws is not None and value is not None:
+        clock = draws.loop.clock
+        if clock.level >= ABSOLUTE and clock.may_be_read():  # the seed may be a reading
+            draws.assume(ONE_SEED)
     if draws is None:
         NATIVE["seed"](generator, value)
     elif is_global and value is None:

@@ -28,7 +28,7 @@ from roamcheck.programs.redirection import (
 )
 from roamcheck.programs.runtime.clock_readings import CHECKER, module_of
 from roamcheck.programs.runtime.object_ids import ID_STUB, own_id
-from roamcheck.programs.runtime.time_functions import CLOCKS, DATE_METHODS, TIME_STUBS
+from roamcheck.programs.runtime.time_functions import CLOCKS, CONVERSIONS, DATE_METHODS, TIME_STUBS
 
 from .draws import RUNNING, Draws, current_draws, outside_caller
 from .generators import NATIVE, NATIVE_METHODS, generator_changes
@@ -36,6 +36,7 @@ from .identifiers import random_bytes, uuid_changes
 
 BYTES = ("os.urandom", "os.getrandom", "ssl.RAND_bytes")
 TIMES = tuple(f"time.{name}{unit}" for name in CLOCKS for unit in ("", "_ns"))
+TIMES += tuple(f"time.{name}" for name in CONVERSIONS)
 MODULES = {"os": os, "ssl": ssl, "time": time}
 # As the guards name them.
 SERVED = frozenset(

@@ -31,12 +31,14 @@ from roamcheck.nodes.guards.watches import (
     Watch,
     is_same,
     is_stand_in,
+    native_base,
     touched,
 )
 from roamcheck.programs.runtime.discarded import COPIES
 from roamcheck.programs.runtime.refusals import RUNNING
 
 from .caches import has_known_layout, may_hold_state, read_entries
+from .real_times import WARNING, real_times
 from .variables import Cache, Environment, Global, Store, Variable, changed_global, native_variable
 
 ADDRESS = re.compile(r"(0x|\.\.\.x?)[0-9a-f]+(?=>)")  # in the text of a dict's key, maybe shortened
@@ -70,6 +72,7 @@ class OwnGlobals(SharedState):
         self.is_outdated = False  # whether an import has changed what programs start from
         self.is_undiscovered = False  # whether the running step has changed a shared global
         self.watches_seen = 0
+        self.is_clock_read = False  # by any program
         self.missing_modules: dict[tuple[str, ...], str] = {}  # see `import_unless_missing`
         self.modules = len(sys.modules)  # when the changes of imports were last accepted
         self.unswappable: list[Watch] = []  # those with a change that no program can own
@@ -112,6 +115,7 @@ class OwnGlobals(SharedState):
         for each in self.owned.values():
             each.swap_out(changed, kept)
         self.store(program, changed)
+        self.is_clock_read |= COPIES.hold(program).loop.clock.may_be_read()
 
     def store(self, program: Any, changed: Store) -> None:
         if changed:
@@ -200,8 +204,16 @@ class OwnGlobals(SharedState):
                 # A swap may leave other objects inside it, with the same meaning.
                 watch.read = partial(read_variable, found)
                 watch.record()
+            elif is_new and native_base(type(watch.target)).__module__ == "sqlite3":
+                watch.read = read_database
+                watch.record()
         self.watches_seen = len(self.scan.watches)
         super().update()
+
+    def warnings(self, executed: Iterable[CodeType]) -> Iterator[str]:
+        if self.is_clock_read:
+            paths = real_times(self.scan.watches, {n for code in executed for n in code.co_names})
+            yield from (WARNING.format(path) for path in paths if not self.is_harmless(path))
 
     def find_caches(self) -> None:
         values: list[Any] = [*islice(self.scan.visited.values(), self.inspected, None)]
@@ -276,6 +288,14 @@ class OwnGlobals(SharedState):
 
 def read_variable(variable: Variable, _target: object) -> tuple[object]:
     return (variable.read(),)
+
+
+def read_database(target: Any) -> tuple[object, ...]:
+    """Notice a write to an import's SQLite connection, of which no program can have a copy."""
+    try:
+        return (getattr(target, "connection", target).total_changes,)
+    except Exception:  # it is closed, or is a row
+        return ()
 
 
 def changes(watch: Watch) -> Iterator[tuple[str, str | None]]:

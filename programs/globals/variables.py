@@ -227,11 +227,16 @@ def write_cycle(cycle: Any, state: tuple[Any, ...]) -> None:
     exchange_fields((CYCLE_SOURCE, CYCLE_SAVED, CYCLE_INDEX), cycle, new)
 
 
-def write_stream(stream: Any, state: tuple[Any, int]) -> None:
-    stream.seek(0)
-    stream.truncate()
-    stream.write(state[0])
-    stream.seek(state[1])
+def read_stream(kind: Any, stream: Any) -> tuple[object, ...] | None:
+    return None if stream.closed else kind.__getstate__(stream)[:-1]  # without its attributes
+
+
+def write_stream(kind: Any, stream: Any, state: tuple[object, ...] | None) -> None:
+    if state is None:
+        kind.close(stream)
+    else:
+        kind.__init__(stream, state[0])  # opens it again
+        kind.__setstate__(stream, (*state, None))
 
 
 # How to read and write the C objects of which a watch keeps no more than a checksum or a text.
@@ -241,9 +246,8 @@ ACCESSORS: dict[type, tuple[Callable[[Any], Any], Callable[[Any, Any], object]]]
     _random.Random: (_random.Random.getstate, _random.Random.setstate),
     bytearray: (bytes, lambda data, content: data.__setitem__(slice(None), content)),
     array: (bytes, lambda data, raw: data.__setitem__(slice(None), array(data.typecode, raw))),
-    **dict.fromkeys(
-        (BytesIO, StringIO), (lambda file: (file.getvalue(), file.tell()), write_stream)
-    ),
+    BytesIO: (partial(read_stream, BytesIO), partial(write_stream, BytesIO)),
+    StringIO: (partial(read_stream, StringIO), partial(write_stream, StringIO)),
 }
 
 
@@ -256,6 +260,6 @@ def native_variable(target: object) -> Variable | None:
         variable = Variable(target, *(partial(accessor, target) for accessor in accessors))
         if isinstance(target, itertools.count):
             count_arguments(variable.initial)
-    except (ValueError, SyntaxError, TypeError):  # such as a closed stream
+    except (ValueError, SyntaxError, TypeError):  # such as a cycle over a generator
         return None
     return variable

@@ -133,6 +133,9 @@ class Clock:
         time_left = None if self.end == math.inf else self.end - self.now
         return *parts, self.bounds, time_left, *silent, may_warn and on_time
 
+    def may_be_read(self) -> bool:
+        return self.is_exposed or not self.has_stand_ins
+
     def phase(self) -> int | None:
         return self.now % SECOND if self.level == PHASE else None
 

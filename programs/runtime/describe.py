@@ -52,6 +52,7 @@ class Scene(NamedTuple):
     clock_limit: float = inf
     has_exited: bool = False
     jobs: tuple[str, ...] = ()  # the functions of its executors' jobs, in order of submission
+    files: tuple[tuple[str, bytes | None], ...] = ()  # see `Disk.written`
 
 
 class Current(threading.local):
@@ -155,6 +156,7 @@ class Witness:
             clock_limit=self.program._loop.clock.bounds.clock_limit or inf,
             has_exited=self.program._loop.stage == ENDED,
             jobs=tuple(job_name(job.call) for job in self.program._loop.jobs),
+            files=tuple(disk.written()) if (disk := self.program._loop.disk) else (),
         )
 
 

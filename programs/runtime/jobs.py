@@ -104,11 +104,13 @@ class Job(Future[Any]):
         self.loop.clock.precision.assume(self.loop.clock.name, assumption)
 
     def require_repeatable(self) -> None:
-        """Refuse a job unless one more run up to its dial leaves the node as it is."""
+        """Refuse a job unless one more run up to its dial changes nothing and makes no note."""
         effects: Any = CURRENT.get()
 
         def state() -> object:
-            return freeze(effects.node, effects.references, lenient=True).form
+            with effects.references.globals.applied(None):  # which moves them into the node
+                form = freeze(effects.node, effects.references, lenient=True).form
+            return form, len(effects.sends)
 
         before = effects.unguarded(state)
         if Run(self, is_rehearsal=True).attempt() or effects.unguarded(state) != before:
@@ -331,8 +333,19 @@ async def run_in_anyio_worker(
             return await asyncio.wrap_future(Workers().submit(copy_context().run, call))
 
 
+def run_in_anyio_3_worker(node: Any, function: Any, *arguments: Any, **options: Any) -> Any:
+    return run_in_anyio_worker(node, function, arguments, **options)
+
+
 def in_anyio_worker(function: Any, arguments: Any, loop: Any, scope: object) -> Any:
     backend = import_module("anyio._backends._asyncio")
+    if not hasattr(backend, "AsyncIOBackend"):  # release 3
+        with backend.claim_worker_thread("asyncio"):
+            backend.threadlocals.loop = loop
+            try:
+                return function(*arguments)
+            finally:
+                del backend.threadlocals.loop
     with backend.claim_worker_thread(backend.AsyncIOBackend, loop):
         backend.threadlocals.current_cancel_scope = scope
         try:
@@ -349,4 +362,7 @@ EXECUTOR_STUBS: dict[str, Callable[..., Any]] = {
 }
 ANYIO_STUBS: dict[str, Callable[..., Any]] = {
     "anyio._backends._asyncio.AsyncIOBackend.run_sync_in_worker_thread": run_in_anyio_worker
+}
+ANYIO_3_STUBS: dict[str, Callable[..., Any]] = {
+    "anyio._backends._asyncio.run_sync_in_worker_thread": run_in_anyio_3_worker
 }

@@ -14,7 +14,7 @@ from roamcheck.model.interface import Model, State
 from roamcheck.nodes.interface import NodeState
 from roamcheck.nodes.outcomes import HandlerCall
 from roamcheck.nodes.timing import JOB, PAUSED, RESUMING
-from roamcheck.programs.runtime.describe import Scene, Timer
+from roamcheck.programs.runtime.describe import Scene, Timer, bytes_text
 from roamcheck.programs.runtime.jobs import job_position
 
 from .reruns import Life
@@ -131,8 +131,25 @@ def task_moves(before: Scene, after: Scene) -> Iterator[str]:
     yield from (f"{task} {text}" for task, text in new.items() if old.get(task) != text)
 
 
+def file_changes(before: Scene, after: Scene) -> Iterator[str]:
+    old, new = dict(before.files), dict(after.files)
+    changed = {path: new.get(path) for path in old | new if old.get(path, ...) != new.get(path)}
+    deleted = [path for path, data in changed.items() if data is None]
+    for path, data in changed.items():
+        if data is None:
+            continue
+        if source := next((each for each in deleted if old.get(each) == data), None):
+            deleted.remove(source)
+            yield f"renames {source} to {path}"
+        elif data.startswith(b"SQLite format 3\0"):
+            yield f"commits to {path}"
+        else:
+            yield f"file {path} now holds {bytes_text(data)}" if data else f"file {path} is empty"
+    yield from (f"deletes {path}" for path in deleted)
+
+
 def task_changes(step: TraceStep) -> Iterator[SlotChange]:
-    """Yield the tasks that a step begins, moves on or ends, and whether it pauses."""
+    """Yield the tasks that a step begins, moves on or ends, its files, and whether it pauses."""
     before, after = lives_around(step)
     were_up = programs_in(step.model, step.before, only_up=True)
     for name in programs_in(step.model, step.after, only_up=True):
@@ -141,6 +158,7 @@ def task_changes(step: TraceStep) -> Iterator[SlotChange]:
         scene = after[name].scene
         is_in_headline = step.action.startswith("timeout") and len(scene.fired) == 1
         texts = [] if is_in_headline else [*map(firing_text, scene.fired)]
+        texts += file_changes(before[name].scene, scene)
         texts += task_moves(before[name].scene if name in were_up else Scene(), scene)
         if scene.has_exited and not (name in were_up and before[name].scene.has_exited):
             texts.append("exits")

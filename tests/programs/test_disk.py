@@ -383,3 +383,19 @@ def test_a_property_can_query_the_connection_of_a_program(tmp_path):
     """
     expected = "subject.db.execute('select x from t').fetchall() == [(2,)]"
     assert program(body, expected).check(tmp_path).ok
+
+
+@pytest.mark.integration
+def test_a_trace_shows_what_a_step_does_to_files(tmp_path):
+    body = """
+        for change in (lambda: Path("a").write_text("1"), lambda: os.rename("a", "b")):
+            await asyncio.sleep(1)
+            change()
+        await asyncio.sleep(1)
+        os.remove("b")
+        await asyncio.sleep(1)
+        assert False
+    """
+    result = OneProgram(body, module="from pathlib import Path").check(tmp_path)
+    text = str(result["no_exception"].trace)
+    assert all(line in text for line in ("a now holds b'1'", "renames a to b", "deletes b"))

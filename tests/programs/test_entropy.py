@@ -11,7 +11,7 @@ import pytest
 from roamcheck import ModelError, Network, Program, check
 from roamcheck.model.classes.lowering import class_nodes
 from roamcheck.nodes.outcomes import HandlerCall
-from roamcheck.programs.entropy.draws import ALMOST_ONE, ALMOST_ZERO, MAX_COMBINATIONS
+from roamcheck.programs.entropy.draws import FRACTIONS, MAX_COMBINATIONS
 from roamcheck.programs.entropy.generators import is_seeded
 from support.one_program import OneProgram
 
@@ -63,8 +63,8 @@ def test_all_values_of_a_small_or_seeded_draw_are_tried(source, values):
 @pytest.mark.parametrize(
     ("source", "values"),
     [
-        ("CAPTURED['random']()", [ALMOST_ZERO, ALMOST_ONE]),
-        ("CAPTURED['other']()", [ALMOST_ZERO, ALMOST_ONE]),
+        ("CAPTURED['random']()", [*FRACTIONS.values()]),
+        ("CAPTURED['other']()", [*FRACTIONS.values()]),
         ("random.SystemRandom().uniform(1, 2)", [1, 2]),
         ("random.randint(1, 100)", [1, 100]),
         ("round(CAPTURED['gauss'](10, 0.3))", [9, 11]),
@@ -107,7 +107,7 @@ def test_the_real_functions_are_back_after_a_step():
     state = random.getstate()
     outcomes("random.seed(1), os.urandom(1)")
     assert random.getstate() == state
-    assert 0 < random.random() < ALMOST_ONE
+    assert 0 < random.random() < FRACTIONS["almost 1"]
     assert time.time.__self__ is time
     assert datetime.now().year > 2024
 
@@ -198,3 +198,16 @@ def test_a_generator_of_a_module_is_unseeded_until_the_program_seeds_it(use, tmp
             assert not 0.00001 < RNG.random() < 0.99999
     """
     assert OneProgram(body, module=f"RNG = random.Random()\n{use}").check(tmp_path).ok
+
+
+def test_a_captured_conversion_reads_the_clock_of_the_program(tmp_path):
+    module = "from functools import partial\nYEAR = partial(time.strftime, '%Y')"
+    result = OneProgram("assert YEAR() == '2024'; random.seed(time.time())", module=module).check(
+        tmp_path
+    )
+    assert result.ok
+    assert "only one seed" in str(result)
+
+
+def test_the_choices_of_the_audit_are_no_draws_of_the_program(tmp_path):
+    assert "draw" not in str(OneProgram("await asyncio.sleep(1)").check(tmp_path))

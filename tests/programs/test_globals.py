@@ -58,6 +58,7 @@ COUNTERS = [
     row("nested", "D = {'k': [[]]}", "D['k'][0].append(1)", "len(D['k'][0])"),
     row("set", "S = set()", "S.add(asyncio.create_task(asyncio.Event().wait()))", "len(S)"),
     row("defaultdict", "D = collections.defaultdict(list)", "D[0].append(1)", "len(D[0])"),
+    row("stream", "import io\nS = io.StringIO()", "S.close()", "2 * S.closed"),
     row("Counter", "C = collections.Counter()", "C[0] += 1", "C[0]"),
     row("deque", "Q = collections.deque(maxlen=2)", "Q.append(1)", "len(Q) + Q.maxlen - 2"),
     row("default", "def f(n, seen=[]):\n seen += n; return seen", "f([1])", "len(f([]))"),
@@ -268,3 +269,18 @@ def test_replay_and_search_find_the_globals_again(tmp_path):
         replayed = roamcheck("replay", trace, "--model", path)
         assert "global LOG" in replayed.stdout
         assert "warning" not in replayed.stderr
+
+
+def test_a_write_to_a_database_of_the_import_is_refused(tmp_path):
+    module = "import sqlite3\nDB = sqlite3.connect(':memory:')\nDB.execute('CREATE TABLE t (n)')"
+    with pytest.raises(ModelError, match="DB"):
+        check(write(tmp_path, module, "DB.execute('INSERT INTO t VALUES (1)')"))
+
+
+@pytest.mark.parametrize(
+    "now", [row("variable", "time.monotonic()"), row("date", "datetime.datetime.now()")]
+)
+def test_the_real_time_of_an_import_gets_a_warning(now, tmp_path):
+    module = f"import datetime, time\nSTARTED = {now}"
+    result = check(write(tmp_path, module, f"self.result = {now} > STARTED"))
+    assert any("STARTED" in str(warning) for warning in result.warnings)

@@ -10,6 +10,7 @@ from concurrent.futures import ThreadPoolExecutor
 from roamcheck import Network, Program
 
 SERIAL = ThreadPoolExecutor(max_workers=1)
+SEEN = []
 USER = contextvars.ContextVar("user", default="nobody")
 
 class Echo(Program):
@@ -168,6 +169,7 @@ def test_a_job_takes_no_time_where_durations_decide(settings, tmp_path):
     ("work", "reason"),
     [
         ("(log.append('x'), socket.create_connection(('echo', 1)))", "must run twice"),
+        ("(SEEN.append('x'), socket.create_connection(('echo', 1)))", "must run twice"),
         ("socket.create_connection(('echo', 1)).recv(1)", "cannot wait"),
         ("[time.sleep(1) for _ in iter(int, 1)]", "cannot wait"),
     ],

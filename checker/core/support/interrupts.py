@@ -45,6 +45,9 @@ def defer_interrupts() -> Iterator[None]:
     try:
         yield
         check_interrupt()
+    except Exception:
+        check_interrupt()  # the caller might handle the error, and carry on
+        raise
     finally:
         _set_alarm(0)
         for number in deferred:

@@ -1,0 +1,47 @@
+"""Find the globals in which an import has stored the real time.
+
+An import runs before any program has a clock. So `now - STARTED` compares the program's time with
+the machine's, and a cache that was filled at the import never expires. Only its size gives such a
+value away.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Container, Iterable, Iterator
+from datetime import datetime
+from time import monotonic, time  # stubs replace the attributes of the module
+
+from roamcheck.nodes.analysis.origins import Origin, module_origin
+from roamcheck.nodes.guards.watches import AttributeWatch, Watch, as_dict
+
+DAY = 86_400  # also covers a deadline, and any time zone
+EARLIEST = monotonic() - 60  # the model may have been imported before this module
+WARNING = (
+    "{0} holds the real time of its import, but a program has a clock of its own; set it in"
+    ' main, or pass harmless=["{0}"] if no result depends on it'
+)
+
+
+def is_real_time(value: object) -> bool:
+    if type(value) is datetime:
+        value = (value.replace(tzinfo=None) - datetime(1970, 1, 1)).total_seconds()
+    if type(value) is not float and type(value) is not int:
+        return False
+    is_measured = round(value, 4) != value  # unlike a constant
+    now = time()
+    return now - DAY < value < now + DAY or (is_measured and EARLIEST < value < monotonic())
+
+
+def real_times(watches: Iterable[Watch], used: Container[str]) -> Iterator[str]:
+    """Yield the paths of the user's globals and their attributes that hold one.
+
+    An attribute counts only if its name is `used` by code that has run.
+    """
+    for watch in watches:
+        if module_origin(watch.path.partition(".")[0]) is not Origin.USER:
+            continue
+        if isinstance(watch, AttributeWatch):
+            values = (item for item in as_dict(watch.recorded).items() if item[0] in used)
+            yield from (f"{watch.path}.{name}" for name, value in values if is_real_time(value))
+        elif any(map(is_real_time, watch.recorded)):
+            yield watch.path

@@ -1,0 +1,58 @@
+"""aiosqlite: the calls of a connection are jobs in order, which wait for locks."""
+
+import pytest
+
+from roamcheck import check
+
+pytest.importorskip("aiosqlite")
+pytestmark = pytest.mark.integration
+
+TEMPLATE = """
+import asyncio, aiosqlite
+from roamcheck import Network, Program
+
+class Subject(Program):
+    overlaps = 0
+    results = ()
+
+    async def main(self):
+        a, b = await aiosqlite.connect("db"), await aiosqlite.connect("db", timeout={timeout})
+        await a.execute("CREATE TABLE t (n)")
+        await a.execute("INSERT INTO t VALUES (1)")
+        await asyncio.gather(self.attempt(b), {holder})
+
+    async def attempt(self, b):
+        try:
+            await {statement}
+            self.results += ((await b.execute_fetchall("SELECT sum(n) FROM t"))[0][0],)
+        except aiosqlite.OperationalError:
+            self.results += ("locked",)
+
+def expected(subject):
+    return subject.results == ({result!r},)
+
+def network():
+    return Network({{"subject": Subject()}}, eventually_always=[expected])
+"""
+INSERT = "b.execute('INSERT INTO t VALUES (2)')"
+MANY = "b.executemany('INSERT INTO t VALUES (?)', iter([[2], [3]]))"
+
+
+@pytest.mark.parametrize(
+    ("statement", "holder", "timeout", "result"),
+    [
+        (INSERT, "a.commit()", 5, 3),
+        (INSERT, "asyncio.sleep(0)", 5, "locked"),
+        pytest.param(INSERT, "asyncio.sleep(0)", 0, "locked", marks=pytest.mark.slow),
+        pytest.param(INSERT, "a.close()", 5, 2, marks=pytest.mark.slow),
+        pytest.param(MANY, "a.commit()", 5, 6, marks=pytest.mark.slow),
+    ],
+)
+def test_a_statement_waits_for_a_lock_until_its_timeout(
+    statement, holder, timeout, result, tmp_path
+):
+    path = tmp_path / "database.py"
+    path.write_text(TEMPLATE.format(**locals()))
+    checked = check(path)
+    assert checked.ok, checked
+    assert ("waiting for a lock" in str(checked)) == bool(timeout)

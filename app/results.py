@@ -14,7 +14,7 @@ from roamcheck.checker.core.results.result import COLUMNS, Result
 from roamcheck.checker.core.storage.filenames import safe_stem
 from roamcheck.checker.core.storage.files import FileError, exists, require_writable_folder
 from roamcheck.checker.core.support.output import HandlerOutput, output_shown
-from roamcheck.checker.core.support.text import plural, text_width
+from roamcheck.checker.core.support.text import ITEM, plural, text_width
 from roamcheck.checker.core.traces.folder import TraceFolder
 from roamcheck.checker.core.traces.trace import Trace
 from roamcheck.checker.core.verdicts.exit_code import ExitCode, worst
@@ -199,7 +199,7 @@ class Reporter:
         assumed = {result.system.world: result.heading()[1:] for result in (real, ideal)}
         common = [line for line in assumed["real"] if line in assumed["ideal"]]
         own = [
-            f"{world}: {line}"
+            f"{world}: {line.removeprefix(ITEM)}"
             for world, lines in assumed.items()
             for line in lines
             if line not in common

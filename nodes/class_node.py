@@ -7,7 +7,7 @@ A handler changes `self` and calls methods such as `send`. These record their ef
 from __future__ import annotations
 
 from abc import ABC, abstractmethod
-from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import is_dataclass
 from functools import partial
 from gc import get_referents
@@ -274,19 +274,24 @@ def allocate(kind: type[T]) -> T:
     return object.__new__(kind)
 
 
-def refers_to(root: object, target: object) -> bool:
-    """Return whether `target` is reachable from `root`, other than through classes or globals."""
+def reachable(root: object) -> Iterator[object]:
+    """Yield what `root` keeps alive, nearest first, other than through classes or globals."""
     queue: list[Any] = [root]
     visited = set()
     for value in queue:  # the queue grows during the loop
-        if id(value) not in visited and not isinstance(value, type | ModuleType | FrameType):
+        kind = type(value)  # `isinstance` would ask a weak proxy for the class of its target
+        if id(value) not in visited and not issubclass(kind, (type, ModuleType, FrameType)):
             visited.add(id(value))
+            yield value
             # A function's referents include its globals, so follow only what it has captured.
-            is_function = isinstance(value, FunctionType)
-            queue += (
-                (value.__closure__, value.__defaults__) if is_function else get_referents(value)
-            )
-    return id(target) in visited
+            if kind is FunctionType:
+                queue += value.__closure__, value.__defaults__, value.__kwdefaults__
+            else:
+                queue += get_referents(value)
+
+
+def refers_to(root: object, target: object) -> bool:
+    return any(value is target for value in reachable(root))
 
 
 def has_handler(kind: type[Node], event: str) -> bool:

@@ -33,6 +33,7 @@ class Hashes(Protocol):
     """Keeps the order of sets equal in all copies of a node."""
 
     twins: dict[type, type]  # grows when a set shows another class whose hash must be replaced
+    has_met_order: bool  # whether a state has had a set of several members
 
     def has_fixed_order(self, members: Sequence[Any]) -> bool: ...
 
@@ -54,7 +55,6 @@ class Runtime:
     runs_libraries = False
 
     entry_points: Sequence[str] = ()  # the user's methods that it calls
-    assumptions: Sequence[str] = ()  # phrases for the heading of a verdict
     unrepeatable_advice = ""  # for a step that does something else when it runs again
     stubs: Mapping[str, Callable[..., Any]] = {}  # as `Node.stubs`, but part of the semantics
     # More of them, by the library that needs them. They apply once the model has imported it.

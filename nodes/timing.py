@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping
+from typing import NamedTuple
 
 from .learned import NOTHING_LEARNED, ClockSetting, Learned, RebuildWith
 
@@ -16,6 +17,15 @@ JOB = "<job "  # begins the name of each timer that runs an executor's job; that
 
 # In timed mode, each tick calls this method of a node with its length in microseconds.
 ELAPSE = "_elapse"
+
+
+class FirstAnswer(NamedTuple):
+    """The answer to a program's dial, before it has heard anything else from that peer."""
+
+    node: str
+    peer: str
+    port: int  # 0 if the whole peer is down
+    is_refusal: bool
 
 
 class Precision:
@@ -43,6 +53,7 @@ class Precision:
         self.resting: set[str] = set()  # the nodes whose timers do not keep their clock going
         self.endless: set[str] = set()  # the nodes whose absolute time never stops
         self.assumed: dict[str, set[str]] = {}  # the nodes that have relied on each assumption
+        self.first_answers: set[FirstAnswer] = set()
         self.has_bounds = False  # whether any node has `clock_limit` or `dormant_timers`
         self.cuts: set[str] = set()  # the bounds that have kept a clock from going on, in words
         self.timer_functions: dict[str, set[str]] = {}  # by node, those that have set a timer

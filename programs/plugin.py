@@ -42,7 +42,6 @@ class ProgramRuntime(Runtime):
     runs_libraries = True
 
     entry_points = ("main",)
-    assumptions = ("one iteration order of each set in a program",)
     unrepeatable_advice = (
         "if it iterates over a set of functions or other objects, use a list or a dict"
     )

@@ -19,6 +19,7 @@ from roamcheck.nodes.timing import JOB, PAUSED, RESUMING, SPINNING
 
 from .disk.mounting import mounted
 from .entropy.serving import own_entropy
+from .gaps import note_first_answer
 from .plugin import ProgramRuntime
 from .runtime.clock import Clock
 from .runtime.discarded import COPIES
@@ -151,6 +152,7 @@ class Program(Node):
         self._step(lambda: self._loop.start(self.main()), may_pause=False)
 
     def receive(self, sender: str, message: Any, *, connection: int) -> None:
+        note_first_answer(self, sender, message)
         self._step(partial(self._loop.kernel.deliver, sender, connection, message))
 
     def timeout(self, name: str) -> None:

@@ -6,6 +6,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from roamcheck.app import report
+from roamcheck.checker.core.networks.assumptions import stated_phrases
 from roamcheck.checker.core.results.result import NOT_STRICT, display_status
 from roamcheck.checker.core.verdicts.exit_code import ExitCode, worst
 from roamcheck.checker.sweeps.report import probabilities
@@ -43,7 +44,7 @@ def print_grid(target: str, plan: Plan, store: Store, lines: report.JsonLines) -
         warn_problems(label, record)
         if record["exit_code"] == ExitCode.HOLDS and record.get("passes_strict") is False:
             doubtful.append(label)
-        fault_models.append({"label": label, "fault_model": record.get("fault_model")})
+        fault_models.append({"label": label, "fault_model": stated_phrases(record)})
         states = "error" if "error" in record else f"{record['states']:,}"
         rows.append(((*values, states), verdict_cells(record)))
     lines.close()

@@ -8,6 +8,7 @@ from pathlib import Path
 
 from roamcheck.checker.core.presenter.fault_text import is_one_way, timer_changes, timer_deadlines
 from roamcheck.checker.core.presenter.tcp_text import connection_changes, step_end
+from roamcheck.checker.core.support.text import without_lists
 from roamcheck.checker.core.traces import fates
 from roamcheck.checker.core.traces.call_tables import note_changes
 from roamcheck.checker.core.traces.connection_events import (
@@ -48,7 +49,7 @@ class NetworkPagePresenter(PagePresenter):
             title=" · ".join(filter(None, (self.trace.model.name, self.trace.property))),
             sentence=sentence,
             detail=detail,
-            setting=" · ".join(self.trace.system.heading()[1:]),
+            setting=" · ".join(without_lists(self.trace.system.heading()[1:])),
         )
 
     def node_layout(self) -> NodePlacement:

@@ -13,7 +13,13 @@ from roamcheck.checker.core.results.result import (
     property_name,
 )
 from roamcheck.checker.core.support.html import html_table
-from roamcheck.checker.core.support.text import format_table, plural, text_width, wrap_lines
+from roamcheck.checker.core.support.text import (
+    format_table,
+    plural,
+    text_width,
+    without_lists,
+    wrap_lines,
+)
 from roamcheck.checker.core.system.system import System
 from roamcheck.checker.core.verdicts.audit_report import Audit
 from roamcheck.checker.core.verdicts.exit_code import ExitCode, worst
@@ -121,7 +127,7 @@ class ProbabilityResult:
     @property
     def assumptions(self) -> list[str]:
         """The phrases that state what the probabilities assume, besides `loss`."""
-        lines = (line for line in self.system.heading() if line.startswith(ASSUMES))
+        lines = (line for line in without_lists(self.system.heading()) if line.startswith(ASSUMES))
         return [phrase for line in lines for phrase in line.removeprefix(ASSUMES).split("; ")]
 
     def to_json(self, at_most: float | None = None) -> dict[str, Any]:

@@ -12,6 +12,7 @@ from typing import ClassVar
 
 from roamcheck import __version__
 from roamcheck.checker.core.check import check_system
+from roamcheck.checker.core.networks.assumptions import stated_phrases
 from roamcheck.checker.core.results.result import PropertyResult, Result
 from roamcheck.checker.core.support.options import EngineOptions, SamplingOptions, require_integer
 from roamcheck.checker.core.system.system import System
@@ -211,7 +212,7 @@ def result_columns(result: Result, description: Row) -> Row:
         if prop.failed and prop.trace is not None
     ]
     row = {
-        "fault_model": record["fault_model"],
+        "fault_model": stated_phrases(record),
         "digest": record["digest"],
         "outcome": OUTCOMES.get(result.exit_code),
         "exit_code": int(result.exit_code),

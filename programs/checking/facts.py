@@ -1,4 +1,4 @@
-"""What the verdicts on programs depend on: their settings, and the releases that ran them."""
+"""What the verdicts on programs depend on: settings, assumptions, and the releases that ran."""
 
 from __future__ import annotations
 
@@ -14,9 +14,17 @@ from roamcheck.checker.core.traces.elapsed import format_seconds
 from roamcheck.model.network import ALL, Network
 from roamcheck.nodes.analysis.origins import Origin, module_origin
 from roamcheck.nodes.class_node import Blueprint
+from roamcheck.nodes.timing import Precision
+from roamcheck.programs.gaps import start_orders
 from roamcheck.programs.runtime.settings import Bounds, Settings
 
-from .nodes import BUILT_PROGRAMS, BuiltProgram, ProgramNodes
+from .nodes import BUILT_PROGRAMS, ProgramNodes
+
+Builds = list[tuple[str, list[Precision]]]  # each program, with what its builds have recorded
+BY_HISTORY = (
+    "compared by its history of inputs while it holds an unreadable {} (that hides no violation,"
+    " but the search ends only if the program does)"
+)
 
 
 class ProgramFacts(RuntimeFacts):
@@ -42,41 +50,39 @@ class ProgramFacts(RuntimeFacts):
             for name, each in built
             if name in each.by_history
         }
-        self.has_stream_server = any(
-            name in names for name, each in built for names in each.stream_servers
-        )
         exposed = (name for name, each in built for names in each.exposed if name in names)
         self.exposed = [*dict.fromkeys(exposed)]
-        self.assumed = stated_assumptions(built)
+        builds = [(name, each.precisions.get(repr(network.crashes), [])) for name, each in built]
+        self.assumed = merged([*self.clock_assumptions(builds), *observed_assumptions(builds)])
         self.libraries = library_versions({p for _, each in built for p in each.packages})
 
+    def clock_assumptions(self, builds: Builds) -> Iterator[tuple[str, str]]:
+        for (name, settings), (_, precisions) in zip(self.settings, builds, strict=True):
+            has_read = name in self.exposed or any(name in each.readings for each in precisions)
+            has_timer = any(name in each.timer_functions for each in precisions)
+            if (has_read or has_timer) and not settings.tick and not self.is_timed:
+                yield "no time passes between timers in {} (no tick)", name
+        for name in self.exposed:
+            yield "no property or C code tests the type of a clock reading of {}", name
+
+    def assumptions(self) -> list[str]:
+        return self.assumed
+
     def lines(self) -> Iterator[str]:
-        """Yield a line for each group of programs with the same settings, and the releases."""
-        groups: dict[str, dict[str, None]] = {}
+        """Yield each setting once, beside the programs that have it, and then the releases."""
+        owners: dict[str, dict[str, None]] = {}
         for (name, settings), bounds in zip(self.settings, self.bounds, strict=True):
             phrases = *setting_phrases(settings), *bound_phrases(bounds)
             phrases += ("exits_with_main",) * (name in self.exiting)
-            groups.setdefault("; ".join(phrases), {})[name] = None
-        for text, names in groups.items():
-            yield f"program{'s' * (len(names) > 1)} {', '.join(names)}: {text}"
-        untimed = dict.fromkeys(name for name, each in self.settings if not each.tick)
-        if untimed and not self.is_timed:
-            is_partial = any(each.tick for _, each in self.settings)
-            where = f" in {', '.join(untimed)}" * is_partial
-            yield f"no tick{where}: no time passes between timers"
-        if self.exposed:
-            yield (
-                f"clock readings in {', '.join(self.exposed)} stand in for floats: no property"
-                " tests their type, and no C code silently treats them differently"
-            )
-        yield from self.assumed
-        if self.has_stream_server:
-            yield "no_exception ignores a start_server handler whose own client hangs up"
-        for name, kind in self.by_history.items():
-            yield (
-                f"{name} is compared by its history of inputs while it holds an unreadable {kind};"
-                " that hides no violation, but the search ends only if the program does"
-            )
+            if name in self.by_history:
+                phrases += (BY_HISTORY.format(self.by_history[name]),)
+            for phrase in phrases:
+                owners.setdefault(phrase, {})[name] = None
+        groups: dict[tuple[str, ...], list[str]] = {}
+        for phrase, names in owners.items():
+            groups.setdefault((*names,), []).append(phrase)
+        for group, shared in groups.items():
+            yield f"program{'s' * (len(group) > 1)} {', '.join(group)}: {'; '.join(shared)}"
         releases = (f"{name} {version}" for name, version in self.libraries.items())
         yield f"on {', '.join([f'Python {platform.python_version()}', *releases])}"
 
@@ -96,14 +102,23 @@ class ProgramFacts(RuntimeFacts):
         }
 
 
-def stated_assumptions(built: Iterable[tuple[str, BuiltProgram]]) -> list[str]:
-    """Return a line for each assumption that a step has relied on; see `Precision.assume`."""
+def observed_assumptions(builds: Builds) -> list[tuple[str, str]]:
+    """Return each assumption that a step has relied on, with its node; see `Precision.assume`."""
+    observed = []
+    for name, precisions in builds:
+        for precision in precisions:
+            observed += [(text, name) for text, nodes in precision.assumed.items() if name in nodes]
+        answers = {each for p in precisions for each in p.first_answers if each.node == name}
+        observed += start_orders(answers)
+    return sorted(observed, key=lambda pair: pair[0])
+
+
+def merged(assumptions: Iterable[tuple[str, str]]) -> list[str]:
+    """Return one line for each assumption, which names all the nodes that rely on it."""
     nodes: dict[str, dict[str, None]] = {}
-    for name, program in built:
-        for assumed in program.assumed:
-            for text in (text for text, names in assumed.items() if name in names):
-                nodes.setdefault(text, {})[name] = None
-    return [text.replace("{}", ", ".join(names)) for text, names in sorted(nodes.items())]
+    for text, name in assumptions:
+        nodes.setdefault(text, {})[name] = None
+    return [text.replace("{}", ", ".join(names)) for text, names in nodes.items()]
 
 
 def setting_phrases(settings: Settings) -> Iterator[str]:

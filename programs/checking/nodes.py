@@ -14,9 +14,11 @@ from roamcheck.model.classes.table import NOT_REPEATABLE, Derivation, LocalState
 from roamcheck.nodes.class_node import Blueprint, Node
 from roamcheck.nodes.errors import ModelError
 from roamcheck.nodes.learned import Learned
+from roamcheck.nodes.timing import Precision
+from roamcheck.programs.gaps import note_unreferenced_tasks
 from roamcheck.programs.globals.guards import OwningGuards
-from roamcheck.programs.runtime.discarded import COPIES
 from roamcheck.programs.runtime.frames import is_any_named
+from roamcheck.programs.runtime.hashes import ONE_ORDER
 from roamcheck.programs.runtime.object_ids import recording_addresses
 from roamcheck.programs.runtime.settings import Bounds, Settings
 
@@ -29,9 +31,9 @@ class BuiltProgram(NamedTuple):
     exits_with_main: bool
     packages: set[str]
     by_history: ChainMap[str, str]  # those of its tables, which the searches go on to fill
-    stream_servers: list[set[str]]  # likewise
     exposed: list[set[str]]  # likewise; the programs whose own code has got stand-ins for floats
-    assumed: list[dict[str, set[str]]]  # likewise; see `Precision.assume`
+    # Likewise, by the network's `crashes`: networks may share a blueprint, but not refusals.
+    precisions: dict[str, list[Precision]]
 
 
 # By the node's name. A heading needs them, and has only the network.
@@ -39,10 +41,6 @@ BUILT_PROGRAMS: WeakKeyDictionary[Blueprint, dict[str, BuiltProgram]] = WeakKeyD
 
 
 class ProgramTable(LocalStateTable):
-    def __init__(self, **options: Any) -> None:
-        super().__init__(**options)
-        self.stream_servers: set[str] = set()  # the nodes that have run a `start_server` handler
-
     def run(self, definition: NodeDefinition, *rest: Any, **options: Any) -> Any:
         definition.references.globals.accept_imports()
         return super().run(definition, *rest, **options)
@@ -50,9 +48,13 @@ class ProgramTable(LocalStateTable):
     def intern(
         self, definition: NodeDefinition, node: Node, *rest: Any, **options: Any
     ) -> LocalState:
-        if node.__runtime__.has_event_loop and COPIES.hold(node).has_run_handler:
-            self.stream_servers.add(definition.name)
-        return super().intern(definition, node, *rest, **options)
+        known = len(self.states)
+        state = super().intern(definition, node, *rest, **options)
+        if len(self.states) > known and node.__runtime__.has_event_loop:
+            note_unreferenced_tasks(node)
+            if (hashes := definition.references.hashes) and hashes.has_met_order:
+                definition.precision.assume(definition.name, ONE_ORDER)
+        return state
 
     def refuse_known_cause(self, definition: NodeDefinition, derivation: Derivation) -> None:
         """Start again with numbers if a program has used `id`, or else name the stubs it called."""
@@ -109,16 +111,13 @@ class ProgramNodes(ClassNodes):
             by_history=ChainMap(
                 *(earlier.by_history.maps if earlier else ()), self.table.by_history
             ),
-            stream_servers=[
-                *(earlier.stream_servers if earlier else ()),
-                self.table.stream_servers,
-            ],
             exposed=[
                 *(earlier.exposed if earlier and program._loop.clock.has_stand_ins else ()),
                 self.precision.exposed,
             ],
-            assumed=[*(earlier.assumed if earlier else ()), self.precision.assumed],
+            precisions=earlier.precisions if earlier else {},
         )
+        known[name].precisions.setdefault(repr(self.network.crashes), []).append(self.precision)
         return state
 
     def idle_settings(self) -> Iterator[str]:

@@ -34,7 +34,7 @@ REAL = SimpleNamespace(
 )
 MAX_LINKS = 40  # in one path, as on Linux
 BYPASS = "it cannot see the program's own disk; use open() or sqlite3.connect()"
-NEVER_LOST = "a crash of {} falls between steps, and loses no written data, even without fsync"
+NEVER_LOST = "a crash of {} comes only at an await, and loses no flushed data, even without fsync"
 
 
 class Detail:

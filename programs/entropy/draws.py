@@ -43,7 +43,7 @@ SOURCES = (
     "roamcheck.nodes.guards.stubs.",
 )
 EXTREMES = "only the extremes of the random number {place} are tried in {{}}"
-IDENTIFIERS = "random identifiers in {} are distinct, and only one value of each is tried"
+IDENTIFIERS = "random identifiers in {} are distinct, with one value each"
 IN_CONSTRUCTOR = (
     "only one value of the draw {place} is tried in {{}}, because it is made in __init__"
 )

@@ -49,7 +49,7 @@ class Remains:
         self.shared: Any = None
         self.globals: dict[str, Any] = {}
         self.loop: Any = None  # the program's code could replace its `_loop`
-        self.has_run_handler = False  # of `start_server`; see `hang_ups.py`
+        self.known_peers: set[str] = set()  # those that it has heard from; see `programs/gaps.py`
 
 
 class Copies:

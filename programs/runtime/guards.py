@@ -25,6 +25,8 @@ from roamcheck.nodes.runtime import runtime_of
 
 from .detection import prepare
 from .environment import INSTALLATION_MODULES
+from .frames import is_program_code
+from .hashes import ONE_ORDER, may_use_set
 from .object_ids import ONE_NUMBERING
 from .refusals import (
     BLOCKING,
@@ -81,7 +83,9 @@ class ProgramGuards(Guards):
 
     def enter(self, frame: FrameType) -> None:
         prepare(frame)
-        if RUNNING.effects is None:
+        if (effects := RUNNING.effects) and is_program_code(frame) and may_use_set(frame):
+            effects.precision.assume(effects.name, ONE_ORDER)
+        if effects is None:
             super().enter(frame)
         elif str(frame.f_globals.get("__name__")).startswith(INSTALLATION_MODULES):
             skip_frame(frame, lambda: None)

@@ -11,10 +11,7 @@ import asyncio
 from types import FrameType
 from typing import Any
 
-from roamcheck.nodes.class_node import CURRENT
-
-from .discarded import COPIES
-
+EXCUSED = "a handler of {} may raise ConnectionError if its client hangs up"
 STARTS_HANDLER = asyncio.StreamReaderProtocol.connection_made.__code__
 
 
@@ -22,9 +19,6 @@ def note_handler(task: Any, creator: FrameType) -> None:
     """If a task is the handler of a connection, let it remember which."""
     if creator.f_code is STARTS_HANDLER:
         task.own_reader = creator.f_locals["self"]._stream_reader
-        effects: Any = CURRENT.get()
-        if effects is not None:  # the verdict then states the assumption
-            COPIES.hold(effects.node).has_run_handler = True
 
 
 def is_hang_up(task: Any) -> bool:
@@ -35,6 +29,8 @@ def is_hang_up(task: Any) -> bool:
 
 
 def excuse(task: Any) -> None:
+    clock = task.get_loop().clock
+    clock.precision.assume(clock.name, EXCUSED)
     task.exception().is_excused = True  # this retrieves it, so its finalizer reports nothing
 
 

@@ -20,7 +20,9 @@ import weakref
 from abc import ABCMeta
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager
-from itertools import count
+from dis import get_instructions
+from itertools import count, pairwise
+from types import FrameType, ModuleType
 from typing import Any
 
 from roamcheck.nodes.class_node import CURRENT
@@ -33,6 +35,9 @@ from .frames import is_program_code, is_users
 IMMUTABLE_TYPE = 1 << 8  # CPython's Py_TPFLAGS_IMMUTABLETYPE
 UNSET = object()
 DEFAULT_NAMES = ("Task", "")  # from `create_task`, and from `Task(...)`
+ONE_ORDER = "only one iteration order of each set is tried"
+SETS = (set, frozenset, weakref.WeakSet)
+SET_MAKERS = {"frozenset", "WeakSet", "all_tasks"}  # and `set`, unless it is that of an `Event`
 Objects = dict[int, "weakref.ref[Any]"]  # by address
 set_class = vars(object)["__class__"].__set__  # bypasses `__setattr__`
 
@@ -99,10 +104,12 @@ class ConstantHashes:
         self.patches: list[tuple[type, str, object, object]] = []  # class, name, old, new
         self.created: weakref.WeakKeyDictionary[object, Objects] = weakref.WeakKeyDictionary()
         self.current: Objects = {}  # those that the running loop has created
+        self.has_met_order = False
         self.add(asyncio.StreamWriter)  # also for a set that lasts less than a step
 
     def has_fixed_order(self, members: Sequence[Any]) -> bool:
         """Return whether a set iterates alike in every copy and process. Learns its classes."""
+        self.has_met_order |= len(members) > 1
         for part in hashed_parts(members):
             if type(part) not in self.twins and self.is_own(part) and self.can_patch(type(part)):
                 self.add(type(part))
@@ -176,6 +183,27 @@ class ConstantHashes:
                     type.__delattr__(kind, name)
                 else:
                     type.__setattr__(kind, name, old)
+
+
+def may_use_set(frame: FrameType) -> bool:
+    """Return whether a frame's code builds or names a set, which no state need ever hold."""
+    names = {*frame.f_code.co_names}
+    if names & SET_MAKERS:
+        return True
+    for previous, each in pairwise(get_instructions(frame.f_code)):
+        is_view_operator = each.argrepr in ("-", "&", "|", "^") and names & {"keys", "items"}
+        # `x in {1, 2}` has a constant too, but no order.
+        is_constant = type(previous.argval) is frozenset and each.opname != "CONTAINS_OP"
+        is_call = (each.opname, each.argval) == ("LOAD_GLOBAL", "set")
+        if each.opname == "BUILD_SET" or is_call or is_constant or is_view_operator:
+            return True
+    values = [frame.f_globals.get(name) for name in names]
+    owners = [value for value in values if issubclass(type(value), type | ModuleType)]
+    for value in frame.f_locals.values():
+        values.append(value)
+        owners += type(value).__mro__
+    values += [vars(owner).get(name) for owner in owners for name in names]
+    return any(issubclass(type(value), SETS) and len(value) > 1 for value in values)
 
 
 def all_tasks(program: Any, loop: Any = None) -> set[asyncio.Task[Any]]:

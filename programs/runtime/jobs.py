@@ -29,7 +29,7 @@ from .sockets import Socket, failure, may_happen
 
 MAX_WORKERS = 32  # the default on the largest machine, which allows the most orders
 MAX_WAITS = 1_000  # sleeps of one job, or iterations of the loop while it waits
-ATOMIC = "each executor job of {} runs in one piece, while its loop and other jobs stand still"
+ATOMIC = "each executor job of {} runs in one piece, with no thread switch"
 INSTANT = "executor jobs of {} take no time, except in time.sleep"
 REPEATED = "a job of {} that dials runs again from its start when the answer comes"
 INIT_EXECUTOR = ThreadPoolExecutor.__init__

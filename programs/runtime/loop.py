@@ -24,7 +24,7 @@ from .environment import own_finalizers
 from .hang_ups import excuse, is_excused, is_hang_up, note_handler
 from .hashes import Future, Task
 from .jobs import Job, Workers
-from .refusals import RefusingLoop, refusing
+from .refusals import NO_SIGNAL, RefusingLoop, refusing
 from .sockets import STAND_INS, Kernel, may_happen
 
 if TYPE_CHECKING:  # the stubs of asyncio omit the private methods that a loop must override
@@ -94,7 +94,10 @@ class Loop(RefusingLoop, SelectorLoop):  # type: ignore[misc]
         pass
 
     _make_self_pipe = _write_to_self = _close_self_pipe = __del__ = do_nothing
-    _timer_handle_cancelled = add_signal_handler = remove_signal_handler = do_nothing
+    _timer_handle_cancelled = remove_signal_handler = do_nothing
+
+    def add_signal_handler(self, sig: int, callback: object, *args: object) -> None:
+        self.clock.precision.assume(self.clock.name, NO_SIGNAL)
 
     def is_running(self) -> bool:
         return True

@@ -74,6 +74,7 @@ FUNCTIONS = {
     "asyncio.new_event_loop": OTHER_LOOP,
     "asyncio.events.new_event_loop": OTHER_LOOP,
 }
+NO_SIGNAL = "no signal arrives, so the signal handlers of {} never run"
 # These open a pipe first, which is not what the user needs to hear.
 PROCESS_MODULES = ("subprocess", "multiprocessing", "concurrent.futures.process")
 
@@ -142,6 +143,8 @@ def refuse_event(event: str, frame: FrameType | None, arguments: tuple[Any, ...]
     if event in EVENTS and is_forbidden():
         refuse(*EVENTS[event])
     effects: Any = RUNNING.effects
+    if event == "_signal.signal" and effects and callable(arguments[1]):
+        effects.precision.assume(effects.name, NO_SIGNAL)
     if event in OPENING_EVENTS and effects and (disk := effects.node._loop.disk):
         disk.refuse_bypass(OPENING_EVENTS[event], frame, arguments[0])
 

@@ -93,7 +93,7 @@ def test_the_audit_compares_what_is_sent_with_real_floats():
 def test_the_rounding_errors_of_real_floats_do_not_alarm_the_audit():
     result = checked("rounded", max_states=20)
     assert statuses(result) == {"is_never_true": "holds"}
-    assert "clock readings in server stand in for floats" in str(result)
+    assert "tests the type of a clock reading of server" in str(result)
 
 
 def test_dates_come_from_the_clock_only_during_a_check():

@@ -57,7 +57,7 @@ def test_a_node_is_compared_by_history_only_while_it_holds_an_unreadable_object(
     assert result.properties["has_one_stream"].status == "holds"  # so both endless loops closed
     assert result.ok
     (line,) = [text for text in result.heading() if "history" in text]
-    assert line.startswith("packer is compared by its history of inputs")
+    assert line.startswith("program packer: compared by its history of inputs")
     assert result.to_json()["compared_by_history"] == {"packer": "zlib.Compress"}
 
 

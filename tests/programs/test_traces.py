@@ -279,21 +279,16 @@ def exchange():
     return check(Network({"a": Receiver(), "b": Sender()}, transport="tcp", at_last=[finishes]))
 
 
-def test_the_assumption_about_hang_ups_needs_a_stream_server(exchange):
-    assert "hangs up" not in str(exchange)
-    assert "hangs up" in str(check(echo(gives_up=False)))
-
-
 @pytest.mark.integration
 def test_a_build_during_the_search_does_not_hide_what_the_search_finds():
     network = echo(gives_up=False)
     searching = ProgramNodes(network, merges_dicts=False)
     assert searching.initial_states
     assert ProgramNodes(network, merges_dicts=False).initial_states
-    searching.table.stream_servers.add("server")
+    searching.precision.assume("server", "{} is lucky")
     searching.table.by_history["client"] = "Parser"
     facts = ProgramFacts(network)
-    assert facts.has_stream_server
+    assert facts.assumed == ["server is lucky"]
     assert facts.by_history == {"client": "Parser"}
 
 
@@ -318,11 +313,8 @@ def test_long_data_keeps_both_ends_and_its_length(data):
 
 def test_the_verdict_states_settings_and_versions(exchange):
     heading = exchange.heading()
-    assert (
-        "program a: overlaps=0; horizon=30 s (longer timers never fire); hosts example.com = b"
-    ) in heading
-    assert "program b: overlaps=0" in heading
-    assert "no tick: no time passes between timers" in heading
+    assert "programs a, b: overlaps=0" in heading
+    assert "program a: horizon=30 s (longer timers never fire); hosts example.com = b" in heading
     assert f"on Python {platform.python_version()}" in heading
     assert not any("stubs" in line for line in heading)
     assert exchange.to_json()["programs"]["a"]["horizon"] == 30

@@ -30,6 +30,10 @@ class RuntimeFacts:
         """Gather the facts, which may run the user's code. Raises ModelError."""
 
     def lines(self) -> Iterable[str]:
+        """Return the lines that precede the assumptions, such as settings."""
+        return ()
+
+    def assumptions(self) -> Iterable[str]:
         return ()
 
     def to_json(self) -> dict[str, Any]:
@@ -51,9 +55,14 @@ def assumed(net: Network, learned: Learned) -> Iterator[str]:
         yield early if net.early_timeouts else "peer timers never fire early"
     elif net.latency is None and net.early_timeouts and runtime.has_event_loop:
         yield at_most(net.early_timeouts, "early timeout", "early timeouts")
-    yield from runtime.assumptions
     if net.may and net.at_most != ALL:
         yield at_most(net.at_most, "optional move", "optional moves")
+
+
+def stated_phrases(record: Mapping[str, Any]) -> list[str] | None:
+    """Return all that the JSON of a result assumes, for a sweep to store; None if it is unknown."""
+    faults = record.get("fault_model")
+    return faults and [*faults, *record.get("program_assumptions", ())]
 
 
 def in_words(fault_model: Iterable[str]) -> Iterator[str]:

@@ -14,6 +14,7 @@ from roamcheck.checker.core.loading.projects import Project
 from roamcheck.checker.core.loading.watchdog import watch_user_code
 from roamcheck.checker.core.presenter.presenter import NodePresenter
 from roamcheck.checker.core.support.output import output_hidden
+from roamcheck.checker.core.support.text import ITEM
 from roamcheck.checker.core.system.system import Deployment, json_digest
 from roamcheck.checker.core.traces import network_format
 from roamcheck.checker.core.traces.trace import Trace, TraceFiles
@@ -131,7 +132,12 @@ class NetworkSystem(BuildableNetwork):
             for key, names in self.unchecked_assumptions().items()
         ]
         facts = self.runtime_facts()
-        return [call, *self.fault_model_lines(), *facts.lines(), *unchecked]
+        if type(facts) is RuntimeFacts:
+            return [call, *self.fault_model_lines(), *unchecked]
+        # A runtime has too many assumptions for one sentence.
+        validate_keywords(self.network)
+        phrases = *assumed(self.network, self.learned), *facts.assumptions()
+        return [call, *facts.lines(), "assumes:", *(ITEM + each for each in phrases), *unchecked]
 
     def describe(self) -> dict[str, Any]:
         facts: dict[str, Any] = json_value(self.runtime_facts().to_json())

@@ -10,7 +10,7 @@ from keyword import iskeyword
 from typing import Any
 
 from roamcheck.checker.core.storage.jsonlines import encode_line
-from roamcheck.checker.core.support.text import escape_controls
+from roamcheck.checker.core.support.text import escape_controls, without_lists
 from roamcheck.checker.core.traces import fates
 from roamcheck.checker.core.traces.connection_events import End
 from roamcheck.checker.core.traces.elapsed import is_tick
@@ -235,11 +235,12 @@ def itf(trace: Trace) -> str:
         states[step.number]["#meta"]["action"] = str(step.step)
         if step.time is not None:
             states[step.number]["#meta"]["time"] = step.time
+    heading = "; ".join(without_lists(trace.system.heading()))
     data: dict[str, Any] = {
         "#meta": {
             "format": "ITF",
             "format-description": "https://apalache-mc.org/docs/adr/015adr-trace.html",
-            "description": f"{'; '.join(trace.system.heading())}: {trace.property or 'a run'}",
+            "description": f"{heading}: {trace.property or 'a run'}",
         },
         "vars": names,
         "states": states,

@@ -8,6 +8,7 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from itertools import zip_longest
 from textwrap import wrap
 
+ITEM = "  - "  # begins a line of a list
 MIN_PROSE_COLUMN = 32  # a narrower last column moves its long cells to their own lines
 GAP = 2
 INDENT = "    "
@@ -35,6 +36,18 @@ def plural(count: int, noun: str) -> str:
 def text_width() -> int:
     """Return the variable COLUMNS, else the terminal's width, else 80, as for a pipe."""
     return shutil.get_terminal_size().columns
+
+
+def without_lists(lines: Iterable[str]) -> list[str]:
+    """Join the items of each list to the line that introduces it, where lines cannot be kept."""
+    joined: list[str] = []
+    for line in lines:
+        if line.startswith(ITEM):
+            separator = " " if joined[-1].endswith(":") else "; "
+            joined[-1] += separator + line.removeprefix(ITEM)
+        else:
+            joined.append(line)
+    return joined
 
 
 def wrap_lines(lines: Iterable[str]) -> list[str]:

@@ -20,6 +20,7 @@ from hashlib import sha256
 from typing import TYPE_CHECKING, Any, ClassVar, Self, TypeVar
 
 from roamcheck.checker.core.search.context import NO_CONTEXT, SearchContext
+from roamcheck.checker.core.support.text import without_lists
 from roamcheck.checker.core.traces.trace import Presenter, TraceFiles
 from roamcheck.checker.core.verdicts.unreached import Unreached
 from roamcheck.checker.core.verdicts.verdict import Exploration, Verdict
@@ -122,7 +123,7 @@ class System(ABC):
         return
 
     def __repr__(self) -> str:
-        return f"<System {'; '.join(self.heading())}>"
+        return f"<System {'; '.join(without_lists(self.heading()))}>"
 
     # ---- properties ------------------------------------------------------------------------------
 

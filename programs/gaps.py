@@ -1,0 +1,60 @@
+"""A `holds` says nothing about what the search never does, so a verdict names what was left out.
+
+A list of every gap would go unread. These functions observe whether a program touches one. The
+simpler gaps call `Precision.assume` where they arise; docs/reference/programs.md lists them all.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Collection, Iterator
+from typing import Any
+
+from roamcheck.nodes.class_node import reachable
+from roamcheck.nodes.segments import Segment
+from roamcheck.nodes.timing import FirstAnswer
+from roamcheck.programs.runtime.discarded import COPIES
+
+
+def note_unreferenced_tasks(program: Any) -> None:
+    """Name each waiting task that only weak references and its own cycle keep alive.
+
+    asyncio's set of tasks is weak, and so is a stream's reference to its reader. The checker holds
+    every task, since the moment of a collection is no part of the state.
+    """
+    tasks = {**COPIES.tasks_of(program)}
+    for value in reachable(program):
+        tasks.pop(id(value), None)
+        if not tasks:
+            return
+    clock = program._loop.clock
+    for task in tasks.values():
+        if not task.done():
+            text = f"the unreferenced task {task_name(task)} of {{}} is never garbage-collected"
+            clock.precision.assume(clock.name, text)
+
+
+def task_name(task: asyncio.Task[Any]) -> str:
+    coroutine = task.get_coro()
+    return getattr(coroutine, "__name__", type(coroutine).__name__)
+
+
+def note_first_answer(program: Any, peer: str, segment: object) -> None:
+    """Record the answer to a dial that nothing has shown to come after the peer's start."""
+    known = COPIES.hold(program).known_peers
+    if peer in known or not isinstance(segment, Segment):
+        return
+    clock = program._loop.clock
+    if segment.kind in ("accept", "refuse"):
+        answer = FirstAnswer(clock.name, peer, segment.source, segment.kind == "refuse")
+        clock.precision.first_answers.add(answer)
+    if segment.kind not in ("refuse", "no answer"):
+        known.add(peer)
+
+
+def start_orders(answers: Collection[FirstAnswer]) -> Iterator[tuple[str, str]]:
+    """Yield an assumption, and its node, for each first dial that no execution has seen refused."""
+    refused = {(each.node, each.peer, each.port) for each in answers if each.is_refusal}
+    for node, peer, port, _ in sorted(answers):
+        if refused.isdisjoint({(node, peer, port), (node, peer, 0)}):
+            yield f"{peer} starts listening before {{}} first dials it", node

@@ -185,7 +185,7 @@ class ConstantHashes:
                     type.__setattr__(kind, name, old)
 
 
-def may_use_set(frame: FrameType) -> bool:
+def may_use_set(frame: FrameType, program_class: type) -> bool:
     """Return whether a frame's code builds or names a set, which no state need ever hold."""
     names = {*frame.f_code.co_names}
     if names & SET_MAKERS:
@@ -197,11 +197,11 @@ def may_use_set(frame: FrameType) -> bool:
         is_call = (each.opname, each.argval) == ("LOAD_GLOBAL", "set")
         if each.opname == "BUILD_SET" or is_call or is_constant or is_view_operator:
             return True
-    values = [frame.f_globals.get(name) for name in names]
-    owners = [value for value in values if issubclass(type(value), type | ModuleType)]
-    for value in frame.f_locals.values():
-        values.append(value)
-        owners += type(value).__mro__
+    values: list[Any] = [frame.f_globals.get(name) for name in names]
+    # Reading `f_locals` would keep the arguments alive, so a method's class is found by its name.
+    values += frame.f_globals.get(frame.f_code.co_qualname.partition(".")[0]), program_class
+    owners: list[object] = [value for value in values if issubclass(type(value), ModuleType)]
+    owners += [base for value in values if issubclass(type(value), type) for base in value.__mro__]
     values += [vars(owner).get(name) for owner in owners for name in names]
     return any(issubclass(type(value), SETS) and len(value) > 1 for value in values)
 

@@ -153,6 +153,7 @@ def test_a_lone_program_gets_only_the_assumptions_that_it_touches(run, expected)
     assert assumptions({"client": Client(run)}) == expected
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize(
     ("run", "is_named"),
     [
@@ -166,6 +167,7 @@ def test_a_task_is_named_if_the_collector_could_destroy_it(run, is_named):
     assert (COLLECTED in assumptions({"client": Client(run), "server": Server()})) == is_named
 
 
+@pytest.mark.integration
 def test_the_order_of_starting_is_named_unless_a_refusal_was_explored():
     nodes = {"client": Client(tries_to_dial), "server": Server()}
     assert assumptions(nodes) == [START]
@@ -179,6 +181,7 @@ def test_a_crash_refuses_the_dial_only_in_its_own_network():
     assert START in assumptions(nodes)
 
 
+@pytest.mark.integration
 def test_a_hang_up_is_named_where_one_was_excused():
     assert HANG_UP in assumptions({"client": Client(hangs_up), "server": Server()})
 

@@ -14,7 +14,7 @@ from .errors import RebuildModel
 from .records import record
 
 # See `clock.py` and, for the last, `object_ids.py` in `programs/runtime/`.
-ClockSetting = Literal["level", "memory", "reach", "ids"]
+ClockSetting = Literal["level", "memory", "reach", "kinds", "order", "ids"]
 
 
 @record(frozen=True, kw_only=True)

@@ -43,18 +43,19 @@ class Precision:
         self.limits = limits
         self.reasons = dict(reasons)
         self.tick: int | None = None  # of a timed model, in microseconds
-        self.number: Callable[[float], float] | None = None  # makes the readings of an audit
+        # For an audit: picks a reading, given a plain number and its stand-in.
+        self.number: Callable[[float, float], float] | None = None
         # A need is not raised where it is found, since the user's code could catch it.
         self.needed: Learned | None = None
         self.warnings: dict[str, str] = {}  # the first of each kind
         self.exposed: set[str] = set()  # the nodes whose own code has got a stand-in for a float
-        # A node that is in both needs a `tick`.
-        self.readings: dict[str, str] = {}  # by node, the first place that could notice its lack
-        self.resting: set[str] = set()  # the nodes whose timers do not keep their clock going
+        # See `programs/runtime/clock_uses.py`. Each key begins with a node.
+        self.readings: dict[tuple[object, ...], str] = {}  # the uses that need a `tick`, in words
+        self.comparisons: dict[tuple[object, ...], set[bool]] = {}  # the outcomes at each place
+        self.kinds_read: dict[str, set[bool]] = {}  # by node; True stands for the wall clock
         self.endless: set[str] = set()  # the nodes whose absolute time never stops
         self.assumed: dict[str, set[str]] = {}  # the nodes that have relied on each assumption
         self.first_answers: set[FirstAnswer] = set()
-        self.has_bounds = False  # whether any node has `clock_limit` or `dormant_timers`
         self.cuts: set[str] = set()  # the bounds that have kept a clock from going on, in words
         self.timer_functions: dict[str, set[str]] = {}  # by node, those that have set a timer
 

@@ -7,6 +7,8 @@ it is idle, and turns what the program wrote and scheduled into sends and timers
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Mapping
+from contextlib import suppress
+from copy import deepcopy
 from functools import partial
 from inspect import iscoroutinefunction
 from typing import Any, ClassVar, TypeVar
@@ -22,6 +24,7 @@ from .entropy.serving import own_entropy
 from .gaps import note_first_answer
 from .plugin import ProgramRuntime
 from .runtime.clock import Clock
+from .runtime.clock_readings import PLAIN_COPY
 from .runtime.discarded import COPIES
 from .runtime.ending import warn_of_pending_tasks
 from .runtime.jobs import job_position, set_job_timers
@@ -129,7 +132,16 @@ class Program(Node):
         try:
             super().note(to, word)
         except ModelError:
-            self._loop.clock.need_absolute()  # a reading can be copied only as a plain number
+            # A reading can be copied only as a plain number.
+            self._note_plain_copy(to, word)
+
+    def _note_plain_copy(self, to: str, word: Any) -> None:
+        try:
+            with suppress(Exception):  # `note` says what is wrong with the word
+                word = handler_effects("note").unguarded(deepcopy, word, {PLAIN_COPY: True})
+            super().note(to, word)
+        except ModelError:
+            self._loop.clock.need_absolute()
             raise
 
     def _has_only_waited(self) -> bool:
@@ -159,6 +171,7 @@ class Program(Node):
         if name in RESUMING:
             self._step(lambda: None, may_pause=False)
         elif name.startswith(JOB):
+            self._loop.clock.delays += 1
             self._step(self._loop.jobs[job_position(name)].run)
         else:
             self._step(self._loop.clock.advance)
@@ -193,6 +206,7 @@ class Program(Node):
             effects.refuse(f"changes the setting self.{name}: set it in __init__, or rename it")
         if had_main and loop.main is None and resume is None and self.exits_with_main is None:
             warn_of_pending_tasks(loop)
+        loop.clock.uses.finish_step(loop.kernel.outgoing_data())
         loop.kernel.flush(effects)
         loop.clock.finish_step(self, effects, resume)
         if had_jobs or loop.jobs:

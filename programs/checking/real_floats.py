@@ -16,16 +16,18 @@ from roamcheck.model.classes.live import InputLog, LiveNode
 from roamcheck.nodes.sends import Note, ResetTimer
 from roamcheck.nodes.snapshot import unpack
 from roamcheck.nodes.timing import Precision
-from roamcheck.programs.runtime.clock_readings import ClockReading, Timestamp, is_number
+from roamcheck.programs.runtime.clock_readings import ClockReading, StandIn, bare, is_number
 
 from .structure import program_shape
 
 
-class Unrounded(Timestamp):
+Pick = Callable[[float, float], float]  # see `Precision.number`
+
+
+class Unrounded(float, metaclass=StandIn):
     """Differs from a float in nothing but its class."""
 
     __slots__ = ()
-    digits = 100
 
 
 def entries_of(history: InputLog | None) -> Iterator[InputLog]:
@@ -41,7 +43,7 @@ def unpacked(send: Any) -> Any:
 
 
 def behaviour(
-    definition: NodeDefinition, history: InputLog, number: Callable[[float], float] | None
+    definition: NodeDefinition, history: InputLog, number: Pick | None
 ) -> list[Any]:
     """Return what a program sends in each step, and its final state. `number` makes readings."""
     precision = Precision(definition.precision.limits)
@@ -64,7 +66,7 @@ def behaviour(
 
 
 def are_same_number(left: Any, right: Any) -> bool:
-    left, right = (v.number() if issubclass(type(v), ClockReading) else v for v in (left, right))
+    left, right = (v.number() if issubclass(type(v), ClockReading) else bare(v) for v in (left, right))
     is_numeric = is_number(left) and is_number(right)
     return is_numeric and math.isclose(left, right, rel_tol=0, abs_tol=1e-6)
 
@@ -72,7 +74,7 @@ def are_same_number(left: Any, right: Any) -> bool:
 def tells_readings_apart(definition: NodeDefinition, history: InputLog) -> bool:
     """Return whether a program, given these inputs, does something else with real floats."""
 
-    def run(number: Callable[[float], float] | None) -> list[Any]:
+    def run(number: Pick | None) -> list[Any]:
         return behaviour(definition, history, number)
 
     def differ(left: list[Any], right: list[Any]) -> bool:
@@ -81,9 +83,15 @@ def tells_readings_apart(definition: NodeDefinition, history: InputLog) -> bool:
         comparison = Comparison(ignore, shapes=program_shape, are_alike=are_same_number)
         return comparison.difference("", left, right) is not None
 
+    def plain(number: float, _: float) -> float:
+        return number
+
+    def unrounded(number: float, _: float) -> float:
+        return Unrounded(number) if type(number) is float else number
+
     searched = run(None)
-    real = run(float)
-    if not differ(searched, real) or differ(real, run(float)):  # the latter depends on addresses
+    real = run(plain)
+    if not differ(searched, real) or differ(real, run(plain)):  # the latter depends on addresses
         return False
-    # Readings are rounded on purpose. So change the class alone, with rounding and without.
-    return differ(searched, run(Timestamp)) or differ(real, run(Unrounded))
+    # Readings are rounded and break ties on purpose. So change the class alone, with that and without.
+    return differ(searched, run(lambda _, stand_in: stand_in)) or differ(real, run(unrounded))

@@ -15,37 +15,25 @@ import math
 import sys
 from asyncio import TimerHandle
 from collections.abc import Iterable, Iterator
-from os.path import basename
 from types import FrameType
 from typing import Any, NamedTuple
 
-from roamcheck.nodes.analysis.origins import GENERAL_PACKAGES
 from roamcheck.nodes.class_node import Effects, Node
 from roamcheck.nodes.learned import ClockSetting
+from roamcheck.nodes.objects.freezing import freeze
 from roamcheck.nodes.timing import CLOCK, PATIENT_CLOCK, PAUSED, RESUMING, Precision
 
-from .clock_readings import (
-    CHECKER,
-    EPOCH,
-    LATEST,
-    LIBRARY,
-    MICROSECOND,
-    SECOND,
-    Instant,
-    Timestamp,
-    caller,
-    in_unit,
-    module_of,
-    nanoseconds,
-    revealed,
-)
+from .clock_readings import (EPOCH, LATEST, MICROSECOND, SECOND, UPTIME, YEAR, Instant, Moment, bare, in_unit, nanoseconds, revealed, stamp)
+from .clock_uses import LIBRARY, Uses, caller, module_of, place_of
 from .detection import names_stand_in, watch
-from .frames import is_any_named, library_of, running_functions
+from .frames import is_any_named, running_functions
 from .settings import NO_BOUNDS, Bounds
 
 # How much of the current time a state has. At the last level, readings are of type `float` itself.
 RELATIVE, PHASE, ABSOLUTE, PLAIN = range(4)
-STANDARD_PACKAGES = sys.stdlib_module_names | GENERAL_PACKAGES
+MILLISECOND = 1_000 * MICROSECOND
+# Steps that read the absolute time while no timer fires. Later ones would make states forever.
+MAX_DRIFTING_STEPS = 20
 LONG = 50  # steps of one node, after which its time may never stop
 
 
@@ -71,12 +59,22 @@ class Clock:
         self.now = EPOCH
         self.step = 0
         self.tick: int | None = None
-        self.horizon = self.reach = math.inf
+        self.horizon = math.inf
+        self.reach: float = YEAR
+        self.uses = Uses(name, precision)
+        self.calls = 0
+        self.delays = 0  # restarts and jobs, which take any time but begin no era
+        self.tells_kinds = bool(self.limit("kinds"))
+        self.tells_order = bool(self.limit("order")) and self.level < ABSOLUTE
+        self.found: set[Moment] | None = None
+        # With the absolute time, each reading adds a microsecond to all later ones.
+        self.drift = 0
+        self.drifting_steps = 0  # since `now` has moved
+        self.has_drifted = False  # in this step
         self.latest = EPOCH
         self.is_still = False  # whether the last step has only aged readings that were forgotten
         self.is_patient = False
         self.is_exposed = False  # whether code outside asyncio has got a reading
-        self.early_reading = ""  # the place of the first one in `__init__`
         self.last_run = EPOCH  # of the loop
         self.awaited: Timer | None = None  # the `deciding_timer` when this step began
         self.era = self.eras = 0
@@ -96,7 +94,6 @@ class Clock:
     ) -> None:
         self.step += 1
         self.bounds = bounds
-        self.precision.has_bounds |= bounds != NO_BOUNDS
         if bounds.clock_limit is not None and bounds.clock_limit * SECOND < LATEST:
             self.end = EPOCH + nanoseconds(bounds.clock_limit)
         self.is_still = False
@@ -107,10 +104,8 @@ class Clock:
             )
         self.tick = None if tick is None else max(MICROSECOND, nanoseconds(tick))
         self.horizon = math.inf if horizon in (None, math.inf) else nanoseconds(horizon or 0)
-        self.reach = math.inf if self.limit("reach") else self.horizon
-        # `__init__` may have read the clock before its `tick` was known.
-        if self.step == 1 and self.early_reading and not (tick or self.is_reading_exact()):
-            self.precision.readings.setdefault(self.name, self.early_reading)
+        self.reach = math.inf if self.limit("reach") else min(self.horizon, YEAR)
+        self.uses.has_tick = self.tick is not None
         if self.tick is not None:
             self.need_tick(self.tick)
         # `__init__` may have set timers.
@@ -123,7 +118,9 @@ class Clock:
         if self.tick is not None and not self.is_timed and self.level < ABSOLUTE:
             idle = self.idle_time_left()
         pending = [(timer.deadline - self.now, timer.handle) for timer in self.pending]
-        parts = time, idle, tuple(self.due), tuple(pending), tuple(self.distant)
+        parts: tuple[object, ...] = time, idle, tuple(self.due), tuple(pending), tuple(self.distant)
+        if self.drift:
+            parts += self.drift, self.drifting_steps
         if self.bounds == NO_BOUNDS:
             return parts
         silent = [tuple(timer.handle for timer in each) for each in (self.late, self.dormant)]
@@ -145,41 +142,64 @@ class Clock:
 
     # ---- readings --------------------------------------------------------------------------------
 
-    def read(self, unit: int = SECOND) -> Any:
+    def read(self, unit: int = SECOND, is_wall: bool = False, is_exact: bool = False) -> Any:
         """Return the time in seconds, or with a `unit` of 1 in nanoseconds."""
-        number = in_unit(self.now, unit)
+        self.calls += 1
+        era = None if is_exact or self.is_on_time else (self.era, self.delays)
+        moment = Moment(self, self.calls, era, is_wall)
+        if self.level < ABSOLUTE and self.precision.number is None:
+            return Instant(self, moment, self.now, unit)
+        number = in_unit(self.now + self.drift - EPOCH + moment.origin, unit)
         if self.precision.number is not None:
-            return self.precision.number(number) if unit == SECOND else number
-        if self.level < ABSOLUTE:
-            return Instant(self, self.now, unit)
-        return Timestamp(number) if unit == SECOND and self.has_stand_ins else number
+            return self.precision.number(number, stamp(self, moment, number, unit))
+        return stamp(self, moment, number, unit) if self.has_stand_ins else number
 
-    def read_for(self, frame: FrameType, unit: int = SECOND) -> Any:
-        """Return the time to the code in this frame."""
+    def read_for(
+        self, frame: FrameType, unit: int = SECOND, is_wall: bool = False, as_date: bool = False
+    ) -> Any:
+        """Return the time to the code in this frame. For a date, it is a plain number."""
         module = module_of(frame)
         if module.startswith("logging."):  # a record's time influences nothing
             return in_unit(EPOCH, unit)
-        if not module.startswith(LIBRARY):
-            self.expose()
-            if self.tick is None and not self.is_reading_exact() and not self.is_dormant(frame):
-                self.note_reading(frame)
-        return self.read(unit)
+        if module.startswith(LIBRARY) and not as_date:
+            return self.read(unit, is_wall)
+        is_exact = self.is_on_time or self.is_dormant(frame)
+        reading = self.read(unit, is_wall, is_exact)
+        self.hand_out(is_wall)
+        if as_date or not self.has_stand_ins:  # what becomes of it cannot be seen
+            if is_wall:
+                self.uses.assume_wall_clock()
+            if not is_exact:
+                self.uses.converted(frame)
+            return bare(revealed(reading))
+        if self.level >= ABSOLUTE and not is_exact:
+            self.uses.look_for_stamp(bare(reading) * unit / SECOND, frame)
+        return reading
 
-    def note_reading(self, frame: FrameType) -> None:
-        """Record a reading that may notice the lack of a `tick`."""
-        if not self.step:
-            self.early_reading = self.early_reading or place_of(frame)
-        # Servers and clients of HTTP read the clock for each request. A `tick` would undo what
-        # `dormant_timers` gains, so a bounded model could never be without the warning.
-        elif self.precision.has_bounds and not self.is_timed and (library := library_of(frame)):
-            text = f"{library} in {{}} reads the clock, and sees no time pass between timers"
+    def hand_out(self, is_wall: bool) -> None:
+        """Note that code outside asyncio gets a reading."""
+        self.expose()
+        if self.level < ABSOLUTE:
+            kinds = self.precision.kinds_read.setdefault(self.name, set())
+            kinds.add(is_wall)
+            if len(kinds) == 2:  # one variable may then hold either
+                self.need("kinds", 1)
+        elif self.drifting_steps < MAX_DRIFTING_STEPS:
+            self.drift += MICROSECOND
+            self.has_drifted = True
+        else:
+            text = f"after {MAX_DRIFTING_STEPS} steps without a timer, the clock of {{}} stands still"
             self.precision.assume(self.name, text)
-        elif self.name not in self.precision.readings:
-            self.precision.readings[self.name] = place_of(frame)
 
-    def is_reading_exact(self) -> bool:
-        """Return whether a `tick` would add nothing to a reading, as far as the state can tell."""
-        return self.is_on_time and self.bounds != NO_BOUNDS and not self.is_timed
+    def rank_readings(self, node: Node, effects: Effects) -> None:
+        """Number the readings that the state still has, in the order in which they were made."""
+        self.found = found = set()
+        try:
+            effects.unguarded(lambda: freeze(node, effects.references, lenient=True))
+        finally:
+            self.found = None
+        for rank, moment in enumerate(sorted(found, key=lambda moment: moment.number)):
+            moment.rank = rank
 
     def is_dormant(self, frame: FrameType) -> bool:
         names = self.bounds.dormant_timers
@@ -196,21 +216,6 @@ class Clock:
             self.precision.exposed.add(self.name)
             watch(self)
 
-    def warn_of_reading(self) -> None:
-        """Warn if the clock is read, and may jump. A timer in every second serves as a tick."""
-        timers = *self.pending, *self.late
-        if self.is_timed or all(timer.deadline - self.now > SECOND for timer in timers):
-            self.precision.resting.add(self.name)
-        if self.name in self.precision.readings and self.name in self.precision.resting:
-            start = f"{self.name} reads the clock at {self.precision.readings[self.name]}, but"
-            self.precision.warnings["reading"] = (
-                f"{start} it moves in whole ticks of the model; set tick to the precision that"
-                " matters to the program"
-                if self.is_timed
-                else f"{start} it moves only when a timer fires; set tick to let time pass between"
-                " timers"
-            )
-
     # ---- remembering more ------------------------------------------------------------------------
 
     def limit(self, setting: ClockSetting) -> int:
@@ -224,6 +229,9 @@ class Clock:
             # Doubling keeps the number of restarts logarithmic.
             memory = max(self.memory + math.ceil(round(more, 3)), 2 * self.memory, 1)
             self.need("memory", memory)
+
+    def need_order(self) -> None:
+        self.need("order", 1)
 
     def need_reach(self) -> None:
         self.need("reach", 1)
@@ -271,13 +279,10 @@ class Clock:
             return
         functions = running_functions(sys._getframe(1))
         self.precision.timer_functions.setdefault(self.name, set()).update(functions)
-        if type(when) is Instant and when.clock is self and when.unit == SECOND:
-            deadline: float = when.exact()
-        elif (seconds := revealed(when)) * SECOND < LATEST:
-            deadline = max(nanoseconds(seconds), self.now + MICROSECOND)
-        else:
-            deadline = math.inf
-        if deadline == math.inf or deadline - self.now > self.horizon:
+        deadline = self.deadline_of(when)
+        if YEAR < deadline - self.now < math.inf and self.horizon > YEAR:
+            self.precision.assume(self.name, "a timer of {} that is over a year away never fires")
+        if deadline - self.now > min(self.horizon, YEAR):
             self.distant.append(handle)
         else:
             self.pending.append(
@@ -292,6 +297,19 @@ class Clock:
                 )
             )
 
+    def deadline_of(self, when: Any) -> float:
+        """Return the value of `now` at which a timer is due. `when` is on the monotonic clock."""
+        if type(when) is Instant and when.clock is self and when.unit == SECOND:
+            return when.exact() if not when.moment.is_wall else when.value + EPOCH - UPTIME
+        if not (seconds := bare(revealed(when))) * SECOND < LATEST:
+            return math.inf
+        wait = nanoseconds(seconds) - UPTIME + EPOCH - self.now - self.drift
+        # A wait that is computed from readings has some of their drift, which no tick would divide.
+        rounded = round(wait / MILLISECOND) * MILLISECOND
+        if rounded > 0 and abs(wait - rounded) <= self.drift:
+            wait = rounded
+        return self.now + max(wait, MICROSECOND)
+
     def next_timer(self) -> Timer | None:
         return min(self.pending, key=lambda timer: timer.deadline, default=None)
 
@@ -305,6 +323,7 @@ class Clock:
         self.late = []
         self.dormant = []
         self.is_on_time = not self.step  # a restart may come at any time
+        self.delays += 1
 
     # ---- bounds ----------------------------------------------------------------------------------
 
@@ -380,6 +399,7 @@ class Clock:
         if self.now + duration > self.end or self.has_stopped():
             return
         self.now += duration
+        self.drifting_steps = 0
         if self.dormant and self.overtaken is None:
             self.overtaken = next((t for t in self.dormant if t.deadline <= self.now), None)
         may_go_on = self.step > LONG or (not self.pending and not self.may_stop)
@@ -397,6 +417,9 @@ class Clock:
             self.is_on_time = all(t.is_on_time for t in self.pending if t.deadline <= self.now)
             self.due += [timer.handle for timer in self.pending if timer.deadline <= self.now]
             self.pending = [timer for timer in self.pending if timer.deadline > self.now]
+            if self.drift:  # no reading may show that a timer whose wait was rounded is early
+                latest = max(nanoseconds(bare(handle.when())) for handle in self.due)
+                self.drift = max(self.drift, latest - UPTIME + EPOCH - self.now)
 
     def pass_tick(self, microseconds: int) -> None:
         """Handle a tick of a timed model."""
@@ -447,8 +470,10 @@ class Clock:
                 Node.set_timer(node, name)
         self.set_clock_timer(node, effects)
         self.awaited = None
-        if self.tick is None and resume != PAUSED and "reading" not in self.precision.warnings:
-            self.warn_of_reading()
+        self.drifting_steps += self.has_drifted
+        self.has_drifted = False
+        if self.tells_order:
+            self.rank_readings(node, effects)
         if self.tick is None and not self.is_timed and "order" not in self.precision.warnings:
             self.warn_of_order()
 
@@ -475,19 +500,3 @@ class Clock:
                         " explore both orders"
                     )
                     return
-
-
-def place_of(frame: FrameType) -> str:
-    """Return the innermost file and line outside asyncio, anyio and the checker."""
-    outer: FrameType | None = frame
-    # Beyond the callback that the loop is running, the stack is that of the checker's caller.
-    while outer is not None and outer.f_code.co_qualname != "Handle._run":
-        module = module_of(outer)
-        if (
-            not module.startswith((*CHECKER, "anyio."))
-            and module.partition(".")[0] not in STANDARD_PACKAGES
-            and outer.f_code.co_filename != "<string>"  # as the `__init__` of a dataclass
-        ):
-            return f"{basename(outer.f_code.co_filename)}:{outer.f_lineno}"
-        outer = outer.f_back
-    return "a task of asyncio"

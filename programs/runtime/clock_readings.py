@@ -10,6 +10,10 @@ A reading is not a `float`, because C code reads the value of a subclass without
 `struct.pack`, `"%f" % t` and `json.dumps` would go unnoticed. On any other object it has to call
 `__float__` or `__index__`, or ask for its `__class__`, or else reject it, which `detection.py`
 notices. Once the absolute time is compared, the clock returns floats.
+
+Real clocks never stand still, so `now - sent > 5` is true after `sleep(5)`. Adding that instant to
+the time would make every round of a loop a new state. So it only breaks ties: of two equal numbers,
+the one from the later reading is the greater.
 """
 
 from __future__ import annotations
@@ -18,20 +22,21 @@ import math
 import operator
 import sys
 from collections.abc import Callable
-from types import FrameType
-from typing import Any, Protocol
+from typing import Any, NamedTuple, Protocol
 
 from roamcheck.nodes.class_node import CURRENT
 from roamcheck.nodes.runtime import runtime_of
 
+from .clock_uses import CHECKER, LIBRARY, Uses, caller, module_of
+
 SECOND = 1_000_000_000  # times are whole nanoseconds
 MICROSECOND = 1_000
 EPOCH = 1_704_110_400 * SECOND  # noon on 1 January 2024, UTC
-# Every reading lies between these, so a comparison with a number outside them reveals nothing.
-EARLIEST = EPOCH // 2
+UPTIME = 100_000_000 * SECOND  # what the monotonic clock shows then
+YEAR = 366 * 24 * 3600 * SECOND
+# Every reading lies between half its clock's origin and this, so a comparison with a number outside
+# them reveals nothing.
 LATEST = EPOCH * 1_000
-CHECKER = tuple(f"roamcheck.{name}." for name in ("nodes", "programs", "model", "checker", "app"))
-LIBRARY = (*CHECKER, "asyncio.", "contextlib.")
 # These modules do the same with a reading as with a float, or nothing that matters.
 INDIFFERENT = (*LIBRARY, "abc.", "copy.", "logging.", "importlib.", "_frozen_importlib")
 GLOBALS = globals()
@@ -47,9 +52,13 @@ class Source(Protocol):
     reach: float  # readings that lie further ahead are not compared
 
     latest: int  # of all instants so far
+    uses: Uses
+    tells_kinds: bool  # whether states say which readings are of the wall clock
+    found: set[Moment] | None  # while the readings in a state are being collected
 
     def phase(self) -> int | None: ...
     def need_memory(self, more: float) -> None: ...
+    def need_order(self) -> None: ...
     def need_reach(self) -> None: ...
     def need_phase(self) -> None: ...
     def need_absolute(self) -> None: ...
@@ -70,17 +79,65 @@ def is_number(value: object) -> bool:
     return issubclass(type(value), int | float)  # `isinstance` would ask for `__class__`
 
 
-def module_of(frame: FrameType) -> str:
-    return f"{frame.f_globals.get('__name__')}."
+def sign(number: float) -> int:
+    return (number > 0) - (number < 0)
 
 
-def caller() -> FrameType:
-    """Return the frame that is using a reading or the clock."""
-    frame = sys._getframe(1)
-    helpers = (f"{__name__}.", "abc.", "roamcheck.programs.runtime.clock.")
-    while frame.f_back is not None and module_of(frame) in helpers:
-        frame = frame.f_back
-    return frame
+class Slack(NamedTuple):
+    """How a number that is computed from readings may differ from the real one."""
+
+    lean: int  # on which side the real one lies, by an instant
+    direction: int  # in which it would move if time passed between timers; 0 if it is exact
+    start: float  # what it would be if no time had passed at all
+
+    def may_cross(self, limit: float) -> bool:
+        return math.isfinite(limit) and (limit - self.start) * self.direction > 1e-9
+
+    def scaled(self, factor: float) -> Slack:
+        turn = sign(factor)
+        return Slack(self.lean * turn, self.direction * turn, self.start * factor if turn else 0)
+
+    def shifted(self, amount: float) -> Slack:
+        return self._replace(start=self.start + amount)
+
+
+UNKNOWN = Slack(0, 1, -math.inf)  # it may cross any limit
+EXACT = Slack(0, 0, 0)
+
+
+def decide(clock: Source, value: float, slack: Slack, limit: float, comparison: Comparison) -> bool:
+    """Compare a number that is computed from readings with a plain one."""
+    outcome = comparison(slack.lean, 0) if value == limit else comparison(value, limit)
+    clock.uses.compared(outcome, slack.may_cross(limit))
+    return outcome
+
+
+class Moment:
+    """One call of a clock. All that is computed from its result by adding numbers shares it."""
+
+    __slots__ = ("era", "is_wall", "number", "rank", "step", "time")
+
+    def __init__(self, clock: Source, number: int, era: object, is_wall: bool) -> None:
+        self.time = clock.now
+        self.step = clock.step
+        self.number = number  # in the order of the calls
+        self.era = era  # only timers lie between the calls of one era; None for that of the start
+        self.is_wall = is_wall
+        self.rank = 0  # among those in the state, once their order has mattered
+
+    @property
+    def origin(self) -> int:
+        return EPOCH if self.is_wall else UPTIME
+
+
+def gap(clock: Source, one: Moment, other: Moment, difference: float, unit: int) -> Slack:
+    """Return the slack of a difference between two readings."""
+    if one.is_wall and other.is_wall and one is not other:
+        clock.uses.assume_wall_clock()
+    direction = sign(one.number - other.number)
+    if one.era == other.era:
+        return Slack(direction, 0, 0)
+    return Slack(direction, direction, difference - in_unit(one.time - other.time, unit))
 
 
 def note_use_of_class() -> None:
@@ -215,10 +272,13 @@ class Instant(ClockReading):
     One that was computed from a forgotten reading is only known to lie before `bound`.
     """
 
-    __slots__ = ("bound", "is_distant", "step", "unit", "value")
+    __slots__ = ("bound", "is_distant", "moment", "step", "unit", "value")
 
-    def __init__(self, clock: Source, value: int, unit: int, bound: int | None = None) -> None:
+    def __init__(
+        self, clock: Source, moment: Moment, value: int, unit: int, bound: int | None = None
+    ) -> None:
         self.clock = clock
+        self.moment = moment
         self.value = value
         self.unit = unit
         self.bound = bound
@@ -235,6 +295,11 @@ class Instant(ClockReading):
         distance = in_unit((self.value if bound is None else bound) - clock.now, self.unit)
         text = f"{'' if bound is None else 'before '}now{f' {distance:+}' if distance else ''}"
         text += "" if self.unit == SECOND else " (ns)"
+        text += " (wall clock)" if self.moment.is_wall and clock.tells_kinds else ""
+        if bound is None and clock.found is not None:
+            clock.found.add(self.moment)
+        if bound is None and self.moment.rank:
+            text += f" (reading {self.moment.rank})"
         # A property is memoized by the attributes that it reads, without the clock.
         return (text,) if clock.phase() is None else (text, clock.phase())
 
@@ -259,7 +324,7 @@ class Instant(ClockReading):
         return self.value
 
     def number(self) -> Any:
-        return in_unit(self.value, self.unit)
+        return in_unit(self.value - EPOCH + self.moment.origin, self.unit)
 
     def revealed(self) -> Any:
         self.clock.need_absolute()
@@ -270,15 +335,37 @@ class Instant(ClockReading):
 
     def compare(self, other: Any, comparison: Comparison) -> Any:
         if self.is_like(other):
-            if other is not self:
-                self.order_against(other)
-            return comparison(self.value, other.value)
+            return self.compare_instant(other, comparison)
         if not is_number(other):
             is_reading = issubclass(type(other), ClockReading)
             return comparison(self.revealed(), other.revealed()) if is_reading else NotImplemented
         # Programs begin with `last = 0` or `deadline = inf`.
-        is_near = EARLIEST <= other * self.unit <= LATEST
+        other = bare(other)
+        is_near = self.moment.origin / 2 <= other * self.unit <= LATEST
         return comparison(self.revealed() if is_near else self.number(), other)
+
+    def compare_instant(self, other: Instant, comparison: Comparison) -> bool:
+        if self.moment.is_wall != other.moment.is_wall and not (self.is_distant or other.is_distant):
+            return comparison(self.number(), other.number())  # decades lie between them
+        if other is not self:
+            self.order_against(other)
+        difference = self.minus(other)
+        if module_of(caller()).startswith(CHECKER):  # timers with one deadline keep their order
+            return comparison(difference, 0)
+        if not difference:
+            self.order_calls(other)
+        slack = gap(self.clock, self.moment, other.moment, difference, self.unit)
+        return decide(self.clock, difference, slack, 0, comparison)
+
+    def minus(self, other: Instant) -> Any:
+        origins = self.moment.origin - other.moment.origin
+        return in_unit(self.value - other.value + origins, self.unit)
+
+    def order_calls(self, other: Instant) -> None:
+        """Have states record which of the two was read first, unless one was read in this step."""
+        steps = self.moment.step, other.moment.step
+        if self.moment is not other.moment and self.clock.step not in steps:
+            self.clock.need_order()
 
     def order_against(self, other: Instant) -> None:
         """Have states record enough to tell which of the two is earlier."""
@@ -295,18 +382,19 @@ class Instant(ClockReading):
             amount = amount.revealed()
         if not is_number(amount):
             return self.revealed() + revealed(amount)
+        amount = bare(amount)
         if not abs(amount) * self.unit < LATEST**2:  # infinity, or a number that absorbs any time
             return self.number() + amount
         offset = nanoseconds(amount, self.unit)
-        if offset < 0:  # so that nothing forgotten can drift below EARLIEST
+        if offset < 0:  # so that nothing forgotten can drift below half the origin
             self.exact()
         bound = self.used()
         distance = (self.value if bound is None else bound) + offset - self.clock.now
-        if not EARLIEST < EPOCH + distance < LATEST / 2:
+        if not -self.moment.origin / 2 < distance < LATEST / 2:
             return self.revealed() + amount
         self.clock.need_resolution(offset)
         bound = None if bound is None else bound + offset
-        return Instant(self.clock, self.value + offset, self.unit, bound)
+        return Instant(self.clock, self.moment, self.value + offset, self.unit, bound)
 
     __radd__ = __add__
 
@@ -315,26 +403,27 @@ class Instant(ClockReading):
             return self + -other
         if not self.is_like(other):
             return self.revealed() - revealed(other)
-        difference = in_unit(self.value - other.value, self.unit)
+        difference = self.minus(other)
         own, others = self.used(), other.used()
-        if other is self or (own is None and others is None):
+        if other is self:
             return difference
-        if own is None:
-            assert others is not None
-            least = in_unit(self.value - others, self.unit)
-            return Elapsed(self.clock, difference, least, self.unit)
-        if others is None:
+        if own is not None and others is None:
             return -(other - self)
+        slack = gap(self.clock, self.moment, other.moment, difference, self.unit)
+        if own is None and others is not None:
+            least = in_unit(self.value - others + self.moment.origin - other.moment.origin, self.unit)
+            return Elapsed(self.clock, difference, least, self.unit, slack)
         self.exact()
         other.exact()
-        return difference
+        self.order_calls(other)
+        return duration(self.clock, difference, slack)
 
     def __ceil__(self) -> Any:
         """Round up, as libraries do so that their timers fire together."""
         if self.unit != SECOND:
             return self
         self.clock.need_phase()
-        return Instant(self.clock, -(-self.exact() // SECOND) * SECOND, SECOND)
+        return Instant(self.clock, self.moment, -(-self.exact() // SECOND) * SECOND, SECOND)
 
 
 class Elapsed(ClockReading):
@@ -344,9 +433,10 @@ class Elapsed(ClockReading):
     would move the bound by 1. So a test against a limit needs no more memory than that limit.
     """
 
-    __slots__ = ("bound", "rate", "value")
+    __slots__ = ("bound", "rate", "slack", "value")
 
-    def __init__(self, clock: Source, value: float, bound: float, rate: float) -> None:
+    def __init__(self, clock: Source, value: float, bound: float, rate: float, slack: Slack) -> None:
+        self.slack = slack
         self.clock = clock
         self.value = value
         self.bound = bound
@@ -366,27 +456,34 @@ class Elapsed(ClockReading):
         if not is_number(other):
             is_reading = issubclass(type(other), ClockReading)
             return comparison(self.revealed(), other.revealed()) if is_reading else NotImplemented
+        other = bare(other)
         if math.isfinite(other) and (missing := (other - self.bound) * self.rate) > 0:
             self.clock.need_memory(missing)
             self.clock.need_resolution(missing)
-        return comparison(self.value, other)
+        return decide(self.clock, self.value, self.slack, other, comparison)
 
     def __add__(self, other: Any) -> Any:
         if type(other) is Instant:
             return other + self
         if not is_number(other) or not math.isfinite(other):
             return self.revealed() + revealed(other)
-        return Elapsed(self.clock, self.value + other, self.bound + other, self.rate)
+        other = bare(other)
+        slack = self.slack.shifted(other)
+        return Elapsed(self.clock, self.value + other, self.bound + other, self.rate, slack)
 
     def __mul__(self, other: Any) -> Any:
         if not is_number(other) or not other or not math.isfinite(other):
             return self.revealed() * revealed(other)
-        return Elapsed(self.clock, self.value * other, self.bound * other, self.rate / other)
+        other = bare(other)
+        slack = self.slack.scaled(other)
+        return Elapsed(self.clock, self.value * other, self.bound * other, self.rate / other, slack)
 
     def __truediv__(self, other: Any) -> Any:
         if not is_number(other) or not other or not math.isfinite(other):
             return self.revealed() / revealed(other)
-        return Elapsed(self.clock, self.value / other, self.bound / other, self.rate * other)
+        other = bare(other)
+        slack = self.slack.scaled(1 / other)
+        return Elapsed(self.clock, self.value / other, self.bound / other, self.rate * other, slack)
 
     def __neg__(self) -> Any:
         return self * -1
@@ -404,35 +501,260 @@ class Elapsed(ClockReading):
     __rmul__ = __mul__
 
 
-class Timestamp(float, metaclass=StandIn):
+class Followed(metaclass=StandIn):
+    """A real `float` or `int` whose value is in the state, and which reports how it is used."""
+
+    _clock: Source
+    _slack: Slack
+
+    def _compare(self, other: Any, comparison: Comparison) -> bool:
+        raise NotImplementedError
+
+    def _is_inexact(self) -> bool:
+        return bool(self._slack.direction)
+
+    def _number(self) -> Any:
+        """Return the plain number, moved by an instant to the side on which the real one lies."""
+        value = bare(self)
+        return value + self._slack.lean * (1 if type(value) is int else 1e-9)
+
+    def _converted(self) -> Any:
+        if self._is_inexact():
+            self._clock.uses.converted(caller())
+        return self._number()
+
+    def _apply(self, function: Callable[..., Any], *operands: Any) -> Any:
+        """Return the result of an operation that is not linear, which has `self` as an operand."""
+        followed = [each for each in operands if issubclass(type(each), Followed)]
+        result = function(*(each._number() if is_followed(each) else each for each in operands))
+        if not any(each._is_inexact() for each in followed):
+            return result
+        if is_number(result):
+            return duration(self._clock, result, UNKNOWN)
+        self._converted()
+        return result
+
+    @property  # type: ignore[misc]
+    def __class__(self) -> type:
+        return type(self) if module_of(caller()).startswith(CHECKER) else type(bare(self))
+
+    def __hash__(self) -> int:
+        return hash(bare(self))
+
+    def __bool__(self) -> bool:
+        return self._compare(0, operator.ne)
+
+    def __int__(self) -> int:
+        return int(self._converted())
+
+    def __float__(self) -> float:
+        self._converted()
+        return float(bare(self))
+
+    def __reduce_ex__(self, protocol: object) -> tuple[Any, ...]:
+        note_use_of_class()  # a float is pickled in another way
+        return type(bare(self)), (self._converted(),)
+
+    def __copy__(self) -> Followed:
+        return self
+
+    def __deepcopy__(self, memo: dict[Any, Any]) -> Any:
+        return self._converted() if PLAIN_COPY in memo else self
+
+
+PLAIN_COPY = "plain"  # in the memo of a deep copy that is to have plain numbers
+
+
+def is_followed(value: object) -> bool:
+    return issubclass(type(value), Followed)
+
+
+def bare(value: Any) -> Any:
+    """Return a number without what follows it."""
+    if not is_followed(value):
+        return value
+    return float.__float__(value) if issubclass(type(value), float) else int.__int__(value)
+
+
+def add_followed_operators() -> None:
+    def add(name: str, method: Callable[..., Any]) -> None:
+        def checked(self: Any, other: Any) -> Any:
+            return method(self, other) if is_number(other) else NotImplemented
+
+        setattr(Followed, f"__{name}__", checked)
+
+    def add_binary(name: str, function: Callable[[Any, Any], Any]) -> None:
+        add(name, lambda self, other: self._apply(function, self, other))
+        add(f"r{name}", lambda self, other: self._apply(function, other, self))
+
+    def add_comparison(name: str, comparison: Comparison) -> None:
+        add(name, lambda self, other: self._compare(other, comparison))
+
+    def add_rounding(function: Callable[..., Any]) -> None:
+        name = f"__{function.__name__}__"
+        setattr(Followed, name, lambda self, *digits: self._apply(function, self, *digits))
+
+    for name in ("mul", "truediv", "floordiv", "mod", "pow"):
+        add_binary(name, getattr(operator, name))
+    add_binary("divmod", divmod)
+    for name in ("lt", "le", "eq", "ne", "ge", "gt"):
+        add_comparison(name, getattr(operator, name))
+    for rounding in (round, math.trunc, math.floor, math.ceil):
+        add_rounding(rounding)
+
+
+add_followed_operators()
+
+
+class Duration(Followed):
+    """A function of the time between two readings, such as `now - sent`."""
+
+    def _compared(self) -> tuple[object, ...]:
+        return bare(self), self._slack.lean
+
+    def _compare(self, other: Any, comparison: Comparison) -> bool:
+        if issubclass(type(other), Duration):
+            difference = bare(self) - bare(other)
+            return decide(self._clock, difference, self._sum(other, -1), 0, comparison)
+        return decide(self._clock, bare(self), self._slack, bare(other), comparison)
+
+    def _sum(self, other: Any, factor: int) -> Slack:
+        """Return the slack of `self + factor * other`."""
+        own = self._slack
+        if not issubclass(type(other), Duration):
+            return own.shifted(factor * other)
+        others = other._slack.scaled(factor)
+        lean = sign(own.lean + others.lean)
+        if not others.direction:
+            return own.shifted(factor * bare(other))._replace(lean=lean)
+        return UNKNOWN._replace(lean=lean)
+
+    def __add__(self, other: Any) -> Any:
+        if not is_number(other) or issubclass(type(other), Stamp):
+            return NotImplemented
+        return duration(self._clock, bare(self) + bare(other), self._sum(other, 1))
+
+    def __mul__(self, other: Any) -> Any:
+        if not is_number(other) or is_followed(other):
+            return super().__mul__(other)  # type: ignore[misc]
+        return duration(self._clock, bare(self) * other, self._slack.scaled(other))
+
+    def __truediv__(self, other: Any) -> Any:
+        if not is_number(other) or is_followed(other):
+            return super().__truediv__(other)  # type: ignore[misc]
+        return duration(self._clock, bare(self) / other, self._slack.scaled(1 / other))
+
+    def __neg__(self) -> Any:
+        return self * -1
+
+    def __sub__(self, other: Any) -> Any:
+        return self + -other if is_number(other) else NotImplemented
+
+    def __rsub__(self, other: Any) -> Any:
+        return -self + other
+
+    def __abs__(self) -> Any:
+        return self if self._number() >= 0 else -self
+
+    def __format__(self, specification: str) -> str:
+        text = format(bare(self), specification)
+        if self._is_inexact():
+            self._clock.uses.look_for_duration(text.strip())
+        return text
+
+    __radd__ = __add__
+    __rmul__ = __mul__
+
+
+class FloatDuration(Duration, float):
+    pass
+
+
+class IntDuration(Duration, int):
+    pass
+
+
+def duration(clock: Source, value: float, slack: Slack) -> Any:
+    if not (slack.lean or slack.direction) or not math.isfinite(value):
+        return value
+    result = IntDuration(value) if type(value) is int else FloatDuration(value)
+    result._clock = clock
+    result._slack = slack
+    if slack.direction:
+        clock.uses.look_for_duration(repr(value))
+    return result
+
+
+class Stamp(Followed):
     """An absolute reading. Sums and differences are rounded like those of an `Instant`.
 
     Otherwise 0.1 s after `start`, `now - start >= 0.1` could be false, which no real clock allows.
     """
 
-    __slots__ = ()
-    digits = 6
+    _slack = EXACT
+    _moment: Moment
+    _unit: int
 
-    @property  # type: ignore[misc]
-    def __class__(self) -> type:
-        return type(self) if module_of(caller()).startswith(CHECKER) else float
+    def _compared(self) -> tuple[object, ...]:
+        return (bare(self),)
 
-    def __reduce_ex__(self, protocol: object) -> tuple[Any, ...]:
-        note_use_of_class()  # a float is pickled in another way
-        return type(self), (float(self),)
+    def _is_inexact(self) -> bool:
+        return self._moment.era is not None
+
+    def _number(self) -> Any:
+        if self._moment.is_wall and not module_of(caller()).startswith(CHECKER):
+            self._clock.uses.assume_wall_clock()  # the result may be compared unnoticed
+        return bare(self)
+
+    def _minus(self, other: Any) -> tuple[Any, Slack]:
+        difference = round(bare(self) - bare(other), 6)
+        if type(other) is type(self):
+            return difference, gap(self._clock, self._moment, other._moment, difference, self._unit)
+        if not abs(difference) * self._unit < UPTIME / 2:  # as with `last = 0`
+            return difference, EXACT
+        self._number()  # the other is a reading too, from a message or a file
+        return difference, UNKNOWN if self._is_inexact() else EXACT
+
+    def _compare(self, other: Any, comparison: Comparison) -> bool:
+        if module_of(caller()).startswith(CHECKER):
+            return comparison(bare(self), bare(other))
+        return decide(self._clock, *self._minus(other), 0, comparison)
 
     def __add__(self, other: Any) -> Any:
         if not is_number(other):
             return NotImplemented
-        return type(self)(round(float(self) + other, self.digits))
+        return stamp(self._clock, self._moment, round(bare(self) + bare(other), 6), self._unit)
 
     def __sub__(self, other: Any) -> Any:
         if not is_number(other):
             return NotImplemented
-        difference = round(float(self) - float(other), self.digits)
-        return type(self)(difference) if difference * SECOND > EARLIEST else difference
+        if type(other) is not type(self) and bare(other) * self._unit < UPTIME / 2:
+            return self + -bare(other)
+        return duration(self._clock, *self._minus(other))
 
     def __rsub__(self, other: Any) -> Any:
-        return round(other - float(self), self.digits) if is_number(other) else NotImplemented
+        if not is_number(other):
+            return NotImplemented
+        difference, slack = self._minus(other)
+        return duration(self._clock, -difference, slack.scaled(-1))
+
+    def __neg__(self) -> Any:
+        return self._apply(operator.neg, self)
 
     __radd__ = __add__
+
+
+class Timestamp(Stamp, float):
+    pass
+
+
+class IntTimestamp(Stamp, int):
+    pass
+
+
+def stamp(clock: Source, moment: Moment, value: float, unit: int) -> Any:
+    result = IntTimestamp(value) if type(value) is int else Timestamp(value)
+    result._clock = clock
+    result._moment = moment
+    result._unit = unit
+    return result

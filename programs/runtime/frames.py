@@ -100,12 +100,6 @@ def running_frames(innermost: FrameType | None) -> list[FrameType]:
     return frames[::-1]
 
 
-def library_of(frame: FrameType) -> str | None:
-    """Return the package of the innermost code of a running program, unless that is the user's."""
-    innermost = next(filter(is_program_code, reversed(running_frames(frame))), None)
-    return None if innermost is None or is_users(innermost) else top_level(module_of(innermost))
-
-
 def function_name(frame: FrameType) -> str:
     return f"{module_of(frame)}.{frame.f_code.co_qualname}".replace(".<locals>", "")
 

@@ -20,7 +20,7 @@ from roamcheck.nodes.objects.interpreter import WORD, read_bytes
 from roamcheck.nodes.runtime import Reader
 
 from .clock import Clock
-from .clock_readings import Elapsed, Instant
+from .clock_readings import Duration, Elapsed, Instant, Stamp
 
 # A default name has a counter of the whole process in it, and another may have an address.
 ARBITRARY_NAME = re.compile(r"^Task-\d+$|0x[0-9a-f]{8,}|\d{12,}")
@@ -138,6 +138,8 @@ READERS: dict[type, Reader] = {
     **dict.fromkeys(weakref.ProxyTypes, Reader(read_proxy)),
     GenericAlias: Reader(read_alias, is_value=True),
     Clock: Reader(Clock.compared, is_whole=True),
+    Duration: Reader(Duration._compared, is_whole=True, is_value=True),
+    Stamp: Reader(Stamp._compared, is_whole=True, is_value=True),
     Elapsed: Reader(Elapsed.compared, is_whole=True, is_value=True),
     Instant: Reader(Instant.compared, is_whole=True, is_value=True),
     **dict(helper_readers()),

@@ -587,6 +587,11 @@ class Kernel(selectors._BaseSelectorImpl):
         key: selectors.SelectorKey = super().register(fileobj, events, data)
         return key
 
+    def outgoing_data(self) -> Iterator[bytes]:
+        for send in self.outbox:
+            if isinstance(send, Send):
+                yield send.message.data
+
     def flush(self, effects: Effects) -> None:
         """End a step: send the outbox, and forget the orders that cannot matter."""
         if not self.has_reset_in_flight and any(s.awaits_reset for s in self.sockets.values()):

@@ -11,7 +11,8 @@ from typing import Any
 
 from roamcheck.nodes.class_node import CURRENT
 
-from .clock_readings import LIBRARY, SECOND, module_of, revealed
+from .clock_readings import SECOND, bare, revealed
+from .clock_uses import LIBRARY, module_of
 
 CLOCKS = ("time", "monotonic", "perf_counter")
 # These read the clock unless they are given a time, after so many other arguments.
@@ -19,22 +20,23 @@ CONVERSIONS = {"localtime": 0, "gmtime": 0, "ctime": 0, "asctime": 0, "strftime"
 STUB_PACKAGES = ("roamcheck.nodes.", "roamcheck.programs.")
 
 
-def read(program: Any, unit: int = SECOND) -> Any:
+def read(program: Any, unit: int = SECOND, is_wall: bool = True, as_date: bool = False) -> Any:
     frame: FrameType = sys._getframe(1)
     while module_of(frame).startswith(STUB_PACKAGES) and frame.f_back is not None:
         frame = frame.f_back
-    return program._loop.clock.read_for(frame, unit)
+    return program._loop.clock.read_for(frame, unit, is_wall, as_date)
 
 
-def read_nanoseconds(program: Any) -> Any:
-    return read(program, unit=1)
+def reader(name: str, unit: int) -> Callable[[Any], Any]:
+    # On Linux, `perf_counter` is the monotonic clock.
+    return lambda program: read(program, unit, is_wall=name == "time")
 
 
 def deadline(program: Any, timer: Any) -> Any:
     """Replace the methods through which asyncio hands out a reading of its own."""
     caller = sys._getframe(2)  # beyond the stub's dispatcher
     if not module_of(caller).startswith(LIBRARY):
-        program._loop.clock.expose()
+        program._loop.clock.hand_out(is_wall=False)
     return timer._when
 
 
@@ -46,18 +48,18 @@ def conversion(name: str) -> Callable[..., Any]:
     def convert(program: Any, *arguments: Any) -> Any:
         given = arguments[position:]
         if not given or (len(given) == 1 and given[0] is None):
-            seconds = revealed(read(program))
+            seconds = read(program, as_date=True)
             given = (localtime(seconds) if name in ("asctime", "strftime") else seconds,)
         # The guards cannot count the arguments of this call.
         effects: Any = CURRENT.get()
-        return effects.unguarded(original, *arguments[:position], *map(revealed, given))
+        return effects.unguarded(original, *arguments[:position], *map(bare, map(revealed, given)))
 
     return convert
 
 
 TIME_STUBS: dict[str, Callable[..., Any]] = {
-    **{f"time.{name}": read for name in CLOCKS},
-    **{f"time.{name}_ns": read_nanoseconds for name in CLOCKS},
+    **{f"time.{name}": reader(name, SECOND) for name in CLOCKS},
+    **{f"time.{name}_ns": reader(name, 1) for name in CLOCKS},
     **{f"time.{name}": conversion(name) for name in CONVERSIONS},
     "asyncio.TimerHandle.when": deadline,
     "asyncio.Timeout.when": deadline,
@@ -84,7 +86,7 @@ def date_method(owner: type, function: Callable[..., Any]) -> tuple[type, str, A
         program = getattr(CURRENT.get(), "node", None)
         if program is None:  # in another thread
             return original.__get__(None, kind)(*arguments, **options)
-        return function(kind, revealed(read(program)), *arguments, **options)
+        return function(kind, read(program, as_date=True), *arguments, **options)
 
     return owner, function.__name__, original, classmethod(method)
 

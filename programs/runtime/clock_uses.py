@@ -1,0 +1,132 @@
+"""Find the uses of a clock that could notice that no time passes between timers.
+
+Most readings are only logged, stored, or turned into the deadline of a timer, and a `tick` would
+cost states for nothing. So the warning is given for three uses only: a comparison whose outcome
+could be another and never is, sent data, and a conversion beyond which a reading cannot be followed.
+"""
+
+from __future__ import annotations
+
+import re
+import struct
+import sys
+import time
+from collections.abc import Iterable
+from os.path import basename
+from types import FrameType
+
+from roamcheck.nodes.analysis.origins import GENERAL_PACKAGES
+from roamcheck.nodes.timing import Precision
+
+CHECKER = tuple(f"roamcheck.{name}." for name in ("nodes", "programs", "model", "checker", "app"))
+LIBRARY = (*CHECKER, "asyncio.", "contextlib.")
+# These only compare a deadline to decide whether it needs a timer, or only show a reading.
+HARMLESS = (*CHECKER, "asyncio.tasks.", "asyncio.timeouts.", "anyio._", "logging.")
+STANDARD_PACKAGES = sys.stdlib_module_names | GENERAL_PACKAGES
+NEVER_SET_BACK = "the wall clock of {} is never set back"
+
+
+def module_of(frame: FrameType) -> str:
+    return f"{frame.f_globals.get('__name__')}."
+
+
+def caller() -> FrameType:
+    """Return the frame that is using a reading or the clock."""
+    frame = sys._getframe(1)
+    helpers = ("abc.", "roamcheck.programs.runtime.clock")
+    while frame.f_back is not None and module_of(frame).startswith(helpers):
+        frame = frame.f_back
+    return frame
+
+
+def place_of(frame: FrameType) -> str:
+    """Return the innermost file and line outside asyncio, anyio and the checker."""
+    outer: FrameType | None = frame
+    # Beyond the callback that the loop is running, the stack is that of the checker's caller.
+    while outer is not None and outer.f_code.co_qualname != "Handle._run":
+        module = module_of(outer)
+        if (
+            not module.startswith((*CHECKER, "anyio."))
+            and module.partition(".")[0] not in STANDARD_PACKAGES
+            and outer.f_code.co_filename != "<string>"  # as the `__init__` of a dataclass
+        ):
+            return f"{basename(outer.f_code.co_filename)}:{outer.f_lineno}"
+        outer = outer.f_back
+    return "a task of asyncio"
+
+
+class Uses:
+    """What one node does with its readings. An *inexact* one would be later if time passed."""
+
+    def __init__(self, name: str, precision: Precision) -> None:
+        self.name = name
+        self.precision = precision
+        self.has_tick = False
+        # C code reads a float unnoticed, so sent data is searched for these, each with its place.
+        self.stamps: dict[bytes, str] = {}
+        self.durations: dict[str, str] = {}  # of this step only, since "0.0" is no rare text
+
+    def assume_wall_clock(self) -> None:
+        self.precision.assume(self.name, NEVER_SET_BACK)
+
+    def compared(self, outcome: bool, may_change: bool) -> None:
+        if self.has_tick or module_of(frame := caller()).startswith(HARMLESS):
+            return
+        key = self.name, frame.f_code.co_filename, frame.f_code.co_firstlineno, frame.f_lasti
+        outcomes = self.precision.comparisons.setdefault(key, set())
+        outcomes.add(outcome)
+        if len(outcomes) == 2:  # the search takes both branches without a tick
+            if self.precision.readings.pop(key, None):
+                self.update_warning()
+        elif may_change and key not in self.precision.readings:
+            self.record(key, f"at {place_of(frame)} to decide a branch")
+
+    def converted(self, frame: FrameType) -> None:
+        """Note that an inexact reading has become a value that cannot be followed."""
+        key = self.name, "converted"
+        is_new = not self.has_tick and key not in self.precision.readings
+        if is_new and not module_of(frame).startswith(HARMLESS):
+            self.record(key, f"at {place_of(frame)} as a date or a plain number")
+
+    def look_for_stamp(self, seconds: float, frame: FrameType) -> None:
+        if not self.has_tick:
+            digits = str(int(seconds))[:-2]  # also of milliseconds, and of a near deadline
+            time_of_day = time.strftime("%H:%M:%S", time.gmtime(seconds))
+            packed = struct.pack(">d", seconds)[:5]
+            forms = digits.encode(), time_of_day.encode(), packed, packed[::-1]
+            self.stamps |= dict.fromkeys(forms, place_of(frame))
+
+    def look_for_duration(self, text: str) -> None:
+        if not self.has_tick and not module_of(frame := caller()).startswith(HARMLESS):
+            self.durations.setdefault(text, place_of(frame))
+
+    def finish_step(self, sent: Iterable[bytes]) -> None:
+        key = self.name, "sent"
+        if (self.stamps or self.durations) and key not in self.precision.readings:
+            data = b"\n".join(sent)
+            places = [place for form, place in self.stamps.items() if form in data]
+            for text, place in self.durations.items():
+                if re.search(rb"(?<![\d.])%b0*(?![\d.])" % re.escape(text.encode()), data):
+                    places.append(place)
+            if places:
+                self.record(key, f"at {places[0]} for a message")
+        self.durations.clear()
+
+    def record(self, key: tuple[object, ...], use: str) -> None:
+        self.precision.readings[key] = f"{self.name} reads the clock {use}"
+        self.update_warning()
+
+    def update_warning(self) -> None:
+        use = next(iter(self.precision.readings.values()), None)
+        if use is None:
+            del self.precision.warnings["reading"]
+        elif self.precision.tick is None:
+            self.precision.warnings["reading"] = (
+                f"{use}, but it moves only when a timer fires; set tick to let time pass between"
+                " timers"
+            )
+        else:
+            self.precision.warnings["reading"] = (
+                f"{use}, but it moves in whole ticks of the model; set tick to the precision that"
+                " matters to the program"
+            )

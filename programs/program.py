@@ -7,8 +7,6 @@ it is idle, and turns what the program wrote and scheduled into sends and timers
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Mapping
-from contextlib import suppress
-from copy import deepcopy
 from functools import partial
 from inspect import iscoroutinefunction
 from typing import Any, ClassVar, TypeVar
@@ -24,7 +22,7 @@ from .entropy.serving import own_entropy
 from .gaps import note_first_answer
 from .plugin import ProgramRuntime
 from .runtime.clock import Clock
-from .runtime.clock_readings import PLAIN_COPY
+from .runtime.clock_readings import with_plain_numbers
 from .runtime.discarded import COPIES
 from .runtime.ending import warn_of_pending_tasks
 from .runtime.jobs import job_position, set_job_timers
@@ -129,19 +127,12 @@ class Program(Node):
                 effects.refuse(f"self.{name} has a name that Program uses; rename it")
 
     def note(self, to: str, word: Any) -> None:
+        if self._loop.clock.is_exposed:
+            word = handler_effects("note").unguarded(with_plain_numbers, word)
         try:
             super().note(to, word)
         except ModelError:
-            # A reading can be copied only as a plain number.
-            self._note_plain_copy(to, word)
-
-    def _note_plain_copy(self, to: str, word: Any) -> None:
-        try:
-            with suppress(Exception):  # `note` says what is wrong with the word
-                word = handler_effects("note").unguarded(deepcopy, word, {PLAIN_COPY: True})
-            super().note(to, word)
-        except ModelError:
-            self._loop.clock.need_absolute()
+            self._loop.clock.need_absolute()  # a reading can be copied only as a plain number
             raise
 
     def _has_only_waited(self) -> bool:

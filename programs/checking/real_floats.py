@@ -16,15 +16,14 @@ from roamcheck.model.classes.live import InputLog, LiveNode
 from roamcheck.nodes.sends import Note, ResetTimer
 from roamcheck.nodes.snapshot import unpack
 from roamcheck.nodes.timing import Precision
-from roamcheck.programs.runtime.clock_readings import ClockReading, StandIn, bare, is_number
+from roamcheck.programs.runtime.clock_readings import ClockReading, bare, is_number
 
 from .structure import program_shape
-
 
 Pick = Callable[[float, float], float]  # see `Precision.number`
 
 
-class Unrounded(float, metaclass=StandIn):
+class Unrounded(float):
     """Differs from a float in nothing but its class."""
 
     __slots__ = ()
@@ -42,9 +41,7 @@ def unpacked(send: Any) -> Any:
     return (send.to, unpack(send.word)) if isinstance(send, Note) else send
 
 
-def behaviour(
-    definition: NodeDefinition, history: InputLog, number: Pick | None
-) -> list[Any]:
+def behaviour(definition: NodeDefinition, history: InputLog, number: Pick | None) -> list[Any]:
     """Return what a program sends in each step, and its final state. `number` makes readings."""
     precision = Precision(definition.precision.limits)
     precision.tick = definition.precision.tick
@@ -66,7 +63,9 @@ def behaviour(
 
 
 def are_same_number(left: Any, right: Any) -> bool:
-    left, right = (v.number() if issubclass(type(v), ClockReading) else bare(v) for v in (left, right))
+    left, right = (
+        v.number() if issubclass(type(v), ClockReading) else bare(v) for v in (left, right)
+    )
     is_numeric = is_number(left) and is_number(right)
     return is_numeric and math.isclose(left, right, rel_tol=0, abs_tol=1e-6)
 
@@ -93,5 +92,5 @@ def tells_readings_apart(definition: NodeDefinition, history: InputLog) -> bool:
     real = run(plain)
     if not differ(searched, real) or differ(real, run(plain)):  # the latter depends on addresses
         return False
-    # Readings are rounded and break ties on purpose. So change the class alone, with that and without.
+    # Readings are rounded and break ties on purpose. So change the class alone, in both settings.
     return differ(searched, run(lambda _, stand_in: stand_in)) or differ(real, run(unrounded))

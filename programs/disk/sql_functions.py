@@ -7,14 +7,12 @@ from __future__ import annotations
 
 import os
 import sqlite3
-import time
 from contextlib import closing
 from datetime import UTC, datetime
 from functools import partial
 from typing import Any
 
 from roamcheck.programs.redirection import unredirected
-from roamcheck.programs.runtime.clock_readings import revealed
 
 CONNECT = unredirected(sqlite3.connect)
 # How many arguments come before the time. Without that one, it is now.
@@ -27,7 +25,7 @@ def date_function(name: str, *arguments: Any) -> Any:
     values = [*arguments]
     position = DATE_FUNCTIONS[name]
     if len(values) == position or str(values[position]).lower() == "now":
-        now = datetime.fromtimestamp(revealed(time.time()), UTC)
+        now = datetime.now(UTC)
         values[position : position + 1] = [now.isoformat(timespec="milliseconds")]
     with closing(CONNECT(":memory:")) as plain:
         call = f"SELECT {name}({', '.join('?' * len(values))})"

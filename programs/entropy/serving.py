@@ -26,7 +26,7 @@ from roamcheck.programs.redirection import (
     native_change,
     unredirected,
 )
-from roamcheck.programs.runtime.clock_readings import CHECKER, module_of
+from roamcheck.programs.runtime.clock_uses import CHECKER, module_of
 from roamcheck.programs.runtime.object_ids import ID_STUB, own_id
 from roamcheck.programs.runtime.time_functions import CLOCKS, CONVERSIONS, DATE_METHODS, TIME_STUBS
 

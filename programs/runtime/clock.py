@@ -23,7 +23,21 @@ from roamcheck.nodes.learned import ClockSetting
 from roamcheck.nodes.objects.freezing import freeze
 from roamcheck.nodes.timing import CLOCK, PATIENT_CLOCK, PAUSED, RESUMING, Precision
 
-from .clock_readings import (EPOCH, LATEST, MICROSECOND, SECOND, UPTIME, YEAR, Instant, Moment, bare, in_unit, nanoseconds, revealed, stamp)
+from .clock_readings import (
+    EPOCH,
+    LATEST,
+    MICROSECOND,
+    SECOND,
+    UPTIME,
+    YEAR,
+    Instant,
+    Moment,
+    bare,
+    in_unit,
+    nanoseconds,
+    revealed,
+    stamp,
+)
 from .clock_uses import LIBRARY, Uses, caller, module_of, place_of
 from .detection import names_stand_in, watch
 from .frames import is_any_named, running_functions
@@ -188,7 +202,9 @@ class Clock:
             self.drift += MICROSECOND
             self.has_drifted = True
         else:
-            text = f"after {MAX_DRIFTING_STEPS} steps without a timer, the clock of {{}} stands still"
+            text = (
+                f"after {MAX_DRIFTING_STEPS} steps without a timer, the clock of {{}} stands still"
+            )
             self.precision.assume(self.name, text)
 
     def rank_readings(self, node: Node, effects: Effects) -> None:

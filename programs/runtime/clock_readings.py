@@ -22,6 +22,7 @@ import math
 import operator
 import sys
 from collections.abc import Callable
+from copy import deepcopy
 from typing import Any, NamedTuple, Protocol
 
 from roamcheck.nodes.class_node import CURRENT
@@ -345,7 +346,9 @@ class Instant(ClockReading):
         return comparison(self.revealed() if is_near else self.number(), other)
 
     def compare_instant(self, other: Instant, comparison: Comparison) -> bool:
-        if self.moment.is_wall != other.moment.is_wall and not (self.is_distant or other.is_distant):
+        if self.moment.is_wall != other.moment.is_wall and not (
+            self.is_distant or other.is_distant
+        ):
             return comparison(self.number(), other.number())  # decades lie between them
         if other is not self:
             self.order_against(other)
@@ -411,7 +414,9 @@ class Instant(ClockReading):
             return -(other - self)
         slack = gap(self.clock, self.moment, other.moment, difference, self.unit)
         if own is None and others is not None:
-            least = in_unit(self.value - others + self.moment.origin - other.moment.origin, self.unit)
+            least = in_unit(
+                self.value - others + self.moment.origin - other.moment.origin, self.unit
+            )
             return Elapsed(self.clock, difference, least, self.unit, slack)
         self.exact()
         other.exact()
@@ -435,7 +440,9 @@ class Elapsed(ClockReading):
 
     __slots__ = ("bound", "rate", "slack", "value")
 
-    def __init__(self, clock: Source, value: float, bound: float, rate: float, slack: Slack) -> None:
+    def __init__(
+        self, clock: Source, value: float, bound: float, rate: float, slack: Slack
+    ) -> None:
         self.slack = slack
         self.clock = clock
         self.value = value
@@ -559,10 +566,23 @@ class Followed(metaclass=StandIn):
         return self
 
     def __deepcopy__(self, memo: dict[Any, Any]) -> Any:
-        return self._converted() if PLAIN_COPY in memo else self
+        if REPLACED not in memo:
+            return self
+        memo[REPLACED] = True
+        return self._converted()
 
 
-PLAIN_COPY = "plain"  # in the memo of a deep copy that is to have plain numbers
+REPLACED = "replaced"  # a key in the memo of a deep copy that is to have plain numbers
+
+
+def with_plain_numbers(value: Any) -> Any:
+    """Return a value that can leave its program: a copy, if it holds a followed number."""
+    memo: dict[Any, Any] = {REPLACED: False}
+    try:
+        copy = deepcopy(value, memo)
+    except Exception:  # the caller will report what it cannot send
+        return value
+    return copy if memo[REPLACED] else value
 
 
 def is_followed(value: object) -> bool:

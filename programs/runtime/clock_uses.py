@@ -2,7 +2,7 @@
 
 Most readings are only logged, stored, or turned into the deadline of a timer, and a `tick` would
 cost states for nothing. So the warning is given for three uses only: a comparison whose outcome
-could be another and never is, sent data, and a conversion beyond which a reading cannot be followed.
+could be another and never is, sent data, and a conversion that hides the reading from then on.
 """
 
 from __future__ import annotations

@@ -24,7 +24,16 @@ from typing import Any
 
 from roamcheck.nodes.recording import ACTIVE, MONITORING, claim_tool
 
-from .clock_readings import INDIFFERENT, Elapsed, FloatDuration, Instant, IntDuration, IntTimestamp, Source, Timestamp
+from .clock_readings import (
+    INDIFFERENT,
+    Elapsed,
+    FloatDuration,
+    Instant,
+    IntDuration,
+    IntTimestamp,
+    Source,
+    Timestamp,
+)
 from .clock_uses import module_of
 
 STAND_INS = (Instant, Elapsed, Timestamp, IntTimestamp, FloatDuration, IntDuration)

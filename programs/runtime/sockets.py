@@ -17,7 +17,7 @@ import os
 import selectors
 import socket
 from asyncio import get_running_loop
-from collections.abc import Callable, Container, Iterable, Mapping
+from collections.abc import Callable, Container, Iterable, Iterator, Mapping
 from itertools import count
 from typing import Any, NoReturn, Self
 
@@ -591,6 +591,8 @@ class Kernel(selectors._BaseSelectorImpl):
         for send in self.outbox:
             if isinstance(send, Send):
                 yield send.message.data
+            elif isinstance(send, Post):
+                yield send.segment.data
 
     def flush(self, effects: Effects) -> None:
         """End a step: send the outbox, and forget the orders that cannot matter."""

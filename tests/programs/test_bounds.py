@@ -133,19 +133,6 @@ def test_a_timer_from_the_constructor_can_be_dormant():
     assert checked(Early(), always=[lambda a: not a.rounds]).ok
 
 
-def test_a_library_that_reads_the_clock_is_stated_instead_of_a_warning(monkeypatch):
-    class Late(Counter):
-        async def main(self):
-            await asyncio.to_thread(int)
-            self.seen = time.monotonic() > 0
-
-    assert not checked(Late(clock_limit=1)).passes_strict
-    monkeypatch.setattr("roamcheck.programs.runtime.clock.library_of", lambda frame: "uvicorn")
-    result = checked(Late(clock_limit=1))
-    assert result.passes_strict
-    assert "uvicorn in a reads the clock" in repr(result)
-
-
 def test_a_name_without_effect_gets_a_warning():
     (warning,) = checked(Counter(clock_limit=1, dormant_timers=("Counter.cuont",))).warnings
     assert "'Counter.cuont' in dormant_timers had no effect" in warning

@@ -215,7 +215,134 @@ def test_an_endless_keepalive_has_few_states():
     assert statuses(result) == {"answered": "holds"}
 
 
-@pytest.mark.parametrize("period", [1, 2])
-def test_a_timer_in_every_second_serves_as_a_tick(period, tmp_path):
-    body = f"while True: time.monotonic(); await asyncio.sleep({period})"
-    assert bool(OneProgram(body).check(tmp_path).warnings) == (period > 1)
+# ---- clocks move ---------------------------------------------------------------------------------
+
+MODULE = """
+    import json, struct
+    from datetime import datetime, timedelta
+    class Peer(Program):
+        async def main(self): pass
+"""
+FIVE_SECONDS = {
+    "time.monotonic": "5",
+    "time.time": "5",
+    "time.perf_counter_ns": "5 * 10**9",
+    "asyncio.get_running_loop().time": "5",
+    "datetime.now": "timedelta(seconds=5)",
+    "(lambda: float(str(time.time())))": "5",
+    "(lambda: int(time.time_ns()))": "5 * 10**9",
+}
+
+
+def run(body, folder, **parts):
+    program = OneProgram(body, module=MODULE, **parts)
+    if "'peer'" in body:
+        program.source = program.source.replace("Subject()}", "Subject(), 'peer': Peer()}")
+    return check(program.write(folder), max_states=300)
+
+
+@pytest.mark.parametrize("options", ["", "latency=1,"])
+@pytest.mark.parametrize("clock", FIVE_SECONDS)
+@pytest.mark.sample(5)
+def test_a_timer_is_late_and_readings_differ(clock, options, tmp_path):
+    body = f"""
+        read, limit = {clock}, {FIVE_SECONDS[clock]}
+        sent = read()
+        assert sent < read() != read()
+        await asyncio.sleep(5)
+        assert limit < read() - sent < limit * 1.01 and read() > sent + limit
+    """
+    result = run(body, tmp_path, members="horizon = 6", options=options)
+    assert statuses(result) == {"as_expected": "holds"}
+
+
+PERIODIC = {
+    "bucket": "now = time.monotonic(); n = min(3, n + (now - last) * 2) - 2; last = now",
+    "rate": "last = time.monotonic(); n = 1 / (time.monotonic() - last)",
+    "aligned": "last += 2; await asyncio.sleep(last - time.monotonic())",
+    "shown": "n = format(time.monotonic() - last, '.1f'); last = time.monotonic()",
+    "both": "n = time.time_ns(), time.time(); assert time.time() > time.monotonic()",
+}
+
+
+@pytest.mark.parametrize("use", PERIODIC)
+@pytest.mark.sample(3)
+def test_a_periodic_program_has_few_states(use, tmp_path):
+    body = f"n, last = 0, time.monotonic()\nwhile True: await asyncio.sleep(1); {PERIODIC[use]}"
+    assert run(body, tmp_path).passes_strict
+
+
+def test_states_differ_in_the_order_of_two_readings(tmp_path):
+    body = """
+        self.a = self.b = None
+        for name in self.choose(["ab", "ba"]):
+            setattr(self, name, time.monotonic())
+        del name
+        await asyncio.sleep(1)
+        self.result = self.a < self.b
+    """
+    result = run(
+        body,
+        tmp_path,
+        options="sometimes=[lambda subject: subject.result is False],",
+        expected="subject.result is False",
+    )
+    assert statuses(result)["as_expected"] == "violated"
+    assert "reachable" in statuses(result).values()
+
+
+def test_states_differ_in_the_clock_of_a_reading(tmp_path):
+    body = """
+        last = time.monotonic() if self.choose([True, False]) else time.time()
+        await asyncio.sleep(1)
+        self.result = time.monotonic() >= last
+    """
+    assert not run(body, tmp_path, expected="subject.result").ok
+
+
+@pytest.mark.parametrize("when", ["time.time() + 1", "loop.time() + 10**8"])
+def test_a_timer_years_away_never_fires(when, tmp_path):
+    body = f"loop = asyncio.get_running_loop(); loop.call_at({when}, setattr, self, 'result', 1)"
+    result = run(body, tmp_path, expected="not subject.result", members="tick = 1")
+    assert result.ok
+    assert "over a year away never fires" in str(result)
+
+
+@pytest.mark.parametrize(("clock", "is_stated"), [("time", True), ("monotonic", False)])
+def test_the_verdict_says_that_the_wall_clock_is_never_set_back(clock, is_stated, tmp_path):
+    result = run(f"self.result = time.time(), time.{clock}() < time.{clock}()", tmp_path)
+    assert ("never set back" in str(result)) == is_stated
+
+
+USES = {
+    "self.result = time.time()": False,
+    "logging.debug('%s %.2f', time.time(), time.monotonic() - start)": False,
+    "self.result = round((time.monotonic() - start) * 1000)": False,
+    "await asyncio.sleep(start + 5 - time.monotonic())": False,
+    "self.result = time.monotonic() >= start": False,
+    "self.result = time.monotonic() + 1 < time.monotonic()": False,
+    "for limit in (-1, 5): self.result = time.monotonic() - start > limit": False,
+    "self.result = time.monotonic() - start > 5": True,
+    "self.result = start + 5 < time.monotonic()": True,
+    "self.result = (time.monotonic() - start) // 60 > 1": True,
+    "self.result = datetime.now().hour > 12": True,
+    "udp.sendto(json.dumps(time.time()).encode(), ('peer', 1))": True,
+    "udp.sendto(struct.pack('d', time.time()), ('peer', 1))": True,
+    "udp.sendto(b'%.2f' % (time.monotonic() - start), ('peer', 1))": True,
+}
+
+
+@pytest.mark.parametrize("is_absolute", [False, True])
+@pytest.mark.parametrize("use", USES)
+@pytest.mark.sample(8)
+def test_only_a_use_that_can_notice_gets_the_warning_about_tick(use, is_absolute, tmp_path):
+    body = f"""
+        start = time.monotonic()
+        {"int(start)" * is_absolute}
+        udp = socket.socket(type=socket.SOCK_DGRAM)
+        await asyncio.to_thread(int)  # it takes any time
+        {use}
+    """
+    result = run(body, tmp_path)
+    assert result.ok
+    assert bool(warning(result, "reads the clock")) == USES[use]

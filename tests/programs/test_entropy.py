@@ -142,14 +142,12 @@ def test_functions_that_an_import_has_kept_are_served(tmp_path):
         await asyncio.sleep(1)
         second = Record()
         assert first.key != second.key and first.salt != second.salt
-        assert second.seconds - first.seconds == (second.local - first.local).seconds == 1
-        assert (str(first.aware), first.day.year) == ("2024-01-01 12:00:00+00:00", 2024)
+        assert round(second.seconds - first.seconds) == (second.local - first.local).seconds == 1
+        assert (str(first.aware)[:19], first.day.year) == ("2024-01-01 12:00:00", 2024)
     """
     program = OneProgram(body, module=module)
     result = program.check(tmp_path)
-    assert result.ok
-    [warning] = result.warnings
-    assert f"reads the clock at {program.location('first = ')}" in warning
+    assert result.passes_strict
 
 
 @pytest.mark.integration

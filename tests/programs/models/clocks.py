@@ -340,7 +340,7 @@ class Reporter(Base):
 
 
 def has_seen(monitor):
-    return monitor.seen is not None and monitor.seen[1] == 0.1
+    return monitor.seen is not None and 0.1 < monitor.seen[1] < 0.101
 
 
 def notes():

@@ -701,7 +701,8 @@ def duration(clock: Source, value: float, slack: Slack) -> Any:
     result._clock = clock
     result._slack = slack
     if slack.direction:
-        clock.uses.look_for_duration(repr(value))
+        for shown in (value, round(value, 3)):
+            clock.uses.look_for_duration(repr(shown))
     return result
 
 

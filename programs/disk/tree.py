@@ -186,7 +186,7 @@ class Disk:
         """Yield each file that differs from the real one, with its data; None if it is deleted."""
         for path, inode in self.root.changes():
             if not isinstance(inode, Folder):
-                yield portable(path)[:-1], inode and inode.read()
+                yield portable(path)[:-1], None if inode is None else inode.read()
 
     def crash(self) -> None:
         self.life = Life()

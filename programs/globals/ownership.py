@@ -13,8 +13,8 @@ from __future__ import annotations
 import re
 import sys
 from collections.abc import Callable, Iterable, Iterator
-from contextlib import contextmanager
-from contextvars import ContextVar
+from contextlib import contextmanager, suppress
+from contextvars import Context, ContextVar
 from functools import cached_property, partial
 from itertools import islice
 from operator import call
@@ -194,7 +194,10 @@ class OwnGlobals(SharedState):
 
     def update(self) -> None:
         """Also own the new C objects. A watch could not tell what they held before a change."""
-        for watch in self.scan.watches[self.watches_seen :]:
+        for watch in islice(self.scan.watches, self.watches_seen, None):  # the list may grow
+            if type(watch.target) is ContextVar:  # all contexts share its default
+                with suppress(LookupError):
+                    self.scan.add(f"{watch.path}.default", Context().run(watch.target.get))
             is_new = (
                 not isinstance(watch, AttributeWatch) and (id(watch.target), None) not in self.keys
             )

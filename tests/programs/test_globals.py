@@ -59,6 +59,12 @@ COUNTERS = [
     row("set", "S = set()", "S.add(asyncio.create_task(asyncio.Event().wait()))", "len(S)"),
     row("defaultdict", "D = collections.defaultdict(list)", "D[0].append(1)", "len(D[0])"),
     row("stream", "import io\nS = io.StringIO()", "S.close()", "2 * S.closed"),
+    row(
+        "context default",
+        "import contextvars\nV = contextvars.ContextVar('v', default=[])",
+        "V.get().append(1)",
+        "len(V.get())",
+    ),
     row("Counter", "C = collections.Counter()", "C[0] += 1", "C[0]"),
     row("deque", "Q = collections.deque(maxlen=2)", "Q.append(1)", "len(Q) + Q.maxlen - 2"),
     row("default", "def f(n, seen=[]):\n seen += n; return seen", "f([1])", "len(f([]))"),

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping
-from typing import NamedTuple
+from typing import Any
 
 from .learned import NOTHING_LEARNED, ClockSetting, Learned, RebuildWith
 
@@ -17,15 +17,6 @@ JOB = "<job "  # begins the name of each timer that runs an executor's job; that
 
 # In timed mode, each tick calls this method of a node with its length in microseconds.
 ELAPSE = "_elapse"
-
-
-class FirstAnswer(NamedTuple):
-    """The answer to a program's dial, before it has heard anything else from that peer."""
-
-    node: str
-    peer: str
-    port: int  # 0 if the whole peer is down
-    is_refusal: bool
 
 
 class Precision:
@@ -55,7 +46,7 @@ class Precision:
         self.kinds_read: dict[str, set[bool]] = {}  # by node; True stands for the wall clock
         self.endless: set[str] = set()  # the nodes whose absolute time never stops
         self.assumed: dict[str, set[str]] = {}  # the nodes that have relied on each assumption
-        self.first_answers: set[FirstAnswer] = set()
+        self.first_answers: set[Any] = set()  # to dials; see `programs/gaps.py`
         self.cuts: set[str] = set()  # the bounds that have kept a clock from going on, in words
         self.timer_functions: dict[str, set[str]] = {}  # by node, those that have set a timer
 

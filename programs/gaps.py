@@ -8,12 +8,21 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Collection, Iterator
-from typing import Any
+from typing import Any, NamedTuple
 
 from roamcheck.nodes.class_node import reachable
 from roamcheck.nodes.segments import Segment
-from roamcheck.nodes.timing import FirstAnswer
-from roamcheck.programs.runtime.discarded import COPIES
+
+from .runtime.discarded import COPIES
+
+
+class FirstAnswer(NamedTuple):
+    """The answer to a program's dial, before it has heard anything else from that peer."""
+
+    node: str
+    peer: str
+    port: int  # 0 if the whole peer is down
+    is_refusal: bool
 
 
 def note_unreferenced_tasks(program: Any) -> None:

@@ -6,9 +6,9 @@ from collections.abc import Mapping
 from typing import Any
 
 from roamcheck.app import report
-from roamcheck.checker.core.networks.assumptions import stated_phrases
 from roamcheck.checker.core.results.result import NOT_STRICT, display_status
 from roamcheck.checker.core.verdicts.exit_code import ExitCode, worst
+from roamcheck.checker.sweeps.assumptions import stated_phrases
 from roamcheck.checker.sweeps.report import probabilities
 from roamcheck.checker.sweeps.results import json_results
 from roamcheck.checker.sweeps.store import Store

@@ -6,7 +6,6 @@ from collections import Counter
 from collections.abc import Iterable, Sequence
 
 from roamcheck.app import report
-from roamcheck.checker.core.networks.assumptions import in_words
 from roamcheck.checker.core.support.text import (
     GAP,
     INDENT,
@@ -17,6 +16,7 @@ from roamcheck.checker.core.support.text import (
     wrap_words,
 )
 from roamcheck.checker.pubsub.coverage.line_tags import describe, parse_citations
+from roamcheck.checker.sweeps.assumptions import in_words
 from roamcheck.checker.sweeps.report import changes, overview, probabilities
 from roamcheck.checker.sweeps.report.overview import Counts, Row
 

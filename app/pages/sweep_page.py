@@ -6,10 +6,10 @@ from collections.abc import Callable, Iterable, Sequence
 from itertools import groupby
 from typing import TypeVar
 
-from roamcheck.checker.core.networks.assumptions import in_words
 from roamcheck.checker.core.support.html import escape
 from roamcheck.checker.core.support.text import plural
 from roamcheck.checker.pubsub.coverage.line_tags import describe, parse_citations
+from roamcheck.checker.sweeps.assumptions import in_words
 from roamcheck.checker.sweeps.report import changes, overview, probabilities
 from roamcheck.checker.sweeps.report.overview import Counts, Row
 from roamcheck.checker.sweeps.report.tables import MAX_ERRORS

@@ -12,7 +12,6 @@ from typing import ClassVar
 
 from roamcheck import __version__
 from roamcheck.checker.core.check import check_system
-from roamcheck.checker.core.networks.assumptions import stated_phrases
 from roamcheck.checker.core.results.result import PropertyResult, Result
 from roamcheck.checker.core.support.options import EngineOptions, SamplingOptions, require_integer
 from roamcheck.checker.core.system.system import System
@@ -23,6 +22,7 @@ from roamcheck.checker.probability.analysis import probability_of
 from roamcheck.checker.probability.rates import Loss, format_loss
 from roamcheck.nodes.errors import ModelError, RoamcheckError
 
+from .assumptions import stated_phrases
 from .jobs import Job, describe_job_error, signature
 from .schema import Row
 from .seeds import validate_seeds

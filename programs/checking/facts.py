@@ -58,7 +58,7 @@ class ProgramFacts(RuntimeFacts):
 
     def clock_assumptions(self, builds: Builds) -> Iterator[tuple[str, str]]:
         for (name, settings), (_, precisions) in zip(self.settings, builds, strict=True):
-            has_read = name in self.exposed or any(name in each.readings for each in precisions)
+            has_read = any(name in each.exposed for each in precisions)
             has_timer = any(name in each.timer_functions for each in precisions)
             if (has_read or has_timer) and not settings.tick and not self.is_timed:
                 yield "no time passes between timers in {} (no tick)", name

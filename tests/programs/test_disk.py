@@ -332,7 +332,7 @@ def test_states_that_differ_only_on_the_disk_are_kept_apart(change, read, bad, t
 )
 def test_the_verdict_states_the_assumption_only_after_a_write(body, writes, tmp_path):
     code, text = report(program(body), tmp_path)
-    assert (code, "loses no written data" in text) == (0, writes)
+    assert (code, "loses no flushed data" in text) == (0, writes)
 
 
 @pytest.mark.parametrize(

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Any
 
@@ -14,13 +13,6 @@ from roamcheck.nodes.class_node import Blueprint
 from roamcheck.nodes.handlers import has_method
 from roamcheck.nodes.learned import Learned
 from roamcheck.nodes.runtime import runtime_of
-
-STORED_CHANNELS = re.compile(r"order=(\w+), losses=(.+), duplicates=(.+), early=(\w+)")
-STORED_NOUNS = (
-    ("lost message", "lost messages"),
-    ("duplicate", "duplicates"),
-    ("early timeout", "early timeouts"),
-)
 
 
 class RuntimeFacts:
@@ -57,27 +49,6 @@ def assumed(net: Network, learned: Learned) -> Iterator[str]:
         yield at_most(net.early_timeouts, "early timeout", "early timeouts")
     if net.may and net.at_most != ALL:
         yield at_most(net.at_most, "optional move", "optional moves")
-
-
-def stated_phrases(record: Mapping[str, Any]) -> list[str] | None:
-    """Return all that the JSON of a result assumes, for a sweep to store; None if it is unknown."""
-    faults = record.get("fault_model")
-    return faults and [*faults, *record.get("program_assumptions", ())]
-
-
-def in_words(fault_model: Iterable[str]) -> Iterator[str]:
-    """Yield the phrases of a stored fault model, with words in place of its list of keywords."""
-    for phrase in fault_model:
-        match = STORED_CHANNELS.fullmatch(phrase)
-        if match is None:
-            yield phrase
-            continue
-        order, *budgets = match.groups()
-        yield "FIFO links" if order == "fifo" else "links that may reorder"
-        # A budget that is given by link has phrases of its own.
-        for budget, nouns in zip(budgets, STORED_NOUNS, strict=True):
-            if budget.isdecimal() or budget == "ALL":
-                yield at_most(ALL if budget == "ALL" else int(budget), *nouns)
 
 
 def link_assumptions(net: Network) -> Iterator[str]:

@@ -165,7 +165,14 @@ class Loop(RefusingLoop, SelectorLoop):  # type: ignore[misc]
                 owner = getattr(handle._callback, "__self__", None)
                 if isinstance(owner, asyncio.Task) and not owner.done():
                     self.watch(owner)
-                handle._run()
+                try:
+                    handle._run()
+                except SystemExit as error:
+                    if not self.is_clean_exit(error):
+                        raise
+                    self.main = None  # so that its cancellation is no failure
+                    self.stop()
+                    break
         self.inspect_finished_tasks()
         if self.generators:
             self.generators = tuple(filter(is_unfinished, self.generators))
@@ -182,6 +189,9 @@ class Loop(RefusingLoop, SelectorLoop):  # type: ignore[misc]
 
     def stop_after(self, _future: object) -> None:
         self.stop()
+
+    def is_clean_exit(self, error: object) -> bool:
+        return bool(self.exits_with_main) and isinstance(error, SystemExit) and not error.code
 
     def note_generator(self, generator: object) -> None:
         self.generators += (weakref.ref(generator),)
@@ -251,7 +261,7 @@ class Loop(RefusingLoop, SelectorLoop):  # type: ignore[misc]
                 excuse(task)
             elif isinstance(error, Exception) and not isinstance(error, ALWAYS_FATAL):
                 self.failed.append(task)
-            elif error is not None:
+            elif error is not None and not self.is_clean_exit(error):
                 self.errors.append(error)
         self.failed = [task for task in self.failed if task._log_traceback]
 

@@ -43,6 +43,21 @@ def test_what_main_leaves_behind(members, result, warnings, tmp_path):
     assert len(checked.warnings) == warnings
 
 
+@pytest.mark.parametrize(
+    ("ending", "is_ok"),
+    [
+        ("raise SystemExit", True),
+        ("raise SystemExit(1)", False),
+        ("async def quit(): raise SystemExit(0)\nawait asyncio.gather(quit())", True),
+    ],
+)
+def test_an_exit_without_an_error_ends_the_process(ending, is_ok, tmp_path):
+    body = f"{LEAVES_WORK}await asyncio.sleep(0)\n{ending}"
+    checked = OneProgram(body, "subject.result == ['cleaned', 'closed']", "", EXITS).check(tmp_path)
+    assert checked.ok is is_ok
+    assert not checked.warnings
+
+
 def test_a_server_may_leave_tasks_behind(tmp_path):
     body = f"await asyncio.start_server(print, port=1){LEAVES_WORK}"
     assert not OneProgram(body).check(tmp_path).warnings

@@ -28,7 +28,7 @@ from typing import Any, NamedTuple, Protocol
 from roamcheck.nodes.class_node import CURRENT
 from roamcheck.nodes.runtime import runtime_of
 
-from .clock_uses import CHECKER, LIBRARY, Uses, caller, module_of
+from .clock_uses import CHECKER, LIBRARY, Uses, caller, is_harmless, module_of
 
 SECOND = 1_000_000_000  # times are whole nanoseconds
 MICROSECOND = 1_000
@@ -723,7 +723,7 @@ class Stamp(Followed):
         return self._moment.era is not None
 
     def _number(self) -> Any:
-        if self._moment.is_wall and not module_of(caller()).startswith(CHECKER):
+        if self._moment.is_wall and not is_harmless(caller()):
             self._clock.uses.assume_wall_clock()  # the result may be compared unnoticed
         return bare(self)
 

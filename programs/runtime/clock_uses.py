@@ -55,6 +55,15 @@ def place_of(frame: FrameType) -> str:
     return "a task of asyncio"
 
 
+def is_harmless(frame: FrameType) -> bool:
+    """Return whether a reading cannot influence the program through this code."""
+    module = module_of(frame)
+    # HTTP clients have their jar note the time of each request. It matters to cookies that expire.
+    if module == "http.cookiejar." and frame.f_code.co_qualname.startswith("CookieJar."):
+        return all(cookie.expires is None for cookie in frame.f_locals["self"])
+    return module.startswith(HARMLESS)
+
+
 class Uses:
     """What one node does with its readings. An *inexact* one would be later if time passed."""
 
@@ -70,7 +79,7 @@ class Uses:
         self.precision.assume(self.name, NEVER_SET_BACK)
 
     def compared(self, outcome: bool, may_change: bool) -> None:
-        if self.has_tick or module_of(frame := caller()).startswith(HARMLESS):
+        if self.has_tick or is_harmless(frame := caller()):
             return
         key = self.name, frame.f_code.co_filename, frame.f_code.co_firstlineno, frame.f_lasti
         outcomes = self.precision.comparisons.setdefault(key, set())
@@ -85,7 +94,7 @@ class Uses:
         """Note that an inexact reading has become a value that cannot be followed."""
         key = self.name, "converted"
         is_new = not self.has_tick and key not in self.precision.readings
-        if is_new and not module_of(frame).startswith(HARMLESS):
+        if is_new and not is_harmless(frame):
             self.record(key, f"at {place_of(frame)} as a date or a plain number")
 
     def look_for_stamp(self, seconds: float, frame: FrameType) -> None:
@@ -97,7 +106,7 @@ class Uses:
             self.stamps |= dict.fromkeys(forms, place_of(frame))
 
     def look_for_duration(self, text: str) -> None:
-        if not self.has_tick and not module_of(frame := caller()).startswith(HARMLESS):
+        if not self.has_tick and not is_harmless(frame := caller()):
             self.durations.setdefault(text, place_of(frame))
 
     def finish_step(self, sent: Iterable[bytes]) -> None:

@@ -218,7 +218,8 @@ def test_an_endless_keepalive_has_few_states():
 # ---- clocks move ---------------------------------------------------------------------------------
 
 MODULE = """
-    import json, struct
+    import http.cookiejar, json, struct, urllib.request
+    URL = "http://peer/"
     from datetime import datetime, timedelta
     class Peer(Program):
         async def main(self): pass
@@ -316,6 +317,7 @@ def test_the_verdict_says_that_the_wall_clock_is_never_set_back(clock, is_stated
 
 USES = {
     "self.result = time.time()": False,
+    "http.cookiejar.CookieJar().add_cookie_header(urllib.request.Request(URL))": False,
     "logging.debug('%s %.2f', time.time(), time.monotonic() - start)": False,
     "self.result = round((time.monotonic() - start) * 1000)": False,
     "await asyncio.sleep(start + 5 - time.monotonic())": False,

@@ -83,9 +83,9 @@ class ProgramGuards(Guards):
 
     def enter(self, frame: FrameType) -> None:
         prepare(frame)
-        effects = RUNNING.effects
+        effects: Any = RUNNING.effects
         is_open = effects and ONE_ORDER not in effects.precision.assumed and is_program_code(frame)
-        if effects and is_open and may_use_set(frame, type(effects.node)):
+        if is_open and may_use_set(frame, type(effects.node)):
             effects.precision.assume(effects.name, ONE_ORDER)
         if effects is None:
             super().enter(frame)

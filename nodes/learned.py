@@ -13,8 +13,8 @@ from typing import Any, Literal
 from .errors import RebuildModel
 from .records import record
 
-# See `clock.py` and, for the last, `object_ids.py` in `programs/runtime/`.
-ClockSetting = Literal["level", "memory", "reach", "kinds", "order", "ids"]
+# See `clock.py` and, for the last two, `object_ids.py` and `sockets/` in `programs/runtime/`.
+ClockSetting = Literal["level", "memory", "reach", "kinds", "order", "ids", "former ports"]
 
 
 @record(frozen=True, kw_only=True)

@@ -16,6 +16,9 @@ Kind = Literal[
     "confirm",  # the third segment, after which the listener can accept the connection
     # An open connection.
     "data",
+    "last data",  # the sender then waits for "window open"
+    "window full",
+    "window open",
     "eof",  # the sender writes no more, but still reads
     "unwanted",  # data has reached a socket that is closed
     "reset",
@@ -24,13 +27,20 @@ Kind = Literal[
     "disconnect",
     "crash",
     "timeout",
+    "silence",  # a partition has ended it, but this end has sent nothing that would tell it so
+    # A write after such a silence, and what the network answers.
+    "probe",
+    "probe lost",
+    "probe refused",
     # UDP.
     "datagram",
     "connected datagram",  # its sender can be told that it is "undeliverable"
     "undeliverable",
 ]
 ANSWERS = ("accept", "refuse", "no answer")
-ENDINGS = ("close", "disconnect", "crash", "timeout")
+ENDINGS = ("close", "disconnect", "crash", "timeout", "silence")
+DATA = ("data", "last data")
+PROBE_ANSWERS = ("probe lost", "probe refused")
 
 
 @dataclass(frozen=True, slots=True)
@@ -48,7 +58,7 @@ class Segment:
 
 @dataclass(frozen=True, slots=True)
 class Post(Open):
-    """A request to deliver a segment for which there is no connection: "connect", or a datagram."""
+    """A request to deliver a segment for which there is no connection, such as a datagram."""
 
     segment: Segment
 

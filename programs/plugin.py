@@ -29,6 +29,8 @@ T = TypeVar("T")
 # release 0.3 had them. The first prefix that matches applies.
 STORED_MODULES = (
     ("roamcheck.programs.runtime.clock_readings:", "roamcheck.nodes.programs.readings:"),
+    ("roamcheck.programs.runtime.sockets.endpoint:", "roamcheck.nodes.programs.sockets:"),
+    ("roamcheck.programs.runtime.sockets.kernel:", "roamcheck.nodes.programs.sockets:"),
     ("roamcheck.programs.runtime.", "roamcheck.nodes.programs."),
     ("roamcheck.programs.", "roamcheck.nodes.programs."),
 )

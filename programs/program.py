@@ -29,7 +29,8 @@ from .runtime.jobs import job_position, set_job_timers
 from .runtime.loop import Loop
 from .runtime.object_ids import stable_id
 from .runtime.settings import bounds_of, changed_setting, setting_errors, settings_of
-from .runtime.sockets import Kernel
+from .runtime.sockets.kernel import Kernel
+from .runtime.sockets.sizes import REAL_SIZES, Sizes
 
 T = TypeVar("T")
 OWN_ATTRIBUTES = ("_loop", "_settings", "_overlaps")
@@ -61,6 +62,8 @@ class Program(Node):
     clock_limit: float | None = None  # the clock ends after this many seconds in all
     dormant_timers: Collection[str] = ()  # the names of functions whose timers never fire
     exits_with_main: bool | None = None  # the process ends as under `asyncio.run`; None may warn
+    tcp_segment: float = REAL_SIZES.tcp_segment  # a write of more bytes may arrive in two parts
+    tcp_window: float = REAL_SIZES.tcp_window  # a sender waits while this many bytes are unread
     hosts: Mapping[str, str] = {}  # node names by the host names that the program uses
 
     stubs: ClassVar[Mapping[str, Callable[..., Any]]] = {}
@@ -116,6 +119,8 @@ class Program(Node):
         self._overlaps = settings.overlaps  # what is left of that budget
         if self.exits_with_main is not None:
             loop.exits_with_main = self.exits_with_main
+        if (sizes := Sizes(self.tcp_segment, self.tcp_window)) != REAL_SIZES:
+            kernel.sizes = sizes
         loop.kernel.set_hosts(settings.hosts, effects)
         clock.configure(settings.tick, settings.horizon, settings.patient, bounds_of(self))
         return result
@@ -212,7 +217,12 @@ class Program(Node):
         for _ in range(MAX_ITERATIONS):
             if loop.errors or effects.refusal or not loop.is_busy():
                 return None
-            if may_pause and self._overlaps and effects.pick(2):
+            if (
+                may_pause
+                and self._overlaps
+                and not loop.kernel.is_reading_bulk()
+                and effects.pick(2)
+            ):
                 self._overlaps -= 1
                 return PAUSED
             loop.iterate()

@@ -17,6 +17,7 @@ from roamcheck.nodes.class_node import Blueprint
 from roamcheck.nodes.timing import Precision
 from roamcheck.programs.gaps import start_orders
 from roamcheck.programs.runtime.settings import Bounds, Settings
+from roamcheck.programs.runtime.sockets.sizes import REAL_SIZES, Sizes
 
 from .nodes import BUILT_PROGRAMS, ProgramNodes
 
@@ -44,6 +45,7 @@ class ProgramFacts(RuntimeFacts):
         built = [(name, BUILT_PROGRAMS[node][name]) for name, node in blueprints]
         self.settings: list[tuple[str, Settings]] = [(name, each.settings) for name, each in built]
         self.bounds = [each.bounds for _, each in built]  # in the same order
+        self.sizes = {name: changed_sizes(each.sizes) for name, each in built}
         self.exiting = {name for name, each in built if each.exits_with_main}
         self.by_history = {  # the class that could not be read, by node
             name: each.by_history[name].replace(":", ".")
@@ -73,6 +75,7 @@ class ProgramFacts(RuntimeFacts):
         owners: dict[str, dict[str, None]] = {}
         for (name, settings), bounds in zip(self.settings, self.bounds, strict=True):
             phrases = *setting_phrases(settings), *bound_phrases(bounds)
+            phrases += tuple(f"{key}={size}" for key, size in self.sizes[name].items())
             phrases += ("exits_with_main",) * (name in self.exiting)
             if name in self.by_history:
                 phrases += (BY_HISTORY.format(self.by_history[name]),)
@@ -91,6 +94,7 @@ class ProgramFacts(RuntimeFacts):
             "programs": {
                 name: settings._asdict()
                 | {k: v for k, v in bounds._asdict().items() if v}
+                | self.sizes[name]
                 | ({"exits_with_main": True} if name in self.exiting else {})
                 for (name, settings), bounds in zip(self.settings, self.bounds, strict=True)
             },
@@ -131,6 +135,11 @@ def setting_phrases(settings: Settings) -> Iterator[str]:
         yield f"tick={format_seconds(settings.tick)}"
     if settings.hosts:
         yield f"hosts {', '.join(f'{host} = {node}' for host, node in settings.hosts.items())}"
+
+
+def changed_sizes(sizes: Sizes) -> dict[str, float | str]:
+    pairs = zip(Sizes._fields, sizes, REAL_SIZES, strict=True)
+    return {name: "ALL" if size == ALL else size for name, size, real in pairs if size != real}
 
 
 def bound_phrases(bounds: Bounds) -> Iterator[str]:

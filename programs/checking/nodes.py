@@ -21,6 +21,7 @@ from roamcheck.programs.runtime.frames import is_any_named
 from roamcheck.programs.runtime.hashes import ONE_ORDER
 from roamcheck.programs.runtime.object_ids import recording_addresses
 from roamcheck.programs.runtime.settings import Bounds, Settings
+from roamcheck.programs.runtime.sockets.sizes import Sizes
 
 
 class BuiltProgram(NamedTuple):
@@ -28,6 +29,7 @@ class BuiltProgram(NamedTuple):
 
     settings: Settings
     bounds: Bounds
+    sizes: Sizes
     exits_with_main: bool
     packages: set[str]
     by_history: ChainMap[str, str]  # those of its tables, which the searches go on to fill
@@ -106,6 +108,7 @@ class ProgramNodes(ClassNodes):
         known[name] = BuiltProgram(
             settings=program._settings,
             bounds=program._loop.clock.bounds,
+            sizes=program._loop.kernel.sizes,
             exits_with_main=bool(program.exits_with_main),
             packages=self.findings.packages,
             by_history=ChainMap(

@@ -7,7 +7,8 @@ arrives, and no dial races or is dropped. Every event reaches a program through 
     relink         serves a request. A `Post` delivers its segment. A `Close` ends a connection,
                    and puts "close" behind what the closer has sent
     deliver ended  frees the receiver's number when it delivers that "close"
-    notice         tells a program how a connection has broken
+    notice         tells a program how a connection has broken. After a partition, only an end with
+                   unacknowledged data gets "timeout". The other gets "silence"
 
 Unlike other nodes, a program gets the answers to its dials in any order. In a step's events,
 "served" has the request.
@@ -17,20 +18,24 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
-from typing import Any
+from itertools import product
+from typing import Any, Self
 
-from roamcheck.model.compiler.channels import End, Ended, Timed, is_overdue, payload
+from roamcheck.model.compiler.channels import End, Ended, Timed, is_overdue, payload, with_payload
 from roamcheck.model.compiler.dialling import Request, make_request, sends_of
 from roamcheck.model.compiler.execution import Outcome, StepExecution
 from roamcheck.model.compiler.faults.connections import Connection
 from roamcheck.model.compiler.faults.dials import TcpExecution
-from roamcheck.model.compiler.layout import Channel
+from roamcheck.model.compiler.layout import Channel, lane_slot
 from roamcheck.model.interface import Disabled
 from roamcheck.nodes.errors import ModelError
-from roamcheck.nodes.segments import ANSWERS, Kind, Post, Segment
+from roamcheck.nodes.segments import ANSWERS, DATA, Kind, Post, Segment
 from roamcheck.nodes.sends import Close, Open
+from roamcheck.programs.runtime.sockets.sizes import REAL_SIZES
 
 CLOSE = Segment("close")
+RETRIED = ("connect", "probe")
+ACKNOWLEDGEMENTS = ("confirm", "window full", "window open")  # nobody waits for an answer to these
 
 
 @dataclass(frozen=True, slots=True)
@@ -42,6 +47,8 @@ class Broken(Ended):
 
 class StreamExecution(TcpExecution):
     """A step over `transport="tcp"`, in a network that has programs."""
+
+    unanswered: list[Connection]  # of the sides that a partition is ending, those that time out
 
     # ---- requests --------------------------------------------------------------------------------
 
@@ -78,8 +85,8 @@ class StreamExecution(TcpExecution):
             elif self.has_travelled((node, send.other), request):
                 assert isinstance(send, Post)
                 branches = branch.post(node, send)
-                # A dial may wait for a partition to heal.
-                is_urgent &= send.segment.kind != "connect" or not self.is_cut(node, send.other)
+                # It may wait for a partition to heal.
+                is_urgent &= send.segment.kind not in RETRIED or not self.is_cut(node, send.other)
             outcomes += [after.outcome(send, is_urgent) for after in branches]
             if isinstance(send, Close):
                 break
@@ -114,7 +121,10 @@ class StreamExecution(TcpExecution):
     def post(self, node: str, post: Post) -> Iterator[StepExecution]:
         peer = post.other
         segment = post.segment
-        if segment.kind != "connect":
+        if segment.kind == "probe":
+            answer = Segment("probe lost" if self.is_cut(node, peer) else "probe refused")
+            yield from self.call_branching(node, "receive", peer, answer)
+        elif segment.kind != "connect":
             if self.values[peer].up and not self.values.get(("blocked", node, peer)):
                 yield from self.call_branching(peer, "receive", node, segment)
             else:
@@ -138,16 +148,22 @@ class StreamExecution(TcpExecution):
         peer = close.other
         assert close.connection is not None
         live = [each for each in self.connections(node, peer) if each.number == close.connection]
+        is_awaited = any(self.is_cut(node, peer) and self.is_unanswered(c.reversed()) for c in live)
         (after,) = self.leave(node, [(peer, close.connection)], is_graceful=True)
         last = self.in_flight((node, peer), CLOSE, request)
-        after.values["ended", node, peer] = tuple(
-            replace(each, messages=(*each.messages, last))
-            if live and each.number == live[0].peer_number
-            else each
-            for each in after.values["ended", node, peer]
-        )
-        after.drop_closed(node, peer)
-        yield after
+
+        def variants(ended: Ended) -> list[Ended]:
+            if not live or ended.number != live[0].peer_number:
+                return [ended]
+            if is_awaited:
+                ended = Broken(ended.number, ended.messages, "timeout")
+            return [replace(ended, messages=(*kept, last)) for kept in survivors(ended.messages)]
+
+        for ended in product(*map(variants, after.values["ended", node, peer])):
+            branch = after.fork()
+            branch.values["ended", node, peer] = ended
+            branch.drop_closed(node, peer)
+            yield branch
 
     def drop_closed(self, a: str, b: str) -> None:
         """Remove the connections between two programs that neither has open any more.
@@ -174,6 +190,44 @@ class StreamExecution(TcpExecution):
 
     # ---- breaking --------------------------------------------------------------------------------
 
+    def is_unanswered(self, side: Connection) -> bool:
+        """Return whether `side.node` has sent something that the other has yet to acknowledge."""
+        return any(payload(each).kind not in ACKNOWLEDGEMENTS for each in self.in_lane(side))
+
+    def in_lane(self, side: Connection) -> Sequence[object]:
+        lane = self.lane(side.node, side.other, side.number)
+        return () if lane is None else self.values[lane_slot((side.node, side.other), lane)]
+
+    def sends_probes(self, side: Connection) -> bool:
+        streams = self.values[side.node].node.peek()._loop.kernel.streams
+        sock = streams.get((side.other, side.number))
+        return sock is not None and sock.sends_probes()
+
+    def expiring(self, a: str, b: str) -> list[Connection]:
+        """An idle connection sends nothing, so it outlasts any partition."""
+        connections = super().expiring(a, b)
+        if a not in self.layout.programs:
+            return connections
+        return [
+            each
+            for each in connections
+            if any(
+                self.in_lane(side) or self.sends_probes(side) for side in (each, each.reversed())
+            )
+        ]
+
+    def end_connections(
+        self, ending: Sequence[Connection], has_left: bool, is_graceful: bool = False
+    ) -> Iterator[Self]:
+        sides = [side for each in ending for side in (each, each.reversed())]
+        self.unanswered = [
+            side
+            for side in sides
+            if side.node in self.layout.programs and self.is_cut(side.node, side.other)
+            if self.is_unanswered(side)
+        ]
+        return super().end_connections(ending, has_left, is_graceful)
+
     def remnants(
         self, side: Connection, messages: tuple[object, ...], has_left: bool, is_graceful: bool
     ) -> list[Ended]:
@@ -182,7 +236,7 @@ class StreamExecution(TcpExecution):
             return remnants
         cause: Kind = "crash" if has_left else "disconnect"
         if self.is_cut(side.node, side.other):
-            cause = "timeout"
+            cause = "timeout" if side.reversed() in self.unanswered else "silence"
         # A dialler knows its connection only from the answer, so that survives.
         kept = [each for each in remnants if each.messages or not begins_with_answer(messages)]
         return [Broken(each.number, each.messages, cause) for each in kept]
@@ -192,15 +246,36 @@ class StreamExecution(TcpExecution):
             yield from super().notice(node, other, connection)
             return
         # Messages remain only if a partition holds them back.
-        segment = Segment("timeout")
+        segment = Segment("silence")
         if begins_with_answer(connection.messages):
             segment = Segment("no answer", target=payload(connection.messages[0]).target)
-        elif isinstance(connection, Broken) and not connection.messages:
+        elif isinstance(connection, Broken) and (
+            connection.cause == "timeout" or not connection.messages
+        ):
             segment = Segment(connection.cause)
         self.release(node, other, connection.number)
         yield from self.call_branching(
             node, "receive", other, segment, connection=connection.number
         )
+
+
+def survivors(messages: tuple[Any, ...]) -> Iterator[tuple[Any, ...]]:
+    """Yield what may arrive of the segments that a closed socket has in flight, first all of them.
+
+    A socket that sends a reset discards what it has yet to send, which a large write may be.
+    """
+    yield messages
+    segments = [*map(payload, messages)]
+    reset = next((each for each in segments if each.kind in ("reset", "unwanted")), None)
+    if reset is None:
+        return
+    size = float(reset.data or REAL_SIZES.tcp_segment)
+    last = with_payload(messages[segments.index(reset)], Segment("reset"))
+    for index, segment in enumerate(segments):
+        if segment.kind in DATA and len(segment.data) > size:
+            part = with_payload(messages[index], Segment("data", segment.data[: int(size)]))
+            yield *messages[:index], part, last
+            yield *messages[:index], last
 
 
 def begins_with_answer(messages: Sequence[object]) -> bool:

@@ -30,6 +30,11 @@ MAX_BYTES = 48  # characters of one payload
 TAIL = 12  # of those, from its end
 SEGMENT_TEXTS = {
     "unwanted": "a reset for its write",
+    "window full": "a full window",
+    "window open": "room in the window",
+    "probe": "retransmission",
+    "probe lost": "a timeout for its write",
+    "probe refused": "a reset for its write",
     "undeliverable": "port unreachable",
 }
 
@@ -166,6 +171,8 @@ def segment_text(message: object) -> str | None:
         return None
     if message.kind == "data":
         return bytes_text(message.data)
+    if message.kind == "last data":
+        return f"{bytes_text(message.data)}, which fills the window"
     if message.kind.endswith("datagram"):
         return f"datagram {bytes_text(message.data)} for port {message.target}"
     if message.kind == "connect":

@@ -39,7 +39,7 @@ from .refusals import (
     refuse,
     stop,
 )
-from .sockets import STAND_INS
+from .sockets.endpoint import STAND_INS
 
 REAL_MEMBERS = {name: getattr(socket, name) for name in STAND_INS}
 # The advice, by function, as the profile hook names it.

@@ -25,7 +25,8 @@ from roamcheck.nodes.objects.freezing import freeze
 from roamcheck.nodes.timing import JOB
 
 from .refusals import BLOCKING, JOB_WAITS, RUNNING, Refused, refuse
-from .sockets import Socket, failure, may_happen
+from .sockets.endpoint import Socket, may_happen
+from .sockets.options import failure
 
 MAX_WORKERS = 32  # the default on the largest machine, which allows the most orders
 MAX_WAITS = 1_000  # sleeps of one job, or iterations of the loop while it waits

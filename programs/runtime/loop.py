@@ -25,7 +25,8 @@ from .hang_ups import excuse, is_excused, is_hang_up, note_handler
 from .hashes import Future, Task
 from .jobs import Job, Workers
 from .refusals import NO_SIGNAL, RefusingLoop, refusing
-from .sockets import STAND_INS, Kernel, may_happen
+from .sockets.endpoint import STAND_INS, may_happen
+from .sockets.kernel import Kernel
 
 if TYPE_CHECKING:  # the stubs of asyncio omit the private methods that a loop must override
     SelectorLoop = Any

@@ -31,6 +31,10 @@ def is_count(value: Any) -> bool:
     return value == inf or (type(value) is int and value >= 0)
 
 
+def is_size(value: Any) -> bool:
+    return is_count(value) and value > 0
+
+
 def is_duration(value: Any) -> bool:
     return type(value) in (int, float) and value > 0
 
@@ -56,6 +60,8 @@ RULES: dict[str, tuple[Callable[[Any], bool], str]] = {
     "clock_limit": (lambda value: value is None or is_duration(value), "positive seconds or None"),
     "dormant_timers": (is_function_list, 'a tuple of names, such as ("Server.heartbeat",)'),
     "exits_with_main": (lambda value: value is None or isinstance(value, bool), "True or False"),
+    "tcp_segment": (is_size, "a positive number of bytes or ALL"),
+    "tcp_window": (is_size, "a positive number of bytes or ALL"),
     "hosts": (is_host_table, 'a dict of node names, such as {"db.example.com": "db"}'),
 }
 
@@ -82,6 +88,9 @@ def changed_setting(program: Any, settings: Settings, bounds: Bounds) -> str | N
     """Return the name of a setting that no longer has its value from `__init__`."""
     if program.exits_with_main is not program._loop.exits_with_main:
         return "exits_with_main"
+    sizes = program._loop.kernel.sizes
+    if (program.tcp_segment, program.tcp_window) != sizes:
+        return "tcp_window" if program.tcp_segment == sizes.tcp_segment else "tcp_segment"
     if program.clock_limit != bounds.clock_limit:
         return "clock_limit"
     if (names := program.dormant_timers) != bounds.dormant_timers and (

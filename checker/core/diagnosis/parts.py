@@ -19,7 +19,7 @@ from roamcheck.checker.core.wording.paths import prefixes
 from roamcheck.model.compiler.channels import payload
 from roamcheck.model.interface import Model, Slot, State
 from roamcheck.nodes.interface import NodeState
-from roamcheck.nodes.segments import Segment
+from roamcheck.nodes.segments import DATA, Segment
 from roamcheck.nodes.snapshot import is_snapshot, unpack
 from roamcheck.nodes.values.identity import attributes, identity
 
@@ -169,7 +169,7 @@ def message_kind(item: Any) -> str:
     """Return the class of a message, or the string that it is or begins with."""
     message = unpack(payload(item))
     if isinstance(message, Segment):  # of a program's connection
-        return "write" if message.kind == "data" else message.kind
+        return "write" if message.kind in DATA else message.kind
     tag = message[0] if type(message) in (tuple, list) and message else message
     if isinstance(tag, str):
         return repr(tag)

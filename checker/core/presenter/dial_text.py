@@ -59,6 +59,9 @@ def served_phrase(step: TraceStep, node: str, request: Post | Close) -> str:
     address = f"{peer}:{request.segment.target}"
     if request.segment.kind == "connect":
         return f"dials {address}{'' if peer in receivers else ', which is unreachable'}"
+    if request.segment.kind == "probe":
+        answers = (arguments[-1] for _, event, arguments in step.events if event == "receive")
+        return f"retransmits to {peer}, and gets {step.presenter.format_message(next(answers))}"
     datagram = step.presenter.format_message(request.segment)
     return f"{'delivers' if receivers else 'fails to deliver'} its {datagram} to {peer}"
 

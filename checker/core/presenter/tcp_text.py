@@ -113,6 +113,8 @@ def tcp_headline(step: TraceStep) -> str | None:
         case "notice", {"node": node, "of": peer, "connection": number}:
             name = step.names_before.name(node, peer, int(number))
             aside = step.names_before.aside(node, peer, int(number))
+            if any(arguments[-1:] == (Segment("silence"),) for _, _, arguments in step.events):
+                return f"{node} hears no more from {peer} on connection {name}{aside}"
             return f"{node} detects that its connection {name} to {peer} has ended{aside}"
         case (("deliver" | "deliver ended"), _):
             return handshake_headline(step)

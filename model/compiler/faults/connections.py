@@ -123,6 +123,10 @@ class ConnectionExecution(StepExecution):
 
     # ---- ending ----------------------------------------------------------------------------------
 
+    def expiring(self, a: str, b: str) -> list[Connection]:
+        """Return the connections that time out if a partition lasts."""
+        return self.connections(a, b)
+
     def end_connections(
         self, ending: Sequence[Connection], has_left: bool, is_graceful: bool = False
     ) -> Iterator[Self]:

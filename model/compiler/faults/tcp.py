@@ -29,7 +29,7 @@ since a send uses the newest connection, so lanes never tell two states apart.
                                          dialler, and way 3 only the acceptor
     learn(node, of)                      tells the other end: `opened` or `link_up`; a way for each
     disconnect(a, b)                     ends one connection; its ways choose which
-    connection timeout(a, b)             ends all of them
+    connection timeout(a, b)             ends all of them, except the idle ones of programs
 
 In a step's events, "connection" precedes a handler call with the node's number.
 """
@@ -48,7 +48,7 @@ from roamcheck.model.compiler.layout import Channel, SlotName, has_tag, lane_slo
 from roamcheck.model.compiler.network_layout import NetworkLayout
 from roamcheck.model.compiler.steps import SlotValues, StepFactory
 from roamcheck.model.interface import Disabled, Predicate, Step, StepKind, Value
-from roamcheck.model.network import ALL, Change, DefaultBudget, Network, network_runtime
+from roamcheck.model.network import ALL, DefaultBudget, Network, network_runtime
 from roamcheck.nodes.interface import Close
 from roamcheck.nodes.learned import Learned, RebuildWith, grown
 from roamcheck.nodes.violation import Violation
@@ -195,14 +195,17 @@ class Tcp(Fault):
     def time_out(
         self, a: str, b: str, slots: SlotValues, _: object
     ) -> Iterator[Outcome | Disabled]:
-        """End all connections between two nodes if a partition blocks either direction."""
+        """End the connections between two nodes if a partition blocks either direction."""
         execution = self.execution_class(self.layout, slots)
         if not slots.get(("blocked", a, b)) and not slots.get(("blocked", b, a)):
             yield Disabled(f"a partition separates {a} and {b}")
         elif not execution.connections(a, b):
             yield Disabled(f"the link between {a} and {b} is up")
+        elif expiring := execution.expiring(a, b):
+            branches = execution.end_connections(expiring, has_left=False)
+            yield from (after.outcome() for after in branches)
         else:
-            yield from (after.outcome() for after in execution.apply_change(Change(cuts=[(a, b)])))
+            yield Disabled(f"a connection between {a} and {b} has unacknowledged data or keepalive")
 
     def lane_steps(self, factory: StepFactory, channel: Channel, lane: int) -> Iterator[Step]:
         """Yield the steps that deliver the first message of a further lane."""

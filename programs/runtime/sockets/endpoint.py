@@ -1,54 +1,47 @@
-"""Sockets in memory, on which asyncio's own transports, servers and streams run.
-
-They behave like those of Linux, and `tests/programs/test_loopback.py` compares the two.
-
-Each stream between two nodes is one connection of the network (`programs/checking/streams.py`).
-It begins with TCP's three segments, so a client can be connected before its server accepts. A
-kernel remembers neither a connection that it has yet to confirm nor one that it has closed, since
-each such memory would multiply the states of its node.
-
-Within one node, a segment arrives during the call that sends it, as on a loopback device.
-"""
+"""What stands for `socket.socket` while a program runs."""
 
 from __future__ import annotations
 
 import errno
-import os
 import selectors
 import socket
 from asyncio import get_running_loop
-from collections.abc import Callable, Container, Iterable, Iterator, Mapping
+from collections.abc import Callable, Container, Iterable
 from itertools import count
-from typing import Any, NoReturn, Self
+from math import inf
+from typing import TYPE_CHECKING, Any, NoReturn, Self
 
-from roamcheck.nodes.class_node import Effects, handler_effects
-from roamcheck.nodes.segments import ANSWERS, ENDINGS, Kind, Post, Segment, Surroundings
-from roamcheck.nodes.sends import Close, Send
+from roamcheck.nodes.class_node import handler_effects
+from roamcheck.nodes.segments import (
+    DATA,
+    Kind,
+    Segment,
+)
+from roamcheck.programs.runtime.addresses import (
+    WILDCARD,
+    Address,
+    is_own_machine,
+    with_port,
+)
+from roamcheck.programs.runtime.refusals import JOB_WAITS, PIPE, RUNNING, refuse
 
-from .addresses import WILDCARD, Address, Resolver, is_own_machine, parsed, with_port
-from .refusals import JOB_WAITS, PIPE, RUNNING, refuse
+from .options import Options, failure
+from .sizes import REAL_SIZES, bulk_read, bulk_write, cuts
+
+if TYPE_CHECKING:
+    from .kernel import Kernel
 
 FIRST_FD = 1_000_000  # no process has a real descriptor with such a number
-FIRST_PORT = 50_000
 MAX_DATAGRAM = 65_507
 UNIX = getattr(socket, "AF_UNIX", -1)
 TYPE_FLAGS = getattr(socket, "SOCK_NONBLOCK", 0) | getattr(socket, "SOCK_CLOEXEC", 0)
 RECEIVE_FLAGS = socket.MSG_PEEK | getattr(socket, "MSG_DONTWAIT", 0)
 SEND_FLAGS = getattr(socket, "MSG_NOSIGNAL", 0) | getattr(socket, "MSG_DONTWAIT", 0)
-BUFFER_SIZES = (socket.SOL_SOCKET, socket.SO_SNDBUF), (socket.SOL_SOCKET, socket.SO_RCVBUF)
-MULTICAST = (
-    (socket.IPPROTO_IP, socket.IP_ADD_MEMBERSHIP),
-    (socket.IPPROTO_IPV6, socket.IPV6_JOIN_GROUP),
-)
 Connection = tuple[str, int]  # the peer, and this node's number for the connection
 
 
 def lowest(first: int, used: Container[int]) -> int:
     return next(number for number in count(first) if number not in used)
-
-
-def failure(code: int) -> OSError:
-    return OSError(code, os.strerror(code))
 
 
 def may_happen(event: str, otherwise: str) -> bool:
@@ -69,16 +62,13 @@ def not_modelled(name: str) -> Callable[..., NoReturn]:
     return method
 
 
-class Socket:
+class Socket(Options):
     """Stands for `socket.socket`."""
 
     # An instance stores only what differs from these, which keeps a node's state small.
     host = ""  # the address that it is bound to, unless that is the wildcard
     port = 0
     peer: Address | None = None
-    timeout: float | None = None
-    options: tuple[tuple[tuple[int, int], Any], ...] = ()
-    phase = "new"  # then "listening", or "connecting", "connected" and "broken"
     error = 0  # is reported once
     connection: Connection | None = None
     partner: Socket | None = None  # the other end, if it is in the same node
@@ -87,6 +77,14 @@ class Socket:
     has_stopped_reading = False
     is_hang_up = False  # its error is due to the peer's own close; see `hang_ups.py`
     awaits_reset = False  # it has written to a socket that is closed
+    silent_peer = ""  # the node that has given up the connection during a partition
+    is_probing = False  # it has sent something to that node since
+    # Flow control; see `sizes.py`.
+    peer_window: float = inf  # the peer's `tcp_window`, if that is set
+    written = 0  # in this step
+    is_full = False  # it waits for "window open"
+    has_reopened = False  # it has got that, and not written since
+    owes_window = False  # its peer waits for that
 
     def __init__(
         self, family: int = -1, type: int = -1, proto: int = -1, fileno: int | None = None
@@ -132,48 +130,7 @@ class Socket:
     recvmsg_into = not_modelled("recvmsg_into")
     sendfile = not_modelled("sendfile")
 
-    # ---- settings --------------------------------------------------------------------------------
-
-    def fileno(self) -> int:
-        return self.fd
-
-    def setblocking(self, flag: bool) -> None:
-        self.settimeout(None if flag else 0.0)
-
-    def getblocking(self) -> bool:
-        return self.timeout != 0
-
-    def settimeout(self, seconds: float | None) -> None:
-        self._require_open()
-        self.timeout = seconds
-
-    def gettimeout(self) -> float | None:
-        return self.timeout
-
-    def set_inheritable(self, flag: bool) -> None:
-        """Do nothing: a program has no subprocesses."""
-
-    def get_inheritable(self) -> bool:
-        return False
-
-    def setsockopt(self, level: int, option: int, value: Any, size: int = 0) -> None:
-        self._require_open()
-        if (level, option) in MULTICAST:
-            refuse("socket.setsockopt", "multicast is not modelled; send to each node")
-        self.options = tuple(sorted({**dict(self.options), (level, option): value}.items()))
-
-    def getsockopt(self, level: int, option: int, size: int = 0) -> Any:
-        self._require_open()
-        if (level, option) == (socket.SOL_SOCKET, socket.SO_ERROR):
-            return vars(self).pop("error", 0)
-        known = {
-            **dict.fromkeys(BUFFER_SIZES, 212_992),
-            (socket.SOL_SOCKET, socket.SO_TYPE): self.type,
-            (socket.SOL_SOCKET, socket.SO_ACCEPTCONN): self.phase == "listening",
-            **dict(self.options),
-        }
-        value = known.get((level, option), bytes(size) if size else 0)
-        return int(value) if isinstance(value, int) else value
+    # ---- addresses -------------------------------------------------------------------------------
 
     def getsockname(self) -> Address:
         self._require_open()
@@ -303,14 +260,18 @@ class Socket:
             return data[:size], sender
         if self.phase == "listening" or (self.phase == "new" and not self.error):
             raise failure(errno.ENOTCONN)
-        data = b"".join(self.inbox)
+        data = self.inbox[0] if self.inbox else b""
+        if len(data) > (window := self.receive_window()):
+            size = min(size, bulk_read(len(data), int(window)))
         # What arrived before a reset can be read. After the end of file, only a write sees one.
         if size and not data and not self.has_eof:
             self._report_error()
             if self.phase != "broken" and not self.has_stopped_reading:
                 self._wait("recv", flags=flags)
         if not is_peeking:
-            self.inbox = [data[size:]] if data[size:] else []
+            self.inbox[:1] = [data[size:]] if size < len(data) else []
+            if self.partner:
+                self.advertise_window()
         return data[:size], None
 
     def recvfrom_into(self, buffer: Any, size: int = 0, flags: int = 0) -> tuple[int, Any]:
@@ -325,13 +286,38 @@ class Socket:
     def recv_into(self, buffer: Any, nbytes: int = 0, flags: int = 0) -> int:
         return self.recvfrom_into(buffer, nbytes, flags)[0]
 
+    def receive_window(self) -> float:
+        window = self.kernel.sizes.tcp_window
+        if self.family == UNIX and self.partner:  # such a pair has only the sender's buffer
+            return min(window, self.partner._buffer_size(socket.SO_SNDBUF))
+        return min(window, self._buffer_size(socket.SO_RCVBUF))
+
+    def unread(self) -> int:
+        return sum(map(len, self.inbox))
+
+    def advertise_window(self) -> None:
+        """Tell the peer if it must wait, or need not any more."""
+        is_full = self.unread() >= self.receive_window()
+        if is_full and not self.owes_window:
+            self.owes_window = True
+            self._transmit(Segment("window full"))
+        elif self.owes_window and not is_full:
+            del self.owes_window
+            self._transmit(Segment("window open"))
+
+    def is_reading_bulk(self) -> bool:
+        is_stream = self.type == socket.SOCK_STREAM and self.phase != "listening"
+        return is_stream and self.unread() > 2 * self.receive_window()
+
     # ---- writing ---------------------------------------------------------------------------------
 
     def send(self, data: Any, flags: int = 0) -> int:
         return self.sendmsg([data], (), flags)
 
     def sendall(self, data: Any, flags: int = 0) -> None:
-        self.send(data, flags)
+        rest = b"".join([data])
+        while rest := rest[self.send(rest, flags) :]:
+            pass
 
     def sendto(self, data: Any, *flags_and_address: Any) -> int:
         *flags, address = flags_and_address
@@ -356,13 +342,64 @@ class Socket:
             self._wait("sendall", flags=flags)
         elif self.phase != "connected" or self.has_sent_eof:
             raise failure(errno.EPIPE)
-        elif data and (self.connection or self.partner):
-            self._transmit(Segment("data", data))
+        elif data and (self.connection or self.partner or self.silent_peer):
+            return self._write(data, flags)
         elif self.family == UNIX and not self.partner:
             raise failure(errno.EPIPE)
         elif data:  # the peer has closed. This write succeeds, and provokes a reset
             self.awaits_reset = True
+            if len(data) > (room := self._room()) and not self._may_block(flags):
+                self._break(errno.EPIPE)  # the rest would wait for that reset
+                return int(room)
         return len(data)
+
+    def _room(self) -> float:
+        """Return how many bytes would fill the window."""
+        window = min(self.kernel.sizes.tcp_window, self._buffer_size(socket.SO_SNDBUF))
+        room = min(window, self.peer_window) - self.written
+        if self.partner:
+            room = min(room, self.partner.receive_window() - self.partner.unread())
+        return max(room, 1)
+
+    def _write(self, data: bytes, flags: int) -> int:
+        """Send as much as there is room for, and return how much that is."""
+        kind: Kind = "data"
+        if self._may_block(flags):  # no other step could make room during the call
+            if self.is_full or len(data) > self._room():
+                self.kernel.assume("a blocking send in {} never waits for its peer to read")
+        elif self.is_full:
+            raise failure(errno.EAGAIN)
+        elif len(data) >= (room := self._room()):
+            data = data[: bulk_write(len(data), int(room)) if self.has_reopened else int(room)]
+            kind = "last data"
+            self.is_full = True
+            if self.connection:
+                self.kernel.merge_writes(self.connection)
+        vars(self).pop("has_reopened", None)
+        if not self.partner:
+            self.written += len(data)
+        cut = self._choose_cut(len(data))
+        if cut and not self.partner:
+            self._transmit(Segment("data", data[:cut]))
+        self._transmit(Segment(kind, data if self.partner else data[cut:]))
+        if cut and self.partner:  # both parts are there at once, but a read gets only one
+            arrived = self.partner.inbox.pop()
+            self.partner.inbox += [arrived[: cut - len(data)], arrived[cut - len(data) :]]
+        return len(data)
+
+    def _choose_cut(self, length: int) -> int:
+        """Return the length of the first part of a write, or 0 if it arrives whole."""
+        segment = self.kernel.sizes.tcp_segment
+        is_loopback = self.partner and segment == REAL_SIZES.tcp_segment  # its segments are larger
+        if length <= segment or is_loopback or self.silent_peer or self.kernel.has_split:
+            return 0
+        self.kernel.assume("at most one write of {} arrives in two parts")
+        choices = {"write arrives whole": 0}
+        for cut in cuts(length, int(segment)):
+            choices[f"write is split after {cut:,} of {length:,} bytes"] = cut
+        if cut := choices[handler_effects("socket").select([*choices])]:
+            self.kernel.has_split = True
+        return cut
 
     def _send_datagram(self, data: bytes, address: Address | None) -> None:
         if address is None:
@@ -384,6 +421,9 @@ class Socket:
             self.partner.arrive(segment)
         elif self.connection:
             self.kernel.emit(self.connection, segment)
+        elif self.silent_peer:
+            self.is_probing = True
+            self.kernel.probe(self.silent_peer)
 
     # ---- ending ----------------------------------------------------------------------------------
 
@@ -405,22 +445,18 @@ class Socket:
         elif self.phase == "connecting":
             self.kernel.dials[self.port] = None
         elif self.inbox or self._is_abortive():
-            self._transmit(Segment("reset"))
+            if not self.silent_peer:
+                self._transmit(self.kernel.reset("reset"))
         if self.partner:
             self.partner.arrive(Segment("close"))
         elif self.connection:
             self.kernel.hang_up(self.connection)
+        self.kernel.release_port(self)
         # How a closed socket was used must not tell states apart.
         for name in vars(self).keys() - {"kernel", "family", "type", "proto", "timeout"}:
             delattr(self, name)
         self.fd = -1
         self.inbox = []
-
-    def _is_abortive(self) -> bool:
-        """Return whether SO_LINGER is on, with no time to linger."""
-        linger = dict(self.options).get((socket.SOL_SOCKET, socket.SO_LINGER), b"")
-        half = len(linger) // 2
-        return any(linger[:half]) and not any(linger[half:])
 
     def arrive(self, segment: Segment) -> None:
         """Apply a segment of this socket's connection."""
@@ -428,8 +464,23 @@ class Socket:
         # The system closes the sockets of a process that dies, unless its machine dies too.
         if kind == "crash":
             kind = "reset" if may_happen("reset", "end of file") else "close"
-        if kind == "data":
-            self.inbox = [b"".join([*self.inbox, segment.data])]
+        if kind == "silence" and self.sends_probes():
+            kind = "timeout"
+        if kind in DATA:
+            self.inbox[-1:] = [b"".join([*self.inbox[-1:], segment.data])]
+            if kind == "last data":
+                self.owes_window = True
+            if self.partner:
+                self.advertise_window()
+        elif kind == "window full":
+            self.is_full = True
+        elif kind == "window open":
+            if vars(self).pop("is_full", False):
+                self.has_reopened = True
+        elif kind == "silence":
+            assert self.connection
+            self.silent_peer = self.connection[0]
+            self._disconnect()
         elif kind == "eof":
             self.has_eof = True
         elif kind == "timeout":
@@ -444,13 +495,20 @@ class Socket:
                 self.awaits_reset = True
         self.kernel.woken.append(self.fd)
 
+    def sends_probes(self) -> bool:
+        """Return whether TCP expects answers from the peer even while no data is in flight."""
+        return self.is_full or bool(self._number(socket.SO_KEEPALIVE))
+
     def _break(self, code: int) -> None:
         self._disconnect()
-        vars(self).pop("awaits_reset", None)
+        for name in "awaits_reset", "silent_peer", "is_probing":
+            vars(self).pop(name, None)
         self.phase = "broken"
         self.error = code
 
     def _disconnect(self) -> None:
+        for name in "peer_window", "is_full", "has_reopened", "owes_window":
+            vars(self).pop(name, None)
         if self.partner:
             del self.partner.partner
             del self.partner
@@ -464,7 +522,7 @@ class Socket:
         """Return what a selector would report."""
         has_ended = self.has_eof or self.has_stopped_reading or self.phase == "broken"
         is_readable = self.inbox or self.error or has_ended
-        is_writable = self.phase not in ("connecting", "listening")
+        is_writable = self.phase not in ("connecting", "listening") and not self.is_full
         return selectors.EVENT_READ * bool(is_readable) | selectors.EVENT_WRITE * is_writable
 
     def _resolved(self, address: Address) -> tuple[str, int]:
@@ -478,10 +536,6 @@ class Socket:
 
     def _bind_any(self) -> None:
         self.port = self.port or self.kernel.free_port(self.type)
-
-    def _require_open(self) -> None:
-        if self.fd < 0:
-            raise failure(errno.EBADF)
 
     def _require_connected(self) -> None:
         self._require_open()
@@ -500,8 +554,11 @@ class Socket:
                 vars(error)["is_hang_up"] = True
             raise error
 
+    def _may_block(self, flags: int) -> bool:
+        return self.getblocking() and not flags & getattr(socket, "MSG_DONTWAIT", 0)
+
     def _wait(self, call: str, code: int = errno.EAGAIN, flags: int = 0) -> NoReturn:
-        if self.getblocking() and not flags & getattr(socket, "MSG_DONTWAIT", 0):
+        if self._may_block(flags):
             advice = f"it blocks the event loop; use setblocking(False) and loop.sock_{call}"
             refuse(f"socket.{call}", advice if RUNNING.job is None else JOB_WAITS)
         raise failure(code)
@@ -536,225 +593,3 @@ STAND_INS = {
     "getnameinfo": resolving("getnameinfo"),
     "gethostbyname": resolving("numeric"),
 }
-
-
-class Kernel(selectors._BaseSelectorImpl):
-    """A node's sockets, and the selector of its loop."""
-
-    # The stubs of `selectors` omit these.
-    _fd_to_key: dict[int, selectors.SelectorKey]
-    _fileobj_lookup: Callable[[Any], int]
-
-    def __init__(self, name: str, network: Surroundings) -> None:
-        super().__init__()
-        self.name = name
-        self.is_tcp = network.is_tcp
-        self.resolver = Resolver(name, network.programs or [name], {})
-        self.sockets: dict[int, Socket] = {}  # the open ones, by descriptor
-        self.streams: dict[Connection, Socket] = {}
-        # By port, until the answer comes. That of a socket that has closed is None.
-        self.dials: dict[int, Socket | None] = {}
-        self.outbox: list[Send | Post | Close] = []
-        self.woken: list[int] = []  # descriptors, in the order in which their input arrived
-        self.has_reset_in_flight = False
-
-    def set_hosts(self, hosts: Mapping[str, str], effects: Effects) -> None:
-        programs = [*self.resolver.addresses]
-        for host, node in hosts.items():
-            if node not in programs:
-                effects.refuse(f"hosts[{host!r}] is {node!r}; name one of {', '.join(programs)}")
-        self.resolver = Resolver(self.name, programs, hosts)
-
-    # ---- the loop's side -------------------------------------------------------------------------
-
-    def select(self, timeout: float | None = None) -> list[tuple[selectors.SelectorKey, int]]:
-        """Return the ready sockets, in the order in which their input arrived."""
-        keys = self._fd_to_key
-        order = dict.fromkeys([*self.woken, *sorted(keys)])
-        self.woken = []
-        ready = [(keys[fd], self._ready_events(fd)) for fd in order if fd in keys]
-        return [(key, events) for key, events in ready if events]
-
-    def is_ready(self) -> bool:
-        return any(map(self._ready_events, self._fd_to_key))
-
-    def _ready_events(self, fd: int) -> int:
-        return self._fd_to_key[fd].events & self.sockets[fd].events() if fd in self.sockets else 0
-
-    def register(self, fileobj: Any, events: int, data: Any = None) -> selectors.SelectorKey:
-        if self._fileobj_lookup(fileobj) < FIRST_FD:
-            refuse("loop.add_reader", "real file descriptors are not modelled; use a socket")
-        key: selectors.SelectorKey = super().register(fileobj, events, data)
-        return key
-
-    def outgoing_data(self) -> Iterator[bytes]:
-        for send in self.outbox:
-            if isinstance(send, Send):
-                yield send.message.data
-            elif isinstance(send, Post):
-                yield send.segment.data
-
-    def flush(self, effects: Effects) -> None:
-        """End a step: send the outbox, and forget the orders that cannot matter."""
-        if not self.has_reset_in_flight and any(s.awaits_reset for s in self.sockets.values()):
-            # The connection is gone. A message to itself makes the reset come late, but surely.
-            self.has_reset_in_flight = True
-            self.outbox.append(Send(self.name, Segment("unwanted")))
-        for send in self.outbox:
-            if isinstance(send, Send):
-                effects.send(send.to, send.message, send.connection)
-            else:
-                effects.sends.append(send)
-        self.outbox = []
-        self.woken = [*dict.fromkeys(self.woken)] if self.is_ready() else []
-        tables: list[dict[Any, Any]] = [self._fd_to_key, self.sockets, self.streams, self.dials]
-        for table in tables:
-            items = sorted(table.items(), key=lambda item: item[0])
-            table.clear()
-            table.update(items)
-
-    # ---- the sockets' side -----------------------------------------------------------------------
-
-    def bound(self, kind: int, port: int) -> list[Socket]:
-        return [s for s in self.sockets.values() if port and (s.type, s.port) == (kind, port)]
-
-    def free_port(self, kind: int) -> int:
-        used = {each.port for each in self.sockets.values() if each.type == kind}
-        return lowest(FIRST_PORT, used | self.dials.keys())
-
-    def listener(self, port: int) -> Socket | None:
-        """Return the socket that listens on a port, whichever address it is bound to."""
-        found = self.bound(socket.SOCK_STREAM, port)
-        return next((each for each in found if each.phase == "listening"), None)
-
-    def route(self, host: str) -> str | None:
-        address = parsed(host)
-        if (address and address.is_multicast) or host.endswith(".255"):
-            refuse("socket.sendto", "broadcast and multicast are not modelled; send to each node")
-        return self.resolver.node_at(host)
-
-    def dial(self, sock: Socket, node: str, port: int) -> None:
-        if node != self.name:
-            if not self.is_tcp:
-                refuse("socket.connect", 'a stream to another node needs Network(transport="tcp")')
-            self.dials[sock.port] = sock
-            self.outbox.append(Post(node, Segment("connect", source=sock.port, target=port)))
-        elif listener := self.listener(port):
-            sock.phase = "connected"
-            sock.partner = self._admit(listener, sock.getsockname()[0], sock.port)
-            sock.partner.partner = sock
-        else:
-            sock._break(errno.ECONNREFUSED)
-
-    def post(self, host: str, datagram: Segment) -> None:
-        """Send a datagram. It vanishes if no node has the address."""
-        node = self.route(host)
-        if node == self.name:
-            self._receive_datagram(node, host, datagram)
-        elif node is not None:
-            self.outbox.append((Post if self.is_tcp else Send)(node, datagram))
-
-    def emit(self, connection: Connection, segment: Segment) -> None:
-        peer, number = connection
-        self.outbox.append(Send(peer, segment, number))
-
-    def hang_up(self, connection: Connection) -> None:
-        if self.streams.pop(connection, None):
-            self.outbox.append(Close(*connection))
-
-    # ---- the network's side ----------------------------------------------------------------------
-
-    def deliver(self, peer: str | None, number: int | None, segment: object) -> None:
-        """Apply a message from `peer`, which came on the connection with this number."""
-        if peer is None or not isinstance(segment, Segment):
-            handler_effects("receive").refuse(
-                f"gets the message {segment!r}, but a Program has only sockets;"
-                " send from another Program"
-            )
-        if peer == self.name:
-            self._receive_reset()
-        elif segment.kind in ("datagram", "connected datagram", "undeliverable"):
-            self._receive_datagram(peer, self.resolver.addresses[peer], segment)
-        elif segment.kind in ANSWERS:
-            self._receive_answer((peer, number or 0), segment)
-        elif segment.kind in ("connect", "confirm"):
-            self._receive_dial((peer, number or 0), segment)
-        else:
-            self._receive_on_stream((peer, number or 0), segment)
-
-    def _receive_reset(self) -> None:
-        self.has_reset_in_flight = False
-        for sock in self.sockets.values():
-            if sock.awaits_reset:
-                sock._break(errno.EPIPE)
-
-    def _receive_dial(self, connection: Connection, segment: Segment) -> None:
-        listener = self.listener(segment.target)
-        is_first = segment.kind == "connect"
-        if listener is None:
-            self.emit(connection, segment.reply("refuse") if is_first else Segment("reset"))
-            self.outbox.append(Close(*connection))
-        elif is_first:
-            self.emit(connection, segment.reply("accept"))
-        else:
-            sock = self._admit(listener, self.resolver.addresses[connection[0]], segment.source)
-            sock.connection = connection
-            self.streams[connection] = sock
-
-    def _admit(self, listener: Socket, host: str, port: int) -> Socket:
-        """Queue a new connection for `accept`."""
-        # A real client would not reuse its port so soon, and servers tell clients apart by it.
-        taken = {each.peer for each in self.sockets.values() if each.port == listener.port}
-        addresses = (with_port(listener.family, host, each) for each in count(port))
-        sock = Socket(listener.family, listener.type, listener.proto)
-        sock.peer = next(address for address in addresses if address not in taken)
-        sock.host = listener.host
-        sock.port = listener.port
-        sock.options = listener.options
-        sock.phase = "connected"
-        listener.inbox.append(sock)
-        self.woken.append(listener.fd)
-        return sock
-
-    def _receive_answer(self, connection: Connection, answer: Segment) -> None:
-        sock = self.dials.pop(answer.target)
-        if sock and answer.kind == "accept":
-            sock.phase = "connected"
-            sock.connection = connection
-            self.streams[connection] = sock
-            self.emit(connection, answer.reply("confirm"))
-        elif sock:
-            sock._break(errno.ETIMEDOUT if answer.kind == "no answer" else errno.ECONNREFUSED)
-        if sock:
-            self.woken.append(sock.fd)
-        # An answer without a source comes from the network, which has made no connection.
-        if answer.source and connection not in self.streams:
-            self.outbox.append(Close(*connection))
-
-    def _receive_on_stream(self, connection: Connection, segment: Segment) -> None:
-        sock = self.streams.get(connection)
-        if sock is None:
-            if segment.kind == "data":
-                self.emit(connection, Segment("unwanted"))
-            return
-        if segment.kind in ENDINGS:  # its number is already free
-            del self.streams[connection]
-        sock.arrive(segment)
-
-    def _receive_datagram(self, peer: str, host: str, segment: Segment) -> None:
-        def takes(sock: Socket) -> bool:
-            if sock.peer is None:
-                return segment.kind != "undeliverable"
-            return (self.resolver.node_at(sock.peer[0]), sock.peer[1]) == (peer, segment.source)
-
-        sock = next(filter(takes, self.bound(socket.SOCK_DGRAM, segment.target)), None)
-        if sock is None:
-            if segment.kind == "connected datagram":
-                self.post(host, segment.reply("undeliverable"))
-            return
-        if segment.kind != "undeliverable":
-            sender = sock.peer or with_port(sock.family, host, segment.source)
-            sock.inbox.append((segment.data, sender))
-        elif peer == self.name or may_happen("refused", "filtered"):  # as by many firewalls
-            sock.error = errno.ECONNREFUSED
-        self.woken.append(sock.fd)

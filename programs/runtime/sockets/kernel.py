@@ -1,0 +1,346 @@
+"""The sockets of one node, between its event loop and the network."""
+
+from __future__ import annotations
+
+import errno
+import selectors
+import socket
+from collections.abc import Callable, Iterator, Mapping
+from dataclasses import replace
+from itertools import count
+from typing import Any
+
+from roamcheck.nodes.class_node import Effects, handler_effects
+from roamcheck.nodes.segments import (
+    ANSWERS,
+    DATA,
+    ENDINGS,
+    PROBE_ANSWERS,
+    Kind,
+    Post,
+    Segment,
+    Surroundings,
+)
+from roamcheck.nodes.sends import Close, Send
+from roamcheck.programs.runtime.addresses import (
+    Resolver,
+    parsed,
+    with_port,
+)
+from roamcheck.programs.runtime.refusals import refuse
+
+from .endpoint import FIRST_FD, Connection, Socket, lowest, may_happen
+from .sizes import REAL_SIZES
+
+FIRST_PORT = 50_000
+ASSIGNED_PORTS = 1_000  # a higher one is a port that the program has chosen
+SEPARATE_WRITES = 2  # such as a header, before those that `merge_writes` joins
+
+
+def keeps_former_ports(node: str) -> bool:
+    """Return whether this replays a trace of release 0.3, whose states have no closed ports."""
+    return bool((handler_effects("socket").precision.limits or {}).get((node, "former ports")))
+
+
+class Kernel(selectors._BaseSelectorImpl):
+    """A node's sockets, and the selector of its loop."""
+
+    # The stubs of `selectors` omit these.
+    _fd_to_key: dict[int, selectors.SelectorKey]
+    _fileobj_lookup: Callable[[Any], int]
+
+    # An instance stores only what differs from these.
+    sizes = REAL_SIZES
+    has_split = False  # a write
+    closed_ports: tuple[tuple[int, int], ...] = ()  # (type, port), since a port was last assigned
+    probed: tuple[str, ...] = ()  # the nodes for which a "probe" is on its way
+
+    def __init__(self, name: str, network: Surroundings) -> None:
+        super().__init__()
+        self.name = name
+        self.is_tcp = network.is_tcp
+        self.resolver = Resolver(name, network.programs or [name], {})
+        self.sockets: dict[int, Socket] = {}  # the open ones, by descriptor
+        self.streams: dict[Connection, Socket] = {}
+        # By port, until the answer comes. That of a socket that has closed is None.
+        self.dials: dict[int, Socket | None] = {}
+        self.outbox: list[Send | Post | Close] = []
+        self.woken: list[int] = []  # descriptors, in the order in which their input arrived
+        self.has_reset_in_flight = False
+
+    def set_hosts(self, hosts: Mapping[str, str], effects: Effects) -> None:
+        programs = [*self.resolver.addresses]
+        for host, node in hosts.items():
+            if node not in programs:
+                effects.refuse(f"hosts[{host!r}] is {node!r}; name one of {', '.join(programs)}")
+        self.resolver = Resolver(self.name, programs, hosts)
+
+    def assume(self, assumption: str) -> None:
+        handler_effects("socket").precision.assume(self.name, assumption)
+
+    # ---- the loop's side -------------------------------------------------------------------------
+
+    def select(self, timeout: float | None = None) -> list[tuple[selectors.SelectorKey, int]]:
+        """Return the ready sockets, in the order in which their input arrived."""
+        keys = self._fd_to_key
+        order = dict.fromkeys([*self.woken, *sorted(keys)])
+        self.woken = []
+        ready = [(keys[fd], self._ready_events(fd)) for fd in order if fd in keys]
+        return [(key, events) for key, events in ready if events]
+
+    def is_ready(self) -> bool:
+        return any(map(self._ready_events, self._fd_to_key))
+
+    def is_reading_bulk(self) -> bool:
+        """Return whether the loop is in the middle of a long transfer, where no input overlaps."""
+        return any(
+            fd in self._fd_to_key and self._ready_events(fd) & selectors.EVENT_READ
+            for fd, sock in self.sockets.items()
+            if sock.inbox and sock.is_reading_bulk()
+        )
+
+    def _ready_events(self, fd: int) -> int:
+        return self._fd_to_key[fd].events & self.sockets[fd].events() if fd in self.sockets else 0
+
+    def register(self, fileobj: Any, events: int, data: Any = None) -> selectors.SelectorKey:
+        if self._fileobj_lookup(fileobj) < FIRST_FD:
+            refuse("loop.add_reader", "real file descriptors are not modelled; use a socket")
+        key: selectors.SelectorKey = super().register(fileobj, events, data)
+        return key
+
+    def outgoing_data(self) -> Iterator[bytes]:
+        for send in self.outbox:
+            if isinstance(send, Send):
+                yield send.message.data
+            elif isinstance(send, Post):
+                yield send.segment.data
+
+    def flush(self, effects: Effects) -> None:
+        """End a step: send the outbox, and forget the orders that cannot matter."""
+        for sock in self.sockets.values():
+            if sock.written:
+                del sock.written
+            if sock.connection and (sock.inbox or sock.owes_window):
+                sock.advertise_window()
+            elif sock.silent_peer and sock.sends_probes():
+                sock._transmit(Segment("probe"))
+        if not self.has_reset_in_flight and any(s.awaits_reset for s in self.sockets.values()):
+            # The connection is gone. A message to itself makes the reset come late, but surely.
+            self.has_reset_in_flight = True
+            self.outbox.append(Send(self.name, Segment("unwanted")))
+        for send in self.outbox:
+            if isinstance(send, Send):
+                effects.send(send.to, send.message, send.connection)
+            else:
+                effects.sends.append(send)
+        self.outbox = []
+        self.woken = [*dict.fromkeys(self.woken)] if self.is_ready() else []
+        tables: list[dict[Any, Any]] = [self._fd_to_key, self.sockets, self.streams, self.dials]
+        for table in tables:
+            items = sorted(table.items(), key=lambda item: item[0])
+            table.clear()
+            table.update(items)
+
+    # ---- the sockets' side -----------------------------------------------------------------------
+
+    def bound(self, kind: int, port: int) -> list[Socket]:
+        return [s for s in self.sockets.values() if port and (s.type, s.port) == (kind, port)]
+
+    def free_port(self, kind: int) -> int:
+        """Assign a port, but none that was just closed. Older ones return, so states repeat."""
+        used = {each.port for each in self.sockets.values() if each.type == kind}
+        closed = vars(self).pop("closed_ports", ())
+        used |= {port for each, port in closed if each == kind}
+        if others := tuple(pair for pair in closed if pair[0] != kind):
+            self.closed_ports = others
+        return lowest(FIRST_PORT, used | self.dials.keys())
+
+    def release_port(self, sock: Socket) -> None:
+        is_assigned = 0 <= sock.port - FIRST_PORT < ASSIGNED_PORTS
+        if (
+            is_assigned
+            and not self.bound(sock.type, sock.port)
+            and not keeps_former_ports(self.name)
+        ):
+            self.closed_ports = tuple(sorted({*self.closed_ports, (int(sock.type), sock.port)}))
+
+    def listener(self, port: int) -> Socket | None:
+        """Return the socket that listens on a port, whichever address it is bound to."""
+        found = self.bound(socket.SOCK_STREAM, port)
+        return next((each for each in found if each.phase == "listening"), None)
+
+    def route(self, host: str) -> str | None:
+        address = parsed(host)
+        if (address and address.is_multicast) or host.endswith(".255"):
+            refuse("socket.sendto", "broadcast and multicast are not modelled; send to each node")
+        return self.resolver.node_at(host)
+
+    def dial(self, sock: Socket, node: str, port: int) -> None:
+        if node != self.name:
+            if not self.is_tcp:
+                refuse("socket.connect", 'a stream to another node needs Network(transport="tcp")')
+            self.dials[sock.port] = sock
+            self.outbox.append(Post(node, Segment("connect", source=sock.port, target=port)))
+        elif listener := self.listener(port):
+            sock.phase = "connected"
+            sock.partner = self._admit(listener, sock.getsockname()[0], sock.port)
+            sock.partner.partner = sock
+        else:
+            sock._break(errno.ECONNREFUSED)
+
+    def post(self, host: str, datagram: Segment) -> None:
+        """Send a datagram. It vanishes if no node has the address."""
+        node = self.route(host)
+        if node == self.name:
+            self._receive_datagram(node, host, datagram)
+        elif node is not None:
+            self.outbox.append((Post if self.is_tcp else Send)(node, datagram))
+
+    def emit(self, connection: Connection, segment: Segment) -> None:
+        peer, number = connection
+        self.outbox.append(Send(peer, segment, number))
+
+    def merge_writes(self, connection: Connection) -> None:
+        """Join the many small writes that have filled a window, each of which would be a step."""
+        writes = [
+            (index, send.message.data)
+            for index, send in enumerate(self.outbox)
+            if isinstance(send, Send) and (send.to, send.connection) == connection
+            if send.message.kind == "data"
+        ]
+        if merged := dict(writes[SEPARATE_WRITES:]):
+            self.outbox = [send for index, send in enumerate(self.outbox) if index not in merged]
+            self.emit(connection, Segment("data", b"".join(merged.values())))
+
+    def probe(self, peer: str) -> None:
+        if peer not in self.probed:
+            self.probed = tuple(sorted([*self.probed, peer]))
+            self.outbox.append(Post(peer, Segment("probe")))
+
+    def reset(self, kind: Kind) -> Segment:
+        """Return a reset, which tells the network where it may cut off the data before it."""
+        return Segment(kind, self._setting("tcp_segment"))
+
+    def _handshake(self, segment: Segment, kind: Kind) -> Segment:
+        """Return a reply that tells the peer the window."""
+        window = self._setting("tcp_window")
+        return replace(segment.reply(kind), data=window)
+
+    def _setting(self, name: str) -> bytes:
+        """Return one of the sizes as the data of a segment: nothing, unless the program sets it."""
+        size = getattr(self.sizes, name)
+        return b"" if size == getattr(REAL_SIZES, name) else str(size).encode()
+
+    def _establish(self, sock: Socket, connection: Connection, handshake: Segment) -> None:
+        sock.connection = connection
+        self.streams[connection] = sock
+        if handshake.data:
+            sock.peer_window = float(handshake.data)
+
+    def hang_up(self, connection: Connection) -> None:
+        if self.streams.pop(connection, None):
+            self.outbox.append(Close(*connection))
+
+    # ---- the network's side ----------------------------------------------------------------------
+
+    def deliver(self, peer: str | None, number: int | None, segment: object) -> None:
+        """Apply a message from `peer`, which came on the connection with this number."""
+        if peer is None or not isinstance(segment, Segment):
+            handler_effects("receive").refuse(
+                f"gets the message {segment!r}, but a Program has only sockets;"
+                " send from another Program"
+            )
+        if peer == self.name:
+            self._receive_reset()
+        elif segment.kind in ("datagram", "connected datagram", "undeliverable"):
+            self._receive_datagram(peer, self.resolver.addresses[peer], segment)
+        elif segment.kind in PROBE_ANSWERS:
+            self._receive_probe_answer(peer, segment)
+        elif segment.kind in ANSWERS:
+            self._receive_answer((peer, number or 0), segment)
+        elif segment.kind in ("connect", "confirm"):
+            self._receive_dial((peer, number or 0), segment)
+        else:
+            self._receive_on_stream((peer, number or 0), segment)
+
+    def _receive_reset(self) -> None:
+        self.has_reset_in_flight = False
+        for sock in self.sockets.values():
+            if sock.awaits_reset:
+                sock._break(errno.EPIPE)
+
+    def _receive_probe_answer(self, peer: str, answer: Segment) -> None:
+        if others := tuple(each for each in vars(self).pop("probed") if each != peer):
+            self.probed = others
+        for sock in self.sockets.values():
+            if sock.is_probing and sock.silent_peer == peer:
+                sock.arrive(Segment("timeout" if answer.kind == "probe lost" else "disconnect"))
+
+    def _receive_dial(self, connection: Connection, segment: Segment) -> None:
+        listener = self.listener(segment.target)
+        is_first = segment.kind == "connect"
+        if listener is None:
+            self.emit(connection, segment.reply("refuse") if is_first else Segment("reset"))
+            self.outbox.append(Close(*connection))
+        elif is_first:
+            self.emit(connection, self._handshake(segment, "accept"))
+        else:
+            sock = self._admit(listener, self.resolver.addresses[connection[0]], segment.source)
+            self._establish(sock, connection, segment)
+
+    def _admit(self, listener: Socket, host: str, port: int) -> Socket:
+        """Queue a new connection for `accept`."""
+        # A real client would not reuse its port so soon, and servers tell clients apart by it.
+        taken = {each.peer for each in self.sockets.values() if each.port == listener.port}
+        addresses = (with_port(listener.family, host, each) for each in count(port))
+        sock = Socket(listener.family, listener.type, listener.proto)
+        sock.peer = next(address for address in addresses if address not in taken)
+        sock.host = listener.host
+        sock.port = listener.port
+        sock.options = listener.options
+        sock.phase = "connected"
+        listener.inbox.append(sock)
+        self.woken.append(listener.fd)
+        return sock
+
+    def _receive_answer(self, connection: Connection, answer: Segment) -> None:
+        sock = self.dials.pop(answer.target)
+        if sock and answer.kind == "accept":
+            sock.phase = "connected"
+            self._establish(sock, connection, answer)
+            self.emit(connection, self._handshake(answer, "confirm"))
+        elif sock:
+            sock._break(errno.ETIMEDOUT if answer.kind == "no answer" else errno.ECONNREFUSED)
+        if sock:
+            self.woken.append(sock.fd)
+        # An answer without a source comes from the network, which has made no connection.
+        if answer.source and connection not in self.streams:
+            self.outbox.append(Close(*connection))
+
+    def _receive_on_stream(self, connection: Connection, segment: Segment) -> None:
+        sock = self.streams.get(connection)
+        if sock is None:
+            if segment.kind in DATA:
+                self.emit(connection, self.reset("unwanted"))
+            return
+        if segment.kind in ENDINGS:  # its number is already free
+            del self.streams[connection]
+        sock.arrive(segment)
+
+    def _receive_datagram(self, peer: str, host: str, segment: Segment) -> None:
+        def takes(sock: Socket) -> bool:
+            if sock.peer is None:
+                return segment.kind != "undeliverable"
+            return (self.resolver.node_at(sock.peer[0]), sock.peer[1]) == (peer, segment.source)
+
+        sock = next(filter(takes, self.bound(socket.SOCK_DGRAM, segment.target)), None)
+        if sock is None:
+            if segment.kind == "connected datagram":
+                self.post(host, segment.reply("undeliverable"))
+            return
+        if segment.kind != "undeliverable":
+            sender = sock.peer or with_port(sock.family, host, segment.source)
+            sock.inbox.append((segment.data, sender))
+        elif peer == self.name or may_happen("refused", "filtered"):  # as by many firewalls
+            sock.error = errno.ECONNREFUSED
+        self.woken.append(sock.fd)

@@ -1,0 +1,46 @@
+"""TCP keeps neither the boundaries of writes nor unlimited data, but each byte cannot be a step.
+
+So the sizes are those of a real connection, below which nothing changes. Above them, a few cases
+stand for all.
+
+Flow control needs no count of bytes in the state, which would never repeat. A sender stops when it
+has written a window within one step ("last data"), or when the receiver says that a window is
+unread ("window full"). It goes on once less than that is unread ("window open").
+"""
+
+from __future__ import annotations
+
+from typing import NamedTuple
+
+MAX_CUT = 128  # a smaller segment gives a cut at each of its multiples up to this offset
+HIGH_WATER = 65_536  # above this many buffered bytes, a transport of asyncio pauses its protocol
+
+
+class Sizes(NamedTuple):
+    """Settings of a `Program`. Stored digests cover `Settings`, so the kernel has these."""
+
+    tcp_segment: float = 1_448  # Ethernet's 1,500 bytes, less the headers of IP and TCP
+    tcp_window: float = 65_536
+
+
+REAL_SIZES = Sizes()
+
+
+def cuts(length: int, segment: int) -> list[int]:
+    """Return the lengths that the first part of a write may have."""
+    return sorted({*range(segment, min(length, max(segment, MAX_CUT) + 1), segment), length - 1})
+
+
+def bulk_write(length: int, window: int) -> int:
+    """Return how much of a long write to take, once the peer has read its beginning.
+
+    A round trip for each window would multiply the states by the length. So the middle travels in
+    a few parts. The end is held back, so the sender still waits if the peer stops reading.
+    """
+    held_back = max(length // 16, min(length // 2, HIGH_WATER), window)
+    return max(window, length - held_back)
+
+
+def bulk_read(unread: int, window: int) -> int:
+    """Return the most that one read gets. A reader that stops must not have had all at once."""
+    return max(window, unread // 8)

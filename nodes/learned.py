@@ -14,7 +14,8 @@ from .errors import RebuildModel
 from .records import record
 
 # See `clock.py` and, for the last two, `object_ids.py` and `sockets/` in `programs/runtime/`.
-ClockSetting = Literal["level", "memory", "reach", "kinds", "order", "ids", "former ports"]
+ClockSetting = Literal["level", "memory", "reach", "kinds", "order", "ids", "former sockets"]
+FORMER_SOCKETS: tuple[str, ClockSetting] = "", "former sockets"  # of all nodes
 
 
 @record(frozen=True, kw_only=True)

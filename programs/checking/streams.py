@@ -31,6 +31,7 @@ from roamcheck.model.interface import Disabled
 from roamcheck.nodes.errors import ModelError
 from roamcheck.nodes.segments import ANSWERS, DATA, Kind, Post, Segment
 from roamcheck.nodes.sends import Close, Open
+from roamcheck.programs.runtime.discarded import COPIES
 from roamcheck.programs.runtime.sockets.sizes import REAL_SIZES
 
 CLOSE = Segment("close")
@@ -199,9 +200,10 @@ class StreamExecution(TcpExecution):
         return () if lane is None else self.values[lane_slot((side.node, side.other), lane)]
 
     def sends_probes(self, side: Connection) -> bool:
-        streams = self.values[side.node].node.peek()._loop.kernel.streams
-        sock = streams.get((side.other, side.number))
-        return sock is not None and sock.sends_probes()
+        with COPIES.uncollected():
+            streams = self.values[side.node].node.restore()._loop.kernel.streams
+            sock = streams.get((side.other, side.number))
+            return sock is not None and sock.sends_probes()
 
     def expiring(self, a: str, b: str) -> list[Connection]:
         """An idle connection sends nothing, so it outlasts any partition."""
@@ -227,6 +229,23 @@ class StreamExecution(TcpExecution):
             if self.is_unanswered(side)
         ]
         return super().end_connections(ending, has_left, is_graceful)
+
+    def put_on_channel(self, channel: Channel, message: Any, connection: int | None) -> None:
+        """A write that vanishes is never acknowledged, so its connection does not end silently."""
+        super().put_on_channel(channel, message, connection)
+        node, peer = channel
+        if node not in self.layout.programs or message.kind in ACKNOWLEDGEMENTS:
+            return
+
+        def noticed(ended: Ended) -> Ended:
+            if ended.number == connection and self.is_cut(node, peer):
+                return Broken(ended.number, ended.messages, "timeout")
+            if ended.number == connection and getattr(ended, "cause", None) == "silence":
+                return Broken(ended.number, ended.messages, "disconnect")
+            return ended
+
+        if ended := self.values.get(("ended", peer, node)):
+            self.values["ended", peer, node] = tuple(map(noticed, ended))
 
     def remnants(
         self, side: Connection, messages: tuple[object, ...], has_left: bool, is_graceful: bool

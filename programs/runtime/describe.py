@@ -30,8 +30,8 @@ MAX_BYTES = 48  # characters of one payload
 TAIL = 12  # of those, from its end
 SEGMENT_TEXTS = {
     "unwanted": "a reset for its write",
-    "window full": "a full window",
-    "window open": "room in the window",
+    "window full": "a closed window",
+    "window open": "an open window",
     "probe": "retransmission",
     "probe lost": "a timeout for its write",
     "probe refused": "a reset for its write",
@@ -172,7 +172,7 @@ def segment_text(message: object) -> str | None:
     if message.kind == "data":
         return bytes_text(message.data)
     if message.kind == "last data":
-        return f"{bytes_text(message.data)}, which fills the window"
+        return f"{bytes_text(message.data)} (a full window)"
     if message.kind.endswith("datagram"):
         return f"datagram {bytes_text(message.data)} for port {message.target}"
     if message.kind == "connect":

@@ -134,12 +134,12 @@ def test_a_crash_looks_like_an_end_of_file_or_a_reset():
     assert_outcomes(expected, result, ask_once, echo, crashes={"server": 1})
 
 
-def test_a_partition_times_a_socket_out():
+def test_a_partition_can_leave_a_reader_waiting_for_ever():
     async def listen(node):
         reader, node.writer = await asyncio.open_connection("server", 80)
         return await reader.read(9)
 
-    assert_outcomes([b"hello", "TimeoutError"], result, listen, greet, partitions=1)
+    assert_outcomes([b"hello", "TimeoutError", None], result, listen, greet, partitions=1)
 
 
 def test_a_connection_is_refused_until_the_server_listens():

@@ -63,6 +63,10 @@ def program_limit(net: Network) -> float:
     return ALL if isinstance(net.connections, DefaultBudget) else net.connections
 
 
+def blocking_slots(a: str, b: str) -> set[tuple[str, str, str]]:
+    return {("blocked", a, b), ("blocked", b, a)}
+
+
 class Tcp(Fault):
     def __init__(self, layout: NetworkLayout) -> None:
         super().__init__(layout)
@@ -121,7 +125,12 @@ class Tcp(Fault):
         peers = self.layout.possible_peers[u]
         match purpose:
             case "handle":
-                return [("ends", u, peer) for peer in peers]
+                names: list[SlotName] = [("ends", u, peer) for peer in peers]
+                for peer in peers if u in self.layout.programs else ():
+                    # A program's write into a partition decides how it learns of an end.
+                    if blocked := self.layout.slot.keys() & blocking_slots(u, peer):
+                        names += [*sorted(blocked), ("ended", peer, u)]
+                return names
             case "send":
                 return [("live", u, v)]
             case "deliver":
@@ -179,7 +188,7 @@ class Tcp(Fault):
             for number in range(self.limit):
                 yield from self.ended_steps(factory, channel, number)
         for a, b in self.links:
-            if self.layout.slot.keys() & {("blocked", a, b), ("blocked", b, a)}:
+            if self.layout.slot.keys() & blocking_slots(a, b):
                 yield from factory.make_steps(
                     "connection timeout",
                     (("a", a), ("b", b)),

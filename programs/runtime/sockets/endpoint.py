@@ -26,7 +26,7 @@ from roamcheck.programs.runtime.addresses import (
 from roamcheck.programs.runtime.refusals import JOB_WAITS, PIPE, RUNNING, refuse
 
 from .options import Options, failure
-from .sizes import REAL_SIZES, bulk_read, bulk_write, cuts
+from .sizes import REAL_SIZES, bulk_read, bulk_write, early_cuts
 
 if TYPE_CHECKING:
     from .kernel import Kernel
@@ -261,7 +261,7 @@ class Socket(Options):
         if self.phase == "listening" or (self.phase == "new" and not self.error):
             raise failure(errno.ENOTCONN)
         data = self.inbox[0] if self.inbox else b""
-        if len(data) > (window := self.receive_window()):
+        if len(data) > (window := self.receive_window()) and not self.kernel.is_former():
             size = min(size, bulk_read(len(data), int(window)))
         # What arrived before a reset can be read. After the end of file, only a write sees one.
         if size and not data and not self.has_eof:
@@ -298,7 +298,7 @@ class Socket(Options):
     def advertise_window(self) -> None:
         """Tell the peer if it must wait, or need not any more."""
         is_full = self.unread() >= self.receive_window()
-        if is_full and not self.owes_window:
+        if is_full and not self.owes_window and not self.kernel.is_former():
             self.owes_window = True
             self._transmit(Segment("window full"))
         elif self.owes_window and not is_full:
@@ -307,7 +307,8 @@ class Socket(Options):
 
     def is_reading_bulk(self) -> bool:
         is_stream = self.type == socket.SOCK_STREAM and self.phase != "listening"
-        return is_stream and self.unread() > 2 * self.receive_window()
+        is_bulk = is_stream and self.unread() > 2 * self.receive_window()
+        return is_bulk and not self.kernel.is_former()
 
     # ---- writing ---------------------------------------------------------------------------------
 
@@ -355,6 +356,8 @@ class Socket(Options):
 
     def _room(self) -> float:
         """Return how many bytes would fill the window."""
+        if self.kernel.is_former():
+            return inf
         window = min(self.kernel.sizes.tcp_window, self._buffer_size(socket.SO_SNDBUF))
         room = min(window, self.peer_window) - self.written
         if self.partner:
@@ -364,6 +367,7 @@ class Socket(Options):
     def _write(self, data: bytes, flags: int) -> int:
         """Send as much as there is room for, and return how much that is."""
         kind: Kind = "data"
+        length = len(data)
         if self._may_block(flags):  # no other step could make room during the call
             if self.is_full or len(data) > self._room():
                 self.kernel.assume("a blocking send in {} never waits for its peer to read")
@@ -375,10 +379,12 @@ class Socket(Options):
             self.is_full = True
             if self.connection:
                 self.kernel.merge_writes(self.connection)
+        cut = self._choose_cut(
+            len(data), is_first=not self.has_reopened, is_last=len(data) == length
+        )
         vars(self).pop("has_reopened", None)
         if not self.partner:
             self.written += len(data)
-        cut = self._choose_cut(len(data))
         if cut and not self.partner:
             self._transmit(Segment("data", data[:cut]))
         self._transmit(Segment(kind, data if self.partner else data[cut:]))
@@ -387,16 +393,21 @@ class Socket(Options):
             self.partner.inbox += [arrived[: cut - len(data)], arrived[cut - len(data) :]]
         return len(data)
 
-    def _choose_cut(self, length: int) -> int:
-        """Return the length of the first part of a write, or 0 if it arrives whole."""
+    def _choose_cut(self, length: int, is_first: bool, is_last: bool) -> int:
+        """Return the length of the first part of a write, or 0 if it arrives whole.
+
+        A write that takes several windows is cut only near its beginning or its end.
+        """
         segment = self.kernel.sizes.tcp_segment
         is_loopback = self.partner and segment == REAL_SIZES.tcp_segment  # its segments are larger
         if length <= segment or is_loopback or self.silent_peer or self.kernel.has_split:
             return 0
+        if not (is_first or is_last) or self.kernel.is_former():
+            return 0
         self.kernel.assume("at most one write of {} arrives in two parts")
-        choices = {"write arrives whole": 0}
-        for cut in cuts(length, int(segment)):
-            choices[f"write is split after {cut:,} of {length:,} bytes"] = cut
+        choices = {"no split": 0}
+        for cut in early_cuts(length, int(segment)) * is_first + [length - 1] * is_last:
+            choices[f"split after byte {cut:,}"] = cut
         if cut := choices[handler_effects("socket").select([*choices])]:
             self.kernel.has_split = True
         return cut
@@ -444,9 +455,8 @@ class Socket(Options):
                 waiting.close()
         elif self.phase == "connecting":
             self.kernel.dials[self.port] = None
-        elif self.inbox or self._is_abortive():
-            if not self.silent_peer:
-                self._transmit(self.kernel.reset("reset"))
+        elif (self.inbox or self._is_abortive()) and not self.silent_peer:
+            self._transmit(self.kernel.reset("reset"))
         if self.partner:
             self.partner.arrive(Segment("close"))
         elif self.connection:
@@ -475,8 +485,7 @@ class Socket(Options):
         elif kind == "window full":
             self.is_full = True
         elif kind == "window open":
-            if vars(self).pop("is_full", False):
-                self.has_reopened = True
+            self._reopen()
         elif kind == "silence":
             assert self.connection
             self.silent_peer = self.connection[0]
@@ -494,6 +503,11 @@ class Socket(Options):
             if kind == "unwanted":
                 self.awaits_reset = True
         self.kernel.woken.append(self.fd)
+
+    def _reopen(self) -> None:
+        if self.is_full:  # "window full" may have crossed "last data", and each gets an answer
+            del self.is_full
+            self.has_reopened = True
 
     def sends_probes(self) -> bool:
         """Return whether TCP expects answers from the peer even while no data is in flight."""

@@ -11,6 +11,7 @@ from itertools import count
 from typing import Any
 
 from roamcheck.nodes.class_node import Effects, handler_effects
+from roamcheck.nodes.learned import FORMER_SOCKETS
 from roamcheck.nodes.segments import (
     ANSWERS,
     DATA,
@@ -35,11 +36,6 @@ from .sizes import REAL_SIZES
 FIRST_PORT = 50_000
 ASSIGNED_PORTS = 1_000  # a higher one is a port that the program has chosen
 SEPARATE_WRITES = 2  # such as a header, before those that `merge_writes` joins
-
-
-def keeps_former_ports(node: str) -> bool:
-    """Return whether this replays a trace of release 0.3, whose states have no closed ports."""
-    return bool((handler_effects("socket").precision.limits or {}).get((node, "former ports")))
 
 
 class Kernel(selectors._BaseSelectorImpl):
@@ -74,6 +70,13 @@ class Kernel(selectors._BaseSelectorImpl):
             if node not in programs:
                 effects.refuse(f"hosts[{host!r}] is {node!r}; name one of {', '.join(programs)}")
         self.resolver = Resolver(self.name, programs, hosts)
+
+    def is_former(self) -> bool:
+        """Return whether this replays a trace of release 0.3, which real sockets could also take.
+
+        No write was split then, no window filled, and no state had closed ports.
+        """
+        return FORMER_SOCKETS in (handler_effects("socket").precision.limits or ())
 
     def assume(self, assumption: str) -> None:
         handler_effects("socket").precision.assume(self.name, assumption)
@@ -157,11 +160,7 @@ class Kernel(selectors._BaseSelectorImpl):
 
     def release_port(self, sock: Socket) -> None:
         is_assigned = 0 <= sock.port - FIRST_PORT < ASSIGNED_PORTS
-        if (
-            is_assigned
-            and not self.bound(sock.type, sock.port)
-            and not keeps_former_ports(self.name)
-        ):
+        if is_assigned and not self.bound(sock.type, sock.port) and not self.is_former():
             self.closed_ports = tuple(sorted({*self.closed_ports, (int(sock.type), sock.port)}))
 
     def listener(self, port: int) -> Socket | None:

@@ -26,9 +26,9 @@ class Sizes(NamedTuple):
 REAL_SIZES = Sizes()
 
 
-def cuts(length: int, segment: int) -> list[int]:
+def early_cuts(length: int, segment: int) -> list[int]:
     """Return the lengths that the first part of a write may have."""
-    return sorted({*range(segment, min(length, max(segment, MAX_CUT) + 1), segment), length - 1})
+    return [*range(segment, min(length, max(segment, MAX_CUT) + 1), segment)]
 
 
 def bulk_write(length: int, window: int) -> int:

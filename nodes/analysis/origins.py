@@ -56,6 +56,9 @@ class Origin(Enum):
         return self in (Origin.USER, Origin.LIBRARY)
 
 
+ORIGINS: dict[str, tuple[object, object, Origin]] = {}  # by module: its spec, file and origin
+
+
 def top_level(name: str) -> str:
     return name.partition(".")[0]
 
@@ -116,6 +119,16 @@ def origin_of(namespace: Mapping[str, Any]) -> Origin:
     """Return the origin of the module that has these globals."""
     name = str(namespace.get("__name__"))
     file = namespace.get("__file__")
+    # Each import or reload makes a new spec. Until the next, an edit does not change what runs.
+    if (spec := namespace.get("__spec__")) is None:
+        return classify(name, file)
+    known = ORIGINS.get(name)
+    if known is None or known[0] is not spec or known[1] is not file:
+        known = ORIGINS[name] = spec, file, classify(name, file)
+    return known[2]
+
+
+def classify(name: str, file: object) -> Origin:
     package = top_level(name)
     if name == "roamcheck" or f"{name}.".startswith(OWN_PACKAGES):
         return Origin.CHECKER

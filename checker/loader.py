@@ -91,6 +91,8 @@ def load(
         elif losses != ALL:
             require_integer("losses", losses, 0)
         return load_network(target, params or {}).assuming(**overrides)
+    from .pubsub.loading import configure_scenario
+
     return configure_scenario(target, params, {**overrides, **options})
 
 
@@ -127,49 +129,3 @@ def scenario_system(config: ScenarioConfig, **fields: Any) -> System:
     from .pubsub.system import ScenarioSystem
 
     return ScenarioSystem(config, **fields)
-
-
-def read_scenario(target: object) -> Scenario:
-    """Return the scenario of a target that is not Python."""
-    from roamcheck.model.scenario import Scenario
-
-    from .pubsub.scenario_files import load_scenario
-
-    if not isinstance(target, str | Scenario):
-        raise UsageError(f"expected a Network, a file or a scenario name, got {target!r}")
-    return load_scenario(target) if isinstance(target, str) else target
-
-
-def configure_scenario(
-    target: object, params: Mapping[str, object] | None, options: dict[str, Any]
-) -> System:
-    """Return the system for a TOML scenario. Raises UsageError for an invalid option.
-
-    `options` are the keywords of `load` that were set. A reading is an interpretation of an
-    ambiguous passage in the papers: "reading" holds single choices, and "readings" names a set of
-    them. "mutant" names a planted bug. `params` must be empty.
-    """
-    from roamcheck.spec.readings import NAMED_SETS
-
-    from .pubsub.config import make_config
-    from .pubsub.system import ScenarioSystem
-
-    scenario = read_scenario(target)
-    file = target if isinstance(target, str) else None
-    if params:
-        raise UsageError(
-            f"--set (params) applies only to Python models; {scenario.name} is a scenario"
-        )
-    for name in ("losses", "repeats", "periods"):
-        require_integer(name, options.get(name), 0)
-    for name in ("reading", "assumptions"):
-        if not isinstance(options.get(name, {}), Mapping):
-            hint = "; a named set goes into readings" * (name == "reading")
-            raise UsageError(f"{name} takes {{name: value}}, got {options[name]!r}{hint}")
-    if not isinstance(options.get("readings", ""), str):
-        sets = ", ".join(NAMED_SETS)
-        raise UsageError(
-            f"readings takes the name of a set ({sets}); single values go into reading"
-        )
-    mutant = options.pop("mutant", None)
-    return ScenarioSystem(make_config(scenario, **options), mutant, file=file)

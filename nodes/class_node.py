@@ -28,8 +28,7 @@ from .handlers import HANDLERS, MAY_BRANCH, QUERIES, fits_handler, has_method, n
 from .outcomes import LATER, HandlerCall, take_bounded
 from .per_thread import PerThread
 from .recording import traced
-from .runtime import PLAIN_RUNTIME, Runtime
-from .segments import Surroundings
+from .runtime import PLAIN_RUNTIME, Runtime, Surroundings
 from .sends import Close, Note, Open, ResetTimer, Send, connection_error
 from .snapshot import Packet
 from .timing import Precision

@@ -12,6 +12,7 @@ from collections.abc import Iterable, Mapping
 from functools import partial
 from typing import Any
 
+from roamcheck.nodes.guards.mutation_guard import MutationGuard
 from roamcheck.nodes.values.all_orders import call_order_free, node_view, single_result, try_orders
 from roamcheck.nodes.values.identity import (
     SET,
@@ -25,17 +26,10 @@ from roamcheck.nodes.values.identity import (
 from roamcheck.nodes.values.set_order import MAX_ORDERS, convert_sets, note_sampled, order_error
 from roamcheck.nodes.values.sets import CHOICE_SETS, PLAIN_SETS
 
+from .answers import format_outcomes, parse_outcomes, require_hashable
 from .errors import HandlerError, ModelError, pass_interruption
 from .handlers import MAY_BRANCH, handler_error
-from .mutation import MutationGuard
-from .outcomes import (
-    HandlerCall,
-    Outcome,
-    format_outcomes,
-    parse_outcomes,
-    require_hashable,
-    take_bounded,
-)
+from .outcomes import HandlerCall, Outcome, take_bounded
 from .recording import traced
 from .sends import FIFO, SendOrder
 

@@ -44,7 +44,7 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Iterable
 from dataclasses import dataclass, replace
 from functools import cache
-from typing import Any, ClassVar, TypeAlias, TypeVar
+from typing import TYPE_CHECKING, Any, ClassVar, TypeAlias, TypeVar
 
 from .class_node import has_handler
 from .errors import ModelError
@@ -53,17 +53,7 @@ from .handlers import ACTION_PARAMETERS, MAY_DEFER, REQUIRED_HANDLERS, never_cal
 from .handlers import METHODS as METHODS
 from .mutation import warn
 from .outcomes import LATER as LATER
-from .outcomes import (
-    REQUESTS,
-    HandlerCall,
-    Outcome,
-    collect_alternatives,
-    find_unhashable,
-    format_outcomes,
-    parse_outcomes,
-    require_hashable,
-    validate_sends,
-)
+from .outcomes import REQUESTS, HandlerCall, Outcome
 from .outcomes import Later as Later
 from .recording import record_link_down
 from .sends import FIFO, SendOrder, as_pair
@@ -162,6 +152,8 @@ class NodeState:
                 # message.
                 hash((node, sends))
             except TypeError:
+                from .answers import require_hashable
+
                 for value in (node, *sends):
                     require_hashable(value, where)
             after = self if node is before else NodeState(node, links, self.up)
@@ -308,11 +300,22 @@ Mistake = ModelError
 Place = NodeState
 MUST_ANSWER = REQUIRED_HANDLERS
 MAY_WAIT = MAY_DEFER
-answers = parse_outcomes
-yielded = collect_alternatives
-told = validate_sends
-see_that_it_is_frozen = require_hashable
-culprit = find_unhashable
-shown = format_outcomes
 misspelt = misspelled_handlers
 dropped = missing_returns
+IN_ANSWERS = {
+    "answers": "parse_outcomes",
+    "yielded": "collect_alternatives",
+    "told": "validate_sends",
+    "see_that_it_is_frozen": "require_hashable",
+    "culprit": "find_unhashable",
+    "shown": "format_outcomes",
+}
+
+if not TYPE_CHECKING:  # a visible __getattr__ would hide misspelt imports from type checkers
+
+    def __getattr__(name):
+        if name not in (*IN_ANSWERS, *IN_ANSWERS.values()):
+            raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
+        from . import answers
+
+        return getattr(answers, IN_ANSWERS.get(name, name))

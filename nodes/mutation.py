@@ -1,15 +1,9 @@
-"""Detect a frozen node's handler, or a move, that changes the values that it is given.
-
-The engines call a handler once per distinct input, so such a change would corrupt the search.
-"""
+"""The guards of the running call of a frozen node, for code that is not handed them."""
 
 from __future__ import annotations
 
 from contextvars import ContextVar
-from typing import Any, Protocol
-
-from .errors import ModelError
-from .values.identity import MUTABLE, clear_cache, encode_tuple, identity, node_identity
+from typing import Protocol
 
 
 class CodeGuards(Protocol):
@@ -30,44 +24,3 @@ def warn(text: str) -> None:
     """Leave a warning about the running call, if it is a guarded one."""
     if (guards := ACTIVE.get()) is not None:
         guards.warn(text)
-
-
-class MutationGuard:
-    """Records a node and a handler's arguments before a call; `verify` compares them afterwards."""
-
-    __slots__ = ("arguments", "can_unfreeze", "encoding", "guards", "is_needed", "node", "own")
-
-    def __init__(self, node: Any, arguments: tuple[Any, ...]) -> None:
-        """Record their encodings (see `identity`). Unless `is_needed`, nothing can change them."""
-        self.node = node
-        self.arguments = arguments
-        self.own = node_identity(node)
-        self.encoding = encoding = self.own + encode_tuple(arguments)
-        # Outside a network, as in a unit test, no scan vouches for the code.
-        self.guards = guards = ACTIVE.get()
-        has_shared_state = guards is not None and guards.add_input(encoding)
-        self.can_unfreeze = guards is None or guards.can_unfreeze
-        self.is_needed = self.can_unfreeze or has_shared_state or MUTABLE in encoding
-
-    def should_repeat(self) -> bool:
-        """Return whether the call must run twice to show that it is deterministic."""
-        return self.guards is None or self.guards.should_repeat()
-
-    def verify(self, where: object) -> None:
-        """Raise ModelError, naming the call `where`, if it has changed anything."""
-        if self.can_unfreeze or MUTABLE in self.encoding:
-            self.verify_input(where)
-        if self.guards is not None:  # now, because a second run could undo the change
-            self.guards.compare(where)
-
-    def verify_input(self, where: object) -> None:
-        # Cached encodings assume that frozen values never change, which this code may violate.
-        if self.can_unfreeze:
-            clear_cache()
-        if node_identity(self.node) != self.own:
-            raise ModelError(
-                f"{where} mutates its node; use @dataclass(frozen=True) with immutable fields,"
-                " and return replace(self, ...)"
-            )
-        if self.own + identity(self.arguments) != self.encoding:
-            raise ModelError(f"{where} mutates its input; build a new value instead")

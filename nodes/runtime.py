@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Container, Iterable, Mapping, Sequence
 from contextlib import AbstractContextManager, nullcontext
-from typing import Any, Protocol, TypeVar
+from typing import Any, NamedTuple, Protocol, TypeVar
 
 from .records import record
 
@@ -102,3 +102,10 @@ def runtime_of(kind: object) -> Runtime:
 def shared_runtime(runtimes: Iterable[Runtime]) -> Runtime:
     """Return the runtime of a group of nodes. Any other can serve plain nodes too."""
     return next((each for each in runtimes if each is not PLAIN_RUNTIME), PLAIN_RUNTIME)
+
+
+class Surroundings(NamedTuple):
+    """What a kernel knows of its network."""
+
+    programs: tuple[str, ...] = ()  # the names of the nodes that have sockets, sorted
+    is_tcp: bool = False

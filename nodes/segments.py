@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import dataclass
-from typing import Literal, NamedTuple
+from typing import Literal
 
 from .sends import Open
 
@@ -61,10 +61,3 @@ class Post(Open):
     """A request to deliver a segment for which there is no connection, such as a datagram."""
 
     segment: Segment
-
-
-class Surroundings(NamedTuple):
-    """What a kernel knows of its network."""
-
-    programs: tuple[str, ...] = ()  # the names of the nodes that have sockets, sorted
-    is_tcp: bool = False

@@ -9,8 +9,8 @@ from __future__ import annotations
 from dataclasses import dataclass, fields, replace
 from typing import Any
 
+from roamcheck.nodes.answers import parse_outcomes
 from roamcheck.nodes.interface import Answer, Sends
-from roamcheck.nodes.outcomes import parse_outcomes
 
 from .aodv import LIFE, Packet, Rerr, Route, Router, Rrep, Rreq
 

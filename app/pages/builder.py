@@ -13,10 +13,9 @@ from collections.abc import Mapping, Sequence
 from typing import NamedTuple
 
 from roamcheck.checker.core.traces.elapsed import format_seconds
-from roamcheck.checker.core.traces.fates import TrackedMessage
 from roamcheck.checker.core.traces.links import LinkSlots
 from roamcheck.checker.core.traces.trace import Trace, TraceStep
-from roamcheck.checker.core.traces.tracking import consume_message
+from roamcheck.checker.core.traces.tracking import TrackedMessage, consume_message
 from roamcheck.checker.explorer.outlook import Lookahead
 from roamcheck.model.interface import Model, Property, PropertyKind, State
 

@@ -20,7 +20,9 @@ from roamcheck.checker.core.traces.connection_events import (
 from roamcheck.checker.core.traces.elapsed import format_seconds, is_tick
 from roamcheck.checker.core.traces.histories import history_slots
 from roamcheck.checker.core.traces.links import LinkSlots
+from roamcheck.checker.core.traces.queue_changes import queue_changes
 from roamcheck.checker.core.traces.trace import Trace, TraceStep
+from roamcheck.checker.core.traces.tracking import TrackedMessage
 from roamcheck.checker.core.verdicts.failures import user_frames
 from roamcheck.checker.core.wording.changes import OVERLAP, PAUSE, SlotChange, diff_values
 from roamcheck.checker.core.wording.display import display_violation
@@ -42,7 +44,7 @@ LINK_LABELS = {"opened": "connect", "link_up": "accept", "link_down": "close", "
 class NetworkPagePresenter(PagePresenter):
     """Describes the trace of a user-defined network for its HTML page."""
 
-    def captions(self, messages: list[fates.TrackedMessage]) -> Captions:
+    def captions(self, messages: list[TrackedMessage]) -> Captions:
         """Return the text above the chart: a title, the outcome and the model's settings."""
         sentence, detail = describe_outcome(self.trace)
         return Captions(
@@ -101,7 +103,7 @@ class NetworkPagePresenter(PagePresenter):
         # `with_link` adds a line between two nodes if the step connects or disconnects them.
         return row if step.error is not None else with_link(row, step)
 
-    def arrows(self, messages: list[fates.TrackedMessage]) -> tuple[Arrow, ...]:
+    def arrows(self, messages: list[TrackedMessage]) -> tuple[Arrow, ...]:
         """Return an arrow per message. Labels name the connection if two nodes have had several."""
         labels = message_labels([message.payload for message in messages])
         arrows = tuple(map(build_arrow, messages, labels))
@@ -237,7 +239,7 @@ def cut_off_note(step: TraceStep) -> str:
     # A queue's key is (sender, receiver, connection number). The number is None without TCP.
     counts = ", ".join(
         f"{len(removed)} message{'s' * (len(removed) > 1)} to {receiver}"
-        for (_, receiver, number), removed, _ in fates.queue_changes(LinkSlots.of(step.model), step)
+        for (_, receiver, number), removed, _ in queue_changes(LinkSlots.of(step.model), step)
         if removed and number is not None
     )
     return f", cutting off {counts}" if counts else ""
@@ -310,7 +312,7 @@ def with_connection(arrow: Arrow) -> Arrow:
     return replace(arrow, labels=labels, full=f"{arrow.full} on connection {number}")
 
 
-def build_arrow(message: fates.TrackedMessage, labels: tuple[str, ...]) -> Arrow:
+def build_arrow(message: TrackedMessage, labels: tuple[str, ...]) -> Arrow:
     """Return a message's arrow. The user's own description takes the place of `labels`."""
     payload = message.payload
     if text := message.description:

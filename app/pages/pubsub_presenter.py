@@ -11,6 +11,7 @@ from typing import cast
 
 from roamcheck.checker.core.traces import fates
 from roamcheck.checker.core.traces.trace import Trace, TraceStep
+from roamcheck.checker.core.traces.tracking import TrackedMessage
 from roamcheck.checker.core.wording.changes import SlotChange
 from roamcheck.checker.pubsub.config import ScenarioConfig, make_config
 from roamcheck.checker.pubsub.coverage.instrumentation import source
@@ -74,7 +75,7 @@ class PubSubPagePresenter(PagePresenter):
         self.subscribers = [name for name, v in self.nodes.items() if isinstance(v, Subscriber)]
         self.code: dict[str, str] = {}  # the pseudocode lines that the rows so far execute
 
-    def captions(self, messages: list[fates.TrackedMessage]) -> Captions:
+    def captions(self, messages: list[TrackedMessage]) -> Captions:
         """Return the text above the chart: a title, and an explanation of the violation."""
         trace = self.trace
         scenario = self.config.scenario
@@ -133,7 +134,7 @@ class PubSubPagePresenter(PagePresenter):
             code_summary=describe_lines(executed_lines(step)),
         )
 
-    def arrows(self, messages: list[fates.TrackedMessage]) -> tuple[Arrow, ...]:
+    def arrows(self, messages: list[TrackedMessage]) -> tuple[Arrow, ...]:
         return tuple(build_arrow(message, self.subject) for message in messages)
 
     def topology(self, state: State) -> Topology:
@@ -289,7 +290,7 @@ def short_label(message: object) -> str:
     return f"{text}…" if len(subjects) > 2 else text
 
 
-def build_arrow(message: fates.TrackedMessage, subject: str) -> Arrow:
+def build_arrow(message: TrackedMessage, subject: str) -> Arrow:
     """Return a message's arrow, highlighted if the message mentions `subject`."""
     field_labels = {
         "t": "timestamp · t",

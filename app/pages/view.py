@@ -6,8 +6,8 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from itertools import accumulate
 
-from roamcheck.checker.core.traces.fates import TrackedMessage
 from roamcheck.checker.core.traces.links import ConnectionEnd
+from roamcheck.checker.core.traces.tracking import TrackedMessage
 
 Table = list[tuple[str, list[str]]]  # each field's name, and a line per item in it
 

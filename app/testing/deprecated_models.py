@@ -16,8 +16,8 @@ from roamcheck.checker.core.system.system import T
 from roamcheck.model.deprecated import Effect, SelectedFootprint
 from roamcheck.model.interface import Disabled, Footprint, Model, Step, StepContext, fire
 from roamcheck.model.network import Network
+from roamcheck.nodes.answers import require_hashable
 from roamcheck.nodes.errors import ModelError
-from roamcheck.nodes.outcomes import require_hashable
 
 
 @dataclass(frozen=True, kw_only=True, repr=False)

@@ -34,7 +34,7 @@ from roamcheck.nodes.handlers import QUERIES
 from roamcheck.nodes.objects.freezing import freeze
 from roamcheck.nodes.objects.references import References
 from roamcheck.nodes.outcomes import HandlerCall
-from roamcheck.nodes.segments import Surroundings
+from roamcheck.nodes.runtime import Surroundings
 from roamcheck.nodes.timing import Precision
 from roamcheck.nodes.values.identity import attributes
 from roamcheck.nodes.values.set_order import order_error

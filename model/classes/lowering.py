@@ -27,7 +27,7 @@ from roamcheck.nodes.guards.validation import node_class_findings, node_findings
 from roamcheck.nodes.handlers import has_method
 from roamcheck.nodes.learned import Learned
 from roamcheck.nodes.objects.references import References
-from roamcheck.nodes.segments import Surroundings
+from roamcheck.nodes.runtime import Surroundings
 from roamcheck.nodes.snapshot import ObjectLayer
 from roamcheck.nodes.timing import Precision
 from roamcheck.nodes.values.set_order import sample_warning

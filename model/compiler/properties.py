@@ -18,7 +18,6 @@ from typing import TYPE_CHECKING, Any
 from roamcheck.model.interface import Predicate, Property, PropertyKind
 from roamcheck.model.network import Network
 from roamcheck.model.text import stable_str
-from roamcheck.nodes.analysis.field_reads import node_reads
 from roamcheck.nodes.class_node import NO_EXCEPTION, Node
 from roamcheck.nodes.errors import ModelError
 from roamcheck.nodes.mutation import warn
@@ -323,49 +322,6 @@ def guard_by_class(
         # The key of a projected node includes its class.
         projections={slot: None for slot, _ in classes} | inner.observed,
     )
-
-
-def partially_applied_properties(compiler: NetworkCompiler) -> Iterator[tuple[str, str]]:
-    """Yield the properties that name only some nodes of a class, each with a warning."""
-    net = compiler.net
-    pairs = [func for pair in net.leads_to for func in pair]
-    for func in dict.fromkeys([*(func for kind in KINDS for func in getattr(net, kind)), *pairs]):
-        # A parameter that is named after a node is bound to that node alone, although its class
-        # annotation suggests that it ranges over all of them.
-        named = {
-            name: kind for name, kind in required_parameters(func).items() if name in compiler.nodes
-        }
-        for kind in dict.fromkeys(kind for kind in named.values() if kind is not None):
-            instances = set(nodes_of_class(compiler, kind))
-            if instances - named.keys():
-                checked = " and ".join(name for name in named if name in instances)
-                yield (
-                    function_label(func),
-                    f"checked only for {checked}, not for each {kind.__name__}",
-                )
-
-
-def unseen_inputs(compiler: NetworkCompiler) -> Iterator[tuple[str, str]]:
-    """Yield the properties that ask for something that they do not get, each with a warning."""
-    kinds = {node_class(node) for nodes in compiler.initial_nodes for node in nodes.values()}
-    ignored = {attribute for kind in kinds if issubclass(kind, Node) for attribute in kind.ignore}
-    yield from misplaced_step_properties(compiler)
-    for name, (_, funcs) in declared_properties(compiler.net):
-        for func in funcs:
-            # Other defaults are the usual way to capture a value, as in `lambda a, b=b: ...`.
-            for param in signature(func, eval_str=True).parameters.values():
-                is_ranging = any(class_of(param.annotation) in kind.__mro__ for kind in kinds)
-                is_input = is_ranging or param.name in (*compiler.nodes, "net")
-                if param.default is None and is_input:
-                    yield name, f"checked only with {param.name}=None; remove that default"
-                if param.kind is param.VAR_KEYWORD:
-                    yield name, f"checked with one node at a time in **{param.name}; use net.nodes"
-            reads = node_reads(func, required_parameters(func)) if ignored else None
-            for attribute in sorted(ignored & reads.attributes) if reads else ():
-                yield (
-                    name,
-                    f"checked for only some values of {attribute!r}; remove it from `ignore`",
-                )
 
 
 def make_predicate(

@@ -21,7 +21,6 @@ from roamcheck.nodes.errors import ModelError
 from roamcheck.nodes.guards.lint import Finding, Mentions, accepted_warnings
 from roamcheck.nodes.guards.reachability import Scan
 from roamcheck.nodes.handlers import METHODS
-from roamcheck.nodes.outcomes import require_hashable
 from roamcheck.nodes.snapshot import Snapshot
 from roamcheck.nodes.values.identity import attributes, mark_constant_node
 
@@ -57,6 +56,8 @@ def validate_network(net: Network) -> list[Mapping[str, Any]]:
                 " it from roamcheck.Node"
             )
     for name, node in frozen:
+        from roamcheck.nodes.answers import require_hashable
+
         require_hashable(node, name)
     accepted_warnings(frozen_findings(net))
     mark_constant_nodes(net, [node for _, node in frozen])

@@ -15,8 +15,8 @@ from itertools import count
 from random import Random
 from typing import Any, Protocol
 
+from roamcheck.nodes.answers import parse_outcomes
 from roamcheck.nodes.interface import LATER, Close, Note, Open
-from roamcheck.nodes.outcomes import parse_outcomes
 from roamcheck.spec.heartbeats import Heartbeat, Member, Station
 from roamcheck.spec.messages import Rep
 from roamcheck.spec.pubsub import ANEW, BrokerNode, Party, SubscriberNode

@@ -21,9 +21,8 @@ from roamcheck.model.interface import Model
 from roamcheck.nodes.errors import RebuildModel
 from roamcheck.nodes.records import record
 
-from .memoized.engine import MemoizedSearch
+from .memoized.engine import MemoizedSearch, task
 from .memoized.partial_order import is_reducible
-from .memoized.resumption import resume_or_start, suspend, task
 
 if TYPE_CHECKING:
     from .compiled.checkpoint import Checkpoint
@@ -160,6 +159,13 @@ class PythonPhase:
         key = (self.limits, self.reduce, task(self.model, self.context))
         return by_task.setdefault(key, Decisions())
 
+    def memoized_search(self) -> MemoizedSearch:
+        if self.context.cache.get(MemoizedSearch) is None:
+            return MemoizedSearch(self.model, *self.limits, self.context)
+        from .memoized.resumption import resume_or_start
+
+        return resume_or_start(self.model, *self.limits, self.context)
+
     def run(self, observe: Callable[[Progress], None] | None) -> Exploration | None:
         """Return the final result, or None to hand over.
 
@@ -170,7 +176,7 @@ class PythonPhase:
         if decisions.hand_over is not None:
             self.search, self.discovered = decisions.hand_over
             return None
-        search = self.search = resume_or_start(self.model, *self.limits, self.context)
+        search = self.search = self.memoized_search()
         self.context.for_audit.put(search)
         attempt: ReductionAttempt | None = None  # most searches end before they would begin it
 
@@ -192,6 +198,8 @@ class PythonPhase:
             search.failed_state = None  # only a search that starts afresh repeats the attempt
         if result.failed is not None:
             # A step raised. If that leads to a rebuilt model, its search may resume this one.
+            from .memoized.resumption import suspend
+
             suspend(search, result.failed)
             return result
         if result.interrupted or is_reduced or not search.hands_over:
@@ -219,7 +227,7 @@ class PythonPhase:
             checkpoint is not None and checkpoint.is_stored()
         ):
             return None
-        search = resume_or_start(self.model, *self.limits, self.context)
+        search = self.memoized_search()
         max_states = states_that_fit(self.model, max_memory)
         if not 0 < COMPILE_THRESHOLD <= max_states:
             return None
@@ -229,6 +237,8 @@ class PythonPhase:
         result = attempt.result(search, search.explore(None))
         if result.failed is not None and isinstance(result.failed.cause, RebuildModel):
             search.failed_state = None  # as in `run`
+            from .memoized.resumption import suspend
+
             suspend(search, result.failed)
             return result
         if result.interrupted or attempt.reduced is not None:

@@ -3,8 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from dataclasses import replace
-from itertools import islice
 from typing import TYPE_CHECKING
 
 from roamcheck.checker.core.liveness.properties import LIVENESS
@@ -14,13 +12,9 @@ from roamcheck.checker.core.verdicts.unreached import Caveat, CaveatForGoals, Dr
 from roamcheck.checker.core.verdicts.verdict import Exploration, Holds, path_of
 from roamcheck.model.compiler.layout import Channel
 from roamcheck.model.compiler.network_compiler import NetworkCompiler
-from roamcheck.model.compiler.network_layout import NOTED_RETURN, WAITING_RECONNECT, is_history
 from roamcheck.model.compiler.properties import (
     misplaced_step_properties,
-    partially_applied_properties,
-    unseen_inputs,
 )
-from roamcheck.model.compiler.validation import combination_errors
 from roamcheck.model.interface import Model, StepKind
 from roamcheck.model.network import Network
 from roamcheck.nodes.guards.trial import Doubt
@@ -65,39 +59,17 @@ def network_warnings(
         else:
             yield from map(as_caveat, lowering.nodes.guards.doubts())
         if holding and exploration is not None and exploration.complete:
+            from .holding_warnings import idle_stubs
+
             yield from idle_stubs(lowering)
     if compiler is not None and holding:
-        for name, scope in partially_applied_properties(compiler):
-            if name in holding:
-                yield Caveat(f"{name} was {scope}: a parameter named after a node is that node")
-        for name, scope in unseen_inputs(compiler):
-            if name in holding:
-                yield Caveat(f"{name} was {scope}")
-        if model is not None:
-            yield from idle_histories(model, compiler, holding)
-        if any(event == WAITING_RECONNECT for _, event in compiler.events_seen):
-            yield Caveat(reconnect_warning(compiler.net))
-        # One example is enough.
-        for node, peer in islice(compiler.deferred_timers.items(), 1):
-            yield Caveat(
-                f"the timer of {node} for {peer} fired only while no message was in flight"
-                " between them; Network(early_timeouts=N) allows N premature timeouts, and an"
-                " explicit Network(early_timeouts=0) silences this warning"
-            )
+        from .holding_warnings import holding_warnings
+
+        yield from holding_warnings(model, compiler, holding)
 
 
 def as_caveat(warning: str) -> Caveat:
     return CaveatForGoals(warning) if isinstance(warning, Doubt) else Caveat(warning)
-
-
-def idle_stubs(lowering: Lowering) -> Iterator[Caveat]:
-    """A misnamed stub leaves the real function in place, so its outcomes were never tried."""
-    declared = {path for kind in lowering.nodes.stubs for path in kind.stubs}
-    for path in sorted(declared - lowering.nodes.called_stubs()):
-        yield Caveat(
-            f"the stub {path!r} had no effect, as no step called it; name the function as its"
-            " caller finds it, or remove the stub"
-        )
 
 
 def dropped_dial_warning(dropped: Sequence[Channel], net: Network) -> str:
@@ -110,29 +82,6 @@ def dropped_dial_warning(dropped: Sequence[Channel], net: Network) -> str:
         f"a dial of {node} to {peer}{more} was dropped, because {node} already had or awaited"
         f" {held}; if it should open another, use Network(connections={limit + 1})"
     )
-
-
-def reconnect_warning(net: Network) -> str:
-    """Advise tcp only if the network's other options allow it."""
-    gap = "overlapping reconnects were not explored"
-    if any(combination_errors(replace(net, transport="tcp"))):
-        return f"{gap}: a link came up again only after both ends had detected that it was down"
-    return f'{gap}; use transport="tcp"'
-
-
-def idle_histories(model: Model, compiler: NetworkCompiler, holding: set[str]) -> Iterator[Caveat]:
-    """Yield a warning for each property that holds for a `History` in which no call returns."""
-    for name, node in compiler.nodes.items():
-        if not is_history(node) or (name, NOTED_RETURN) in compiler.events_seen:
-            continue
-        missing = "Return" if (name, "noted") in compiler.events_seen else "Call"
-        for prop in model.properties:
-            reads = (p.reads for p in prop.predicates if not p.reads_lazily)
-            if prop.name in holding and any(compiler.slot[name] in slots for slots in reads):
-                yield Caveat(
-                    f"{prop.name} holds vacuously: {name} saw no {missing}; in the clients, use"
-                    f" self.note({name!r}, {missing}(self.name, ...))"
-                )
 
 
 def coverage_warnings(model: Model, exploration: Exploration) -> Iterator[str]:

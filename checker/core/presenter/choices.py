@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from typing import Any
 
-from roamcheck.checker.core.traces import fates
 from roamcheck.checker.core.traces.links import LinkSlots
+from roamcheck.checker.core.traces.queue_changes import queue_changes
 from roamcheck.checker.core.traces.trace import Trace, TraceStep
 from roamcheck.checker.core.wording.changes import SlotChange
 from roamcheck.checker.core.wording.paths import excerpt
@@ -82,7 +82,7 @@ def handler_calls(step: TraceStep, node: MergedSnapshot) -> list[HandlerCall]:
 
 def sent_by(step: TraceStep, name: str) -> list[tuple[str, Any]]:
     """Return the (receiver, message) pairs that a node is seen to send in the step."""
-    changes = fates.queue_changes(LinkSlots.of(step.model), step)
+    changes = queue_changes(LinkSlots.of(step.model), step)
     sent = [(v, message) for (u, v, _), _, added in changes if u == name for message in added]
     # A note or a synchronous message arrives within the step, after the step's own input.
     for to, event, arguments in step.events[1:]:

@@ -8,8 +8,8 @@ from typing import Any
 
 from roamcheck.checker.core.traces.connection_events import connection_calls, opened_connections
 from roamcheck.checker.core.traces.connection_names import ConnectionNames
-from roamcheck.checker.core.traces.fates import multiset_difference
 from roamcheck.checker.core.traces.links import LinkSlots
+from roamcheck.checker.core.traces.queue_changes import multiset_difference
 from roamcheck.checker.core.traces.trace import TraceStep
 from roamcheck.checker.core.wording.changes import SlotChange, display_value
 from roamcheck.model.compiler.dialling import DIALLED, Dial, Request, sends_of

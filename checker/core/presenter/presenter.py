@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterator, Sequence
 from contextlib import AbstractContextManager, contextmanager, nullcontext, redirect_stdout
 from dataclasses import field, replace
 from io import StringIO
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from roamcheck.checker.core.support.output import HandlerOutput
 from roamcheck.checker.core.support.text import escape_controls
@@ -40,6 +40,9 @@ from roamcheck.nodes.snapshot import Snapshot, unpack
 from roamcheck.nodes.values.identity import index_of, is_same
 
 from . import fault_text
+
+if TYPE_CHECKING:
+    from roamcheck.checker.core.traces.tracking import TrackedMessage
 
 # Bookkeeping that the headlines or `fault_text` already cover.
 HIDDEN_SLOTS = (
@@ -289,11 +292,13 @@ class NodePresenter(Presenter):
 
     def slot_lines(self, value: Value) -> list[str]:
         """Format one state variable in full: a node, the remaining budget or a channel."""
+        from . import slot_text
+
         if isinstance(value, NodeState):
             links = f"links: {', '.join(sorted(value.links))}"
             # In timed mode, a clock is (timer, earliest, latest), in ticks until it fires.
             timers = [
-                f"timer {name}: {fault_text.format_ticks(*due)}"
+                f"timer {name}: {slot_text.format_ticks(*due)}"
                 for name, *due in value.clocks
                 if due
             ]
@@ -306,7 +311,7 @@ class NodePresenter(Presenter):
             )
             return [f"remaining: moves={len(value.moves)}, {', '.join(budgets)}"]
         if type(value) is tuple:
-            return [fault_text.format_queued(item, self.format_message) for item in value]
+            return [slot_text.format_queued(item, self.format_message) for item in value]
         return [self.show(value)]
 
     def budget_text(self, name: str, left: Any) -> str:
@@ -322,6 +327,8 @@ class NodePresenter(Presenter):
     def labelled_slot_lines(
         self, label: str, value: Value, connection_text: Callable[[int], str] = str
     ) -> list[str]:
+        from . import slot_text
+
         if label in ("(crashes)", "(disconnects)") and not isinstance(value, NodeState):
             return [f"remaining: {self.budget_text(label.strip('()'), value)}"]
         if isinstance(value, NodeState):
@@ -329,10 +336,10 @@ class NodePresenter(Presenter):
         if type(value) is tuple and value and isinstance(payload(value[0]), Ended | End | Opening):
             show = self.format_message
             return [
-                f"{connection_text(item.number)}: {fault_text.format_connection(item, show)}"
+                f"{connection_text(item.number)}: {slot_text.format_connection(item, show)}"
                 for item in map(payload, value)
             ]
-        text = fault_text.format_fault_slot(label, value, connection_text)
+        text = slot_text.format_fault_slot(label, value, connection_text)
         return self.slot_lines(value) if text is None else [text]
 
     def notes(self, trace: Trace) -> list[str]:
@@ -342,7 +349,7 @@ class NodePresenter(Presenter):
 
         return stray_reply_notes(trace)
 
-    def messages(self, trace: Trace) -> list[fates.TrackedMessage]:
+    def messages(self, trace: Trace) -> list[TrackedMessage]:
         from roamcheck.checker.core.traces.tracking import sender_handles_returns, track_messages
 
         initial = trace.vectors[0]

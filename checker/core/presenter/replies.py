@@ -15,9 +15,10 @@ from dataclasses import replace
 from typing import NamedTuple
 
 from roamcheck.checker.core.traces.connection_events import connection_calls
-from roamcheck.checker.core.traces.fates import CUT_OFF, DELIVERED, TrackedMessage
+from roamcheck.checker.core.traces.fates import CUT_OFF, DELIVERED
 from roamcheck.checker.core.traces.links import LinkSlots
 from roamcheck.checker.core.traces.trace import Trace, TraceStep
+from roamcheck.checker.core.traces.tracking import TrackedMessage
 from roamcheck.checker.core.wording.paths import excerpt
 
 MAX_NOTES = 3

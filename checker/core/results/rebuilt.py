@@ -6,7 +6,6 @@ from collections.abc import Iterable
 from contextlib import suppress
 from dataclasses import replace
 
-from roamcheck.checker.core.traces.connection_names import UNNAMED
 from roamcheck.checker.core.traces.countdowns import layout_of, without_countdowns
 from roamcheck.checker.core.traces.elapsed import is_tick, tick_seconds
 from roamcheck.checker.core.traces.trace import Trace, TraceStep
@@ -128,7 +127,7 @@ def path_by_content(model: Model, trace: Trace) -> Execution:
 
     def effect(step: TraceStep) -> tuple[object, ...]:
         # The candidate steps have no elapsed time and no names, so the comparison omits both.
-        headline = str(replace(step, time=None, elapsed=None, names_before=UNNAMED, previous=None))
+        headline = str(replace(step, time=None, elapsed=None, names=None, previous=None))
         return headline, step.error and summarize(step.error), content(step.after)
 
     start = content(trace.vectors[0])

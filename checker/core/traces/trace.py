@@ -14,7 +14,7 @@ from contextlib import AbstractContextManager
 from dataclasses import field, replace
 from pathlib import Path
 from textwrap import wrap
-from typing import Any, Protocol
+from typing import TYPE_CHECKING, Any, Protocol
 
 from roamcheck.checker.core.storage.files import write_text
 from roamcheck.checker.core.support.text import escape_controls
@@ -40,11 +40,13 @@ from roamcheck.nodes.records import record
 from roamcheck.nodes.snapshot import Snapshot, unpack
 from roamcheck.nodes.violation import Violation
 
-from .connection_names import UNNAMED, ConnectionNames
 from .elapsed import format_seconds, is_tick, tick_seconds
-from .fates import TrackedMessage
 from .histories import history_slots, without_histories
 from .links import LinkSlots
+
+if TYPE_CHECKING:
+    from .connection_names import ConnectionNames
+    from .tracking import TrackedMessage
 
 # Why a lasso violates these kinds of property. The stored violation says only that it is infinite.
 CYCLE_FAILURES = {
@@ -113,10 +115,16 @@ class TraceStep:
     elapsed: float | None = None  # the seconds since the previous step
     ticks: tuple[TraceStep, ...] = field(default=(), compare=False)  # those that lead to `before`
     real_states: tuple[State, State] | None = field(default=None, compare=False)
-    names_before: ConnectionNames = field(default=UNNAMED, compare=False)  # set by `Trace`
+    names: ConnectionNames | None = field(default=None, compare=False)  # set by `Trace`
     # If nodes have tasks, `Trace` sets the step before this one. Their presenter fills `lives`.
     previous: TraceStep | None = field(default=None, compare=False)
     lives: list[Any] = field(default_factory=list, init=False, compare=False)
+
+    @property
+    def names_before(self) -> ConnectionNames:
+        from .connection_names import UNNAMED  # only a trace over tcp gets here
+
+        return UNNAMED if self.names is None else self.names
 
     @property
     def names_after(self) -> ConnectionNames:
@@ -215,7 +223,7 @@ class Trace:
     def following(self, previous: TraceStep | None, step: TraceStep) -> TraceStep:
         """Return a step as it reads after one of this trace, or at its start."""
         names = self.connection_names(0) if previous is None else previous.names_after
-        return replace(step, names_before=names, previous=previous if self.has_tasks else None)
+        return replace(step, names=names, previous=previous if self.has_tasks else None)
 
     @builtins.property
     def has_tasks(self) -> bool:
@@ -225,6 +233,8 @@ class Trace:
         """Return the names of the tcp connections after `position` steps."""
         if position:
             return self.steps[position - 1].names_after
+        from .connection_names import ConnectionNames
+
         return ConnectionNames.initially(self.model, self.model.initial_states[self.initial_index])
 
     def slot_lines(self, position: int, slot: int) -> Iterable[str]:

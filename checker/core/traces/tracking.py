@@ -12,6 +12,7 @@ from roamcheck.checker.core.wording.published import message_data, message_kind
 from roamcheck.model.compiler.layout import Channel
 from roamcheck.model.interface import Model, State
 from roamcheck.nodes.interface import method_of
+from roamcheck.nodes.records import record
 from roamcheck.nodes.values.identity import is_same
 
 from .connection_names import UNNAMED, ConnectionNames
@@ -19,16 +20,14 @@ from .fates import (
     CUT_OFF,
     DROPPED,
     HELD,
+    IN_FLIGHT,
     RETURNED,
     ExecutedStep,
-    TrackedMessage,
     discarded_sends,
     input_fate,
-    multiset_difference,
-    queue_changes,
-    renumbered_queues,
 )
 from .links import LinkSlots, QueueKey
+from .queue_changes import multiset_difference, queue_changes, renumbered_queues
 
 
 def send_records(messages: Sequence[TrackedMessage], step: int) -> list[dict[str, Any]]:
@@ -187,3 +186,30 @@ def first_unreturned(
 def sender_handles_returns(nodes: dict[str, Any]) -> Callable[[TrackedMessage], bool]:
     """Return a predicate that is true if a message's sender has a `returned` handler."""
     return lambda message: method_of(nodes[message.sender], "returned") is not None
+
+
+@record(slots=True)
+class TrackedMessage:
+    """A sent message and its fate. Steps count from 1; step 0 is the initial state."""
+
+    sender: str
+    receiver: str
+    payload: Any
+    sent_at: int
+    ended_at: int | None = None
+    fate: str = IN_FLIGHT
+    returned_at: int | None = None  # the step in which the sender got it back
+    description: str | None = None  # from `Network(describe=...)`
+    connection: int | None = None  # the receiver's number for it, over tcp
+    connection_name: int | None = None  # the trace's name for that connection
+
+    def matches(self, queue: QueueKey, payload: Any) -> bool:
+        """Return whether this is `payload` in the queue (sender, receiver, connection number)."""
+        return (self.sender, self.receiver, self.connection) == queue and is_same(
+            self.payload, payload
+        )
+
+    @property
+    def content(self) -> Any:
+        """The payload, unwrapped if it is a frame of an acknowledged link."""
+        return getattr(self.payload, "message", self.payload)

@@ -6,8 +6,9 @@ from collections import defaultdict
 from collections.abc import Callable, Mapping
 from typing import NamedTuple
 
-from roamcheck.checker.core.traces.fates import DELIVERED, DROPPED, LOST, RETURNED, TrackedMessage
+from roamcheck.checker.core.traces.fates import DELIVERED, DROPPED, LOST, RETURNED
 from roamcheck.checker.core.traces.trace import Trace
+from roamcheck.checker.core.traces.tracking import TrackedMessage
 from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
 from roamcheck.checker.core.wording.display import display_violation
 from roamcheck.spec.messages import describe

@@ -9,9 +9,9 @@ from dataclasses import dataclass
 from typing import Any
 
 from roamcheck.checker.core.presenter.export import itf_value
-from roamcheck.checker.core.traces.fates import DELIVERED, DROPPED, LOST, TrackedMessage
+from roamcheck.checker.core.traces.fates import DELIVERED, DROPPED, LOST
 from roamcheck.checker.core.traces.trace import Presenter, Trace, TraceStep
-from roamcheck.checker.core.traces.tracking import track_messages
+from roamcheck.checker.core.traces.tracking import TrackedMessage, track_messages
 from roamcheck.checker.core.verdicts.failures import INDENT
 from roamcheck.checker.core.wording.changes import SlotChange
 from roamcheck.checker.pubsub.config import ScenarioConfig

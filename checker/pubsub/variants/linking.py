@@ -27,9 +27,9 @@ from roamcheck.nodes.analysis.origins import Origin, origin_of
 from roamcheck.nodes.errors import ModelError
 from roamcheck.nodes.guards.barrier import contained
 from roamcheck.nodes.guards.functions import FunctionGuards
+from roamcheck.nodes.guards.mutation_guard import MutationGuard
 from roamcheck.nodes.guards.reachability import CachedFunction
 from roamcheck.nodes.guards.watches import read_cell
-from roamcheck.nodes.mutation import MutationGuard
 from roamcheck.spec.protocols import MODULES
 from roamcheck.spec.rules import Rules
 from roamcheck.spec.state import Broker, Subscriber

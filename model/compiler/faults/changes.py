@@ -17,7 +17,7 @@ from roamcheck.model.compiler.validation import require_node
 from roamcheck.model.interface import Disabled, Footprint, Step, StepKind
 from roamcheck.model.network import CHANGE_LISTS, Change, PermanentReason
 from roamcheck.nodes.errors import ModelError
-from roamcheck.nodes.mutation import MutationGuard
+from roamcheck.nodes.guards.mutation_guard import MutationGuard
 from roamcheck.nodes.sends import FIFO
 from roamcheck.nodes.values.all_orders import call_order_free
 from roamcheck.nodes.values.identity import attributes, identity, memoize

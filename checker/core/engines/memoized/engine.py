@@ -299,3 +299,9 @@ class MemoizedSearch(MemoTables, reference.ReferenceSearch):
             super().result(complete, interrupted, failed),
             growth=Growth(values, evaluations, sum(self.evaluated)),
         )
+
+
+def task(model: Model, context: SearchContext) -> tuple[object, ...]:
+    """Return a key for what is checked, which a rebuild that only adds steps leaves unchanged."""
+    parts = (*model.properties, *model.constraints, context.symmetry)
+    return model.initial_states, *map(id, parts)

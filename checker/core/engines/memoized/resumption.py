@@ -17,7 +17,7 @@ from roamcheck.checker.core.verdicts.verdict import StepFailed
 from roamcheck.model.effects import BranchLimitExceeded
 from roamcheck.model.interface import Model
 
-from .engine import MemoizedSearch
+from .engine import MemoizedSearch, task
 
 
 def suspend(search: MemoizedSearch, failed: StepFailed) -> None:
@@ -77,12 +77,6 @@ def adopt(search: MemoizedSearch, model: Model, context: SearchContext) -> bool:
     search.context = context
     renumber_steps(search, model, moved)
     return True
-
-
-def task(model: Model, context: SearchContext) -> tuple[object, ...]:
-    """Return a key for what is checked, which a rebuild that only adds steps leaves unchanged."""
-    parts = (*model.properties, *model.constraints, context.symmetry)
-    return model.initial_states, *map(id, parts)
 
 
 def renumber_steps(search: MemoizedSearch, model: Model, moved: list[int]) -> None:

@@ -1,0 +1,108 @@
+"""What `run` and `check-logs` need of a network, whose nodes then talk over real sockets."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Iterator, Mapping
+from typing import TYPE_CHECKING
+
+from roamcheck.checker.core.system.deployment import Deployment
+from roamcheck.checker.core.verdicts.failures import format_error
+from roamcheck.model import formats
+from roamcheck.model.compiler.budget import FaultBudget
+from roamcheck.model.compiler.layout import NodeLayout
+from roamcheck.model.compiler.network_compiler import NetworkCompiler
+from roamcheck.model.network import ALL
+from roamcheck.nodes.errors import HandlerError, ModelError, UsageError
+from roamcheck.nodes.learned import Learned
+from roamcheck.nodes.records import record
+
+from .system import (
+    LOG_MANIFEST,
+    NetworkSystem,
+    json_setting,
+    stored_losses,
+)
+
+if TYPE_CHECKING:
+    from roamcheck.model.runtime.log import NodeConfig
+
+
+@record(frozen=True)
+class NetworkDeployment(Deployment):
+    """What the commands that run a Python network on sockets need to know about it."""
+
+    system: NetworkSystem
+
+    def node_configs(self, mutant: str | None = None) -> dict[str, NodeConfig]:
+        """Return what each node's process needs, by name. Monitors get no process.
+
+        Raises UsageError for a `mutant` (a planted bug, which only scenarios have), and for
+        `synchronous` links, which deliver within the sending step.
+        """
+        from roamcheck.model.runtime.live import SocketLayout
+        from roamcheck.model.runtime.log import NodeConfig, log_codec
+
+        network = self.system.network
+        if mutant is not None:
+            raise UsageError("--mutant applies only to TOML scenarios; edit your model instead")
+        if [*network.synchronous]:
+            raise UsageError(
+                "synchronous links cannot run over sockets; remove them, or use `check`"
+            )
+
+        def configure(layout: NodeLayout) -> dict[str, NodeConfig]:
+            """Give all nodes but the monitors one configuration, with the initial states."""
+            assert isinstance(layout, NetworkCompiler)
+            states = [
+                dict(zip(layout.names, state, strict=True)) for state in layout.initial_states()
+            ]
+            config = NodeConfig(layout, states, log_codec(layout), format_error=format_error)
+            return {node: config for node in layout.nodes if node not in layout.monitors}
+
+        # Without blueprints, all nodes are immutable values and none is a mutable object.
+        if not network.blueprints():
+            # The model is built only so that its mistakes are reported as by `check`.
+            dialling = Learned(has_dialling=True)
+            system = self.system.with_learned(dialling)
+            return system.with_model(lambda _: configure(SocketLayout(network, dialling)))
+        from roamcheck.model.classes.running import live_layout
+
+        with self.system.imports():
+            try:
+                return configure(live_layout(network))
+            except HandlerError as error:  # in the `start` of a frozen node
+                raise ModelError(format_error(error)) from error
+
+    @property
+    def tolerates_loss(self) -> bool:
+        return bool(FaultBudget(self.system.network, "losses"))
+
+    def allowing_losses(self, count: int) -> NetworkSystem:
+        system = self.system
+        losses = system.network.losses
+        if not isinstance(losses, Mapping):
+            return system.assuming(losses=count) if count > losses else system
+        # A run does not count its losses by link, so each lossy one may have had them all.
+        raised = {key: limit and max(limit, count) for key, limit in losses.items()}
+        return system if raised == losses else system.assuming(losses=raised)
+
+    def log_manifest(self) -> tuple[str, str]:
+        """Return the name and text of the file that identifies the model in a log folder."""
+        system = self.system
+        data: dict[str, object] = {
+            "format": formats.NETWORK,
+            "network": system.name,
+            "set": dict(system.params),
+        }
+        if system.network.losses != ALL:
+            data |= stored_losses(system.network.losses)
+        return LOG_MANIFEST, json.dumps(data) + "\n"
+
+    def alternatives(self) -> Iterator[tuple[str, NetworkSystem]]:
+        """Yield variants of the system under other assumptions, each after a text of the change."""
+        from .alternatives import alternative_keywords
+
+        for keywords in alternative_keywords(self.system.network):
+            changes = (f"{name} = {json_setting(name, value)}" for name, value in keywords.items())
+            yield " and ".join(changes), self.system.assuming(**keywords)

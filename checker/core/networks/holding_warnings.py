@@ -1,0 +1,133 @@
+"""A property may hold only because the search has left something out. These warnings say what."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from dataclasses import replace
+from inspect import signature
+from itertools import islice
+from typing import TYPE_CHECKING
+
+from roamcheck.checker.core.verdicts.unreached import Caveat
+from roamcheck.model.compiler.network_compiler import NetworkCompiler
+from roamcheck.model.compiler.network_layout import (
+    NOTED_RETURN,
+    WAITING_RECONNECT,
+    is_history,
+)
+from roamcheck.model.compiler.properties import (
+    KINDS,
+    class_of,
+    declared_properties,
+    function_label,
+    misplaced_step_properties,
+    nodes_of_class,
+    required_parameters,
+)
+from roamcheck.model.compiler.validation import combination_errors
+from roamcheck.model.interface import Model
+from roamcheck.model.network import Network
+from roamcheck.nodes.analysis.field_reads import node_reads
+from roamcheck.nodes.class_node import Node
+from roamcheck.nodes.snapshot import node_class
+
+if TYPE_CHECKING:
+    from roamcheck.model.classes.lowering import Lowering
+
+
+def idle_stubs(lowering: Lowering) -> Iterator[Caveat]:
+    """A misnamed stub leaves the real function in place, so its outcomes were never tried."""
+    declared = {path for kind in lowering.nodes.stubs for path in kind.stubs}
+    for path in sorted(declared - lowering.nodes.called_stubs()):
+        yield Caveat(
+            f"the stub {path!r} had no effect, as no step called it; name the function as its"
+            " caller finds it, or remove the stub"
+        )
+
+
+def holding_warnings(
+    model: Model | None, compiler: NetworkCompiler, holding: set[str]
+) -> Iterator[Caveat]:
+    for name, scope in partially_applied_properties(compiler):
+        if name in holding:
+            yield Caveat(f"{name} was {scope}: a parameter named after a node is that node")
+    for name, scope in unseen_inputs(compiler):
+        if name in holding:
+            yield Caveat(f"{name} was {scope}")
+    if model is not None:
+        yield from idle_histories(model, compiler, holding)
+    if any(event == WAITING_RECONNECT for _, event in compiler.events_seen):
+        yield Caveat(reconnect_warning(compiler.net))
+    # One example is enough.
+    for node, peer in islice(compiler.deferred_timers.items(), 1):
+        yield Caveat(
+            f"the timer of {node} for {peer} fired only while no message was in flight"
+            " between them; Network(early_timeouts=N) allows N premature timeouts, and an"
+            " explicit Network(early_timeouts=0) silences this warning"
+        )
+
+
+def reconnect_warning(net: Network) -> str:
+    """Advise tcp only if the network's other options allow it."""
+    gap = "overlapping reconnects were not explored"
+    if any(combination_errors(replace(net, transport="tcp"))):
+        return f"{gap}: a link came up again only after both ends had detected that it was down"
+    return f'{gap}; use transport="tcp"'
+
+
+def idle_histories(model: Model, compiler: NetworkCompiler, holding: set[str]) -> Iterator[Caveat]:
+    """Yield a warning for each property that holds for a `History` in which no call returns."""
+    for name, node in compiler.nodes.items():
+        if not is_history(node) or (name, NOTED_RETURN) in compiler.events_seen:
+            continue
+        missing = "Return" if (name, "noted") in compiler.events_seen else "Call"
+        for prop in model.properties:
+            reads = (p.reads for p in prop.predicates if not p.reads_lazily)
+            if prop.name in holding and any(compiler.slot[name] in slots for slots in reads):
+                yield Caveat(
+                    f"{prop.name} holds vacuously: {name} saw no {missing}; in the clients, use"
+                    f" self.note({name!r}, {missing}(self.name, ...))"
+                )
+
+
+def partially_applied_properties(compiler: NetworkCompiler) -> Iterator[tuple[str, str]]:
+    """Yield the properties that name only some nodes of a class, each with a warning."""
+    net = compiler.net
+    pairs = [func for pair in net.leads_to for func in pair]
+    for func in dict.fromkeys([*(func for kind in KINDS for func in getattr(net, kind)), *pairs]):
+        # A parameter that is named after a node is bound to that node alone, although its class
+        # annotation suggests that it ranges over all of them.
+        named = {
+            name: kind for name, kind in required_parameters(func).items() if name in compiler.nodes
+        }
+        for kind in dict.fromkeys(kind for kind in named.values() if kind is not None):
+            instances = set(nodes_of_class(compiler, kind))
+            if instances - named.keys():
+                checked = " and ".join(name for name in named if name in instances)
+                yield (
+                    function_label(func),
+                    f"checked only for {checked}, not for each {kind.__name__}",
+                )
+
+
+def unseen_inputs(compiler: NetworkCompiler) -> Iterator[tuple[str, str]]:
+    """Yield the properties that ask for something that they do not get, each with a warning."""
+    kinds = {node_class(node) for nodes in compiler.initial_nodes for node in nodes.values()}
+    ignored = {attribute for kind in kinds if issubclass(kind, Node) for attribute in kind.ignore}
+    yield from misplaced_step_properties(compiler)
+    for name, (_, funcs) in declared_properties(compiler.net):
+        for func in funcs:
+            # Other defaults are the usual way to capture a value, as in `lambda a, b=b: ...`.
+            for param in signature(func, eval_str=True).parameters.values():
+                is_ranging = any(class_of(param.annotation) in kind.__mro__ for kind in kinds)
+                is_input = is_ranging or param.name in (*compiler.nodes, "net")
+                if param.default is None and is_input:
+                    yield name, f"checked only with {param.name}=None; remove that default"
+                if param.kind is param.VAR_KEYWORD:
+                    yield name, f"checked with one node at a time in **{param.name}; use net.nodes"
+            reads = node_reads(func, required_parameters(func)) if ignored else None
+            for attribute in sorted(ignored & reads.attributes) if reads else ():
+                yield (
+                    name,
+                    f"checked for only some values of {attribute!r}; remove it from `ignore`",
+                )

@@ -1,0 +1,57 @@
+"""A state does not say what a step has sent or removed, so compare the queues around it."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterator, Sequence
+from itertools import takewhile
+from typing import Any
+
+from roamcheck.nodes.values.identity import identity, index_of, is_same
+
+from .fates import (
+    ExecutedStep,
+)
+from .links import LinkSlots, QueueKey
+
+
+def queue_changes(
+    slots: LinkSlots, executed: ExecutedStep
+) -> Iterator[tuple[QueueKey, list[Any], list[Any]]]:
+    """Yield each queue with the messages that a step removes, other than its input, and adds.
+
+    The items are (queue, removed, added). A queue is (sender, receiver, tcp connection number or
+    None). The input is the message that the step delivers or loses.
+    """
+    before, after = slots.queues(executed.before), slots.queues(executed.after)
+    renumbered = renumbered_queues(executed)
+    before = {renumbered.get(key, key): messages for key, messages in before.items()}
+    source = slots.source_queue(executed.step, executed.before)
+    for key in after | before:
+        old, new = before.get(key, []), after.get(key, [])
+        if key == source and identity(executed.consumed) in map(identity, old):
+            del old[index_of(old, executed.consumed)]
+        common = sum(takewhile(bool, map(is_same, old, new)))  # the length of the common prefix
+        old, new = old[common:], new[common:]
+        yield key, [*multiset_difference(old, new)], [*multiset_difference(new, old)]
+
+
+def renumbered_queues(executed: ExecutedStep) -> dict[QueueKey, QueueKey]:
+    """Return the new key of the queue whose receiver learns of its connection in this step."""
+    if executed.step.action != "learn":
+        return {}
+    from .connection_events import learned_end
+
+    if (learned := learned_end(executed)) is None:
+        return {}
+    node, peer, number = learned.end
+    return {(peer, node, learned.provisional[2]): (peer, node, number)}
+
+
+def multiset_difference(items: Sequence[Any], subtracted: Sequence[Any]) -> Iterator[Any]:
+    """Yield `items` minus `subtracted`, counting duplicates and keeping the order."""
+    surplus = Counter(map(identity, items)) - Counter(map(identity, subtracted))
+    for payload in items:
+        if surplus[identity(payload)]:
+            surplus[identity(payload)] -= 1
+            yield payload

@@ -23,7 +23,6 @@ class RepairedConnector(aiohttp.TCPConnector):
 
 class Client(Program):
     horizon = 2  # the keep-alive period and the default timeouts are longer
-    stubs = {"random.shuffle": lambda node, items: None}
     done = False
 
     def __init__(self, repaired):

@@ -10,8 +10,6 @@ import anyio
 
 from roamcheck import Network, Program
 
-CACHES = ["anyio"]  # its tables by task and by loop
-
 
 class Server(Program):
     overlaps = 0
@@ -53,4 +51,4 @@ def delivered(client):
 
 def anyio_streams(native=False):
     nodes = {"client": Client(native), "server": Server()}
-    return Network(nodes, transport="tcp", eventually_always=[delivered], harmless=CACHES)
+    return Network(nodes, transport="tcp", eventually_always=[delivered])

@@ -11,8 +11,6 @@ from http_server import Server
 
 from roamcheck import Network, Program
 
-CACHES = ["anyio", "httpx._transports.default.HTTPCORE_EXC_MAP"]
-
 
 class Client(Program):
     horizon = 0.2  # excludes anyio's delay between the addresses of a host
@@ -39,4 +37,4 @@ def finishes(client):
 
 def httpx_pool():
     nodes = {"client": Client(), "server": Server()}
-    return Network(nodes, transport="tcp", eventually_always=[finishes], harmless=CACHES)
+    return Network(nodes, transport="tcp", eventually_always=[finishes])

@@ -36,11 +36,6 @@ async def ignore_error(error):
 class Client(Program):
     horizon = 10  # excludes the pings, which are counted
     patient = True
-    stubs = {
-        "nats.nuid.randbelow": lambda node, limit: 0,
-        "nats.nuid.token_bytes": lambda node, size: bytes(size),
-        "nats.aio.client.shuffle": lambda node, servers: None,
-    }
 
     def __init__(self, overlaps):
         self.overlaps = overlaps

@@ -15,12 +15,8 @@ from roamcheck import Network, Program
 class End(Program):
     patient = True
     horizon = 5  # the 10-second timeouts of the handshakes do not expire
-    stubs = {  # noqa: RUF012
-        "secrets.token_bytes": lambda node, size: bytes(size),
-        "random.getrandbits": lambda node, bits: 0,
-        "uuid.uuid4": lambda node: None,
-        "email.utils.formatdate": lambda node, **options: "Thu, 01 Jan 1970 00:00:00 GMT",
-    }
+    # Each ping would have a new payload, so no state would repeat.
+    stubs = {"random.getrandbits": lambda node, bits: 0}  # noqa: RUF012
 
     def __init__(self, pings, overlaps, closes=False):
         self.overlaps, self.closes = overlaps, closes

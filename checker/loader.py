@@ -93,7 +93,8 @@ def load(
         return load_network(target, params or {}).assuming(**overrides)
     from .pubsub.loading import configure_scenario
 
-    return configure_scenario(target, params, {**overrides, **options})
+    file = target if isinstance(target, str) else None
+    return configure_scenario(read_scenario(target), file, params, {**overrides, **options})
 
 
 def is_python(target: object) -> bool:
@@ -129,3 +130,14 @@ def scenario_system(config: ScenarioConfig, **fields: Any) -> System:
     from .pubsub.system import ScenarioSystem
 
     return ScenarioSystem(config, **fields)
+
+
+def read_scenario(target: object) -> Scenario:
+    """Return the scenario of a target that is not Python."""
+    from roamcheck.model.scenario import Scenario
+
+    from .pubsub.scenario_files import load_scenario
+
+    if not isinstance(target, str | Scenario):
+        raise UsageError(f"expected a Network, a file or a scenario name, got {target!r}")
+    return load_scenario(target) if isinstance(target, str) else target

@@ -12,7 +12,7 @@ from roamcheck.model.network import Network
 from roamcheck.nodes.errors import UsageError
 
 from .core.loading.factories import as_params
-from .core.networks import system as networks
+from .core.networks.stored_settings import LOG_MANIFEST
 from .core.networks.system import NetworkSystem
 from .core.storage.files import FileError, read_text
 from .core.system.system import System
@@ -26,7 +26,7 @@ if TYPE_CHECKING:
     from .pubsub.trace_format import Header
     from .pubsub.variants.variant import ProtocolChoice
 
-LOG_MANIFESTS = (formats.SCENARIO_MANIFEST, networks.LOG_MANIFEST)
+LOG_MANIFESTS = (formats.SCENARIO_MANIFEST, LOG_MANIFEST)
 
 
 def is_trace(target: str) -> bool:
@@ -159,7 +159,7 @@ def load_for_logs(folder: Path, target: Target | None = None, **options: Any) ->
         raise FileError(f"{folder}: not a folder; expected a folder with one NAME.ndjson per node")
     if isinstance(target, System) and target.world != "real":
         raise UsageError("logs are validated in the real world; load the model with world='real'")
-    path = folder / networks.LOG_MANIFEST
+    path = folder / LOG_MANIFEST
     manifest = read_manifest(path, formats.NETWORK, unmarked_ok=True)
     # Only the logs of a Python network have that manifest, so these are a scenario's.
     if manifest is None:

@@ -72,7 +72,7 @@ class Redirections:
 
 
 def fields_of(function: object) -> memoryview:
-    return memoryview(Fields.from_address(id(function) + object.__basicsize__)).cast("B").cast("N")
+    return memoryview(Fields.from_address(id(function) + object.__basicsize__)).cast("B").cast("P")
 
 
 def unredirected(function: Any) -> Any:

@@ -12,19 +12,14 @@ from roamcheck.nodes.errors import UsageError
 from roamcheck.spec.readings import NAMED_SETS
 
 from .config import make_config
-from .scenario_files import load_scenario
 from .system import ScenarioSystem
 
 
-def read_scenario(target: object) -> Scenario:
-    """Return the scenario of a target that is not Python."""
-    if not isinstance(target, str | Scenario):
-        raise UsageError(f"expected a Network, a file or a scenario name, got {target!r}")
-    return load_scenario(target) if isinstance(target, str) else target
-
-
 def configure_scenario(
-    target: object, params: Mapping[str, object] | None, options: dict[str, Any]
+    scenario: Scenario,
+    file: str | None,
+    params: Mapping[str, object] | None,
+    options: dict[str, Any],
 ) -> System:
     """Return the system for a TOML scenario. Raises UsageError for an invalid option.
 
@@ -32,8 +27,6 @@ def configure_scenario(
     ambiguous passage in the papers: "reading" holds single choices, and "readings" names a set of
     them. "mutant" names a planted bug. `params` must be empty.
     """
-    scenario = read_scenario(target)
-    file = target if isinstance(target, str) else None
     if params:
         raise UsageError(
             f"--set (params) applies only to Python models; {scenario.name} is a scenario"

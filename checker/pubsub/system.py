@@ -11,8 +11,15 @@ from typing import Any, Self
 
 from roamcheck.checker.core.loading.projects import model_errors
 from roamcheck.checker.core.loading.watchdog import watch_user_code
-from roamcheck.checker.core.system.deployment import Deployment
-from roamcheck.checker.core.system.system import ModelBuilder, Review, System, T, Uses, json_digest
+from roamcheck.checker.core.system.system import (
+    Deployment,
+    ModelBuilder,
+    Review,
+    System,
+    T,
+    Uses,
+    json_digest,
+)
 from roamcheck.checker.core.traces.trace import Trace, TraceFiles
 from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION, format_error
 from roamcheck.checker.core.verdicts.unreached import Caveat, UnfiredMove

@@ -22,6 +22,7 @@ from roamcheck.checker.core.traces.violations import is_same_violation
 from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
 from roamcheck.model import formats
 from roamcheck.model.encoding import DIGEST, InvalidMessage, digest, message_from_data, to_data
+from roamcheck.model.format_versions import newer_version_problem
 from roamcheck.model.interface import State
 from roamcheck.model.pubsub.bounds import possible_links, possible_visitors
 from roamcheck.model.scenario import (
@@ -425,7 +426,7 @@ def _parse_object(line: str) -> dict[str, object]:
 def _read_header(data: dict[str, object]) -> Header:
     """Validate the first line of a trace file. Raises FieldError."""
     # A file from a later release gets advice to upgrade, instead of "unknown format".
-    if problem := formats.newer_version_problem(data.get("format"), data.get("version")):
+    if problem := newer_version_problem(data.get("format"), data.get("version")):
         raise FieldError((), None, problem, formats.UPGRADE_HINT)
     actual_format = show(data.get("format")) if "format" in data else None
     if data.get("format") not in (FORMAT, formats.TRACE):

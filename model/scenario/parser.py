@@ -12,6 +12,7 @@ from dataclasses import fields
 from typing import Final
 
 from roamcheck.model import formats
+from roamcheck.model.format_versions import newer_version_problem
 from roamcheck.nodes.quoting import printable, show
 from roamcheck.spec.filters import (
     Filter,
@@ -169,7 +170,7 @@ def _read_scenario(data: object) -> Scenario:
     """
     # None defers the check for unknown keys, because a newer format may have more of them.
     top = Table((), data, None)
-    if problem := formats.newer_version_problem(top.get("format")):
+    if problem := newer_version_problem(top.get("format")):
         raise FieldError(("format",), None, problem, formats.UPGRADE_HINT)
     if top.get("format") not in (FORMAT, formats.SCENARIO):
         actual = show(top.get("format")) if "format" in top.data else None

@@ -209,7 +209,8 @@ class Clock:
 
     def rank_readings(self, node: Node, effects: Effects) -> None:
         """Number the readings that the state still has, in the order in which they were made."""
-        self.found = found = set()
+        found: set[Any] = set()
+        self.found = found
         try:
             effects.unguarded(lambda: freeze(node, effects.references, lenient=True))
         finally:

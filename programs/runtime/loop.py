@@ -13,7 +13,7 @@ from contextvars import Context
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
-from roamcheck.nodes.class_node import CURRENT, Effects, refers_to
+from roamcheck.nodes.class_node import CURRENT, refers_to
 
 from .clock import Clock
 from .describe import note_timer
@@ -104,7 +104,7 @@ class Loop(RefusingLoop, SelectorLoop):  # type: ignore[misc]
         return True
 
     @contextmanager
-    def running(self, effects: Effects) -> Iterator[None]:
+    def running(self, effects: Any) -> Iterator[None]:
         """Make this the running loop, in place of any that the checker's caller runs."""
         hooks = sys.get_asyncgen_hooks()
         originals = {name: getattr(socket, name) for name in STAND_INS}

@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING, Any
 
 from roamcheck.app import report
 from roamcheck.app.options import CheckOptions, to_config
-from roamcheck.checker.pubsub.loading import read_scenario
+from roamcheck.checker.loader import read_scenario
 
 if TYPE_CHECKING:
     from roamcheck.checker.pubsub.config import ScenarioConfig

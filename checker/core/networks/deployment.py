@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import json
 from collections.abc import Iterator, Mapping
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
-from roamcheck.checker.core.system.deployment import Deployment
+from roamcheck.checker.core.system.system import Deployment, System
 from roamcheck.checker.core.verdicts.failures import format_error
 from roamcheck.model import formats
 from roamcheck.model.compiler.budget import FaultBudget
@@ -17,12 +17,7 @@ from roamcheck.nodes.errors import HandlerError, ModelError, UsageError
 from roamcheck.nodes.learned import Learned
 from roamcheck.nodes.records import record
 
-from .system import (
-    LOG_MANIFEST,
-    NetworkSystem,
-    json_setting,
-    stored_losses,
-)
+from .stored_settings import LOG_MANIFEST, json_setting, stored_losses
 
 if TYPE_CHECKING:
     from roamcheck.model.runtime.log import NodeConfig
@@ -32,7 +27,7 @@ if TYPE_CHECKING:
 class NetworkDeployment(Deployment):
     """What the commands that run a Python network on sockets need to know about it."""
 
-    system: NetworkSystem
+    system: Any  # the `NetworkSystem`, whose module imports this one
 
     def node_configs(self, mutant: str | None = None) -> dict[str, NodeConfig]:
         """Return what each node's process needs, by name. Monitors get no process.
@@ -65,7 +60,10 @@ class NetworkDeployment(Deployment):
             # The model is built only so that its mistakes are reported as by `check`.
             dialling = Learned(has_dialling=True)
             system = self.system.with_learned(dialling)
-            return system.with_model(lambda _: configure(SocketLayout(network, dialling)))
+            configs: dict[str, NodeConfig] = system.with_model(
+                lambda _: configure(SocketLayout(network, dialling))
+            )
+            return configs
         from roamcheck.model.classes.running import live_layout
 
         with self.system.imports():
@@ -78,7 +76,7 @@ class NetworkDeployment(Deployment):
     def tolerates_loss(self) -> bool:
         return bool(FaultBudget(self.system.network, "losses"))
 
-    def allowing_losses(self, count: int) -> NetworkSystem:
+    def allowing_losses(self, count: int) -> Any:
         system = self.system
         losses = system.network.losses
         if not isinstance(losses, Mapping):
@@ -99,7 +97,7 @@ class NetworkDeployment(Deployment):
             data |= stored_losses(system.network.losses)
         return LOG_MANIFEST, json.dumps(data) + "\n"
 
-    def alternatives(self) -> Iterator[tuple[str, NetworkSystem]]:
+    def alternatives(self) -> Iterator[tuple[str, System]]:
         """Yield variants of the system under other assumptions, each after a text of the change."""
         from .alternatives import alternative_keywords
 

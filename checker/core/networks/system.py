@@ -17,7 +17,6 @@ from roamcheck.checker.core.support.text import ITEM
 from roamcheck.checker.core.system.system import json_digest
 from roamcheck.checker.core.traces import network_format
 from roamcheck.checker.core.traces.trace import Trace, TraceFiles
-from roamcheck.model.compiler.budget import key_label
 from roamcheck.model.compiler.faults.registry import fault_model
 from roamcheck.model.compiler.faults.ticks import model_tick, without_widening
 from roamcheck.model.compiler.properties import declared_properties, lambda_location
@@ -31,13 +30,13 @@ from roamcheck.nodes.snapshot import Snapshot
 from .assumptions import RuntimeFacts, assumed
 from .buildable import BuildableNetwork
 from .builder import NetworkBuilder
+from .stored_settings import json_setting, json_value, stored_losses
 
 if TYPE_CHECKING:
-    from roamcheck.checker.core.system.deployment import Deployment
+    from roamcheck.checker.core.system.system import Deployment
 
     pass
 
-LOG_MANIFEST = "network.json"
 UNNAMED = "network"
 ASSUMPTIONS = ("order", "losses", "duplicates", "early")
 # These are listed only where they differ from their defaults, so that stored digests stay valid.
@@ -286,31 +285,6 @@ def kept_orders(trace: Trace) -> set[str]:
     # `vectors[0]` is the initial state. A `Snapshot` in it is a frozen class node.
     nodes = (getattr(value, "node", None) for value in trace.vectors[0])
     return {n.kind.__name__ for n in nodes if isinstance(n, Snapshot) and not n.is_merged}
-
-
-def stored_losses(losses: float | Mapping[Any, float]) -> dict[str, object]:
-    """Return the entry for a loss budget in a trace's header or a log manifest."""
-    if isinstance(losses, Mapping):
-        return {"keyed_losses": json_value([*losses.items()])}
-    return {"losses": json_value(losses)}
-
-
-def json_setting(name: str, value: object) -> object:
-    """Return the value of a `Network` keyword as JSON data."""
-    if isinstance(value, Mapping):
-        value = {key_label(name, key): count for key, count in value.items()}
-    return json_value(value)
-
-
-def json_value(value: object) -> Any:
-    """Return a setting as JSON data. The unlimited budget ALL becomes the string "ALL"."""
-    if isinstance(value, Mapping):
-        return {str(key): json_value(part) for key, part in value.items()}
-    if isinstance(value, tuple | list):
-        return [*map(json_value, value)]
-    if not isinstance(value, str | int | float | None):
-        return str(value)
-    return "ALL" if value == ALL else value
 
 
 def model_of(network: Network, name: str = UNNAMED) -> Model:

@@ -7,7 +7,8 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
 
-from roamcheck.model.formats import UPGRADE_HINT, newer_version_problem
+from roamcheck.model.format_versions import newer_version_problem
+from roamcheck.model.formats import UPGRADE_HINT
 from roamcheck.nodes.quoting import printable, show
 
 from .files import FileError, exists, read_text, write_text

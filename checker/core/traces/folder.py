@@ -9,7 +9,6 @@ from typing import Any
 from roamcheck.checker.core.storage.filenames import safe_stem
 from roamcheck.checker.core.storage.files import FileError, read_text, write_text
 from roamcheck.checker.core.storage.jsonlines import content_lines, parse_object
-from roamcheck.model.formats import newer_version_problem
 
 from .trace import Trace
 
@@ -61,6 +60,8 @@ class TraceFolder:
             return False
         if not path.is_file():
             return True
+        from roamcheck.model.format_versions import newer_version_problem
+
         try:
             old, new = read_header(read_text(str(path))), read_header(text)
         except FileError:

@@ -16,19 +16,21 @@ ticks the suggestion is always right. The times of a lasso's cycle repeat with a
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from functools import partial
 from itertools import accumulate
 from math import gcd
 from typing import NamedTuple
 
 from roamcheck.checker.core.verdicts.conflict import Conflict, Duration
+from roamcheck.model.compiler.durations import MICROSECONDS
 from roamcheck.model.compiler.faults.ticks import model_tick
 from roamcheck.model.interface import Model, State
 
 from .countdowns import Countdowns, ExecutedStep
 from .differences import Constraint, Solution, solve_differences
 from .elapsed import is_tick
+from .trace import Trace, TraceStep
 
 MAX_REVISIONS = 200  # of choices; giving up reports a conflict, which only makes the search refine
 
@@ -229,3 +231,32 @@ class Problem:
         urgent = [time for tag, time in due.items() if countdowns.stops_time(tag, self.count)]
         suggested = events[-1] + self.total_ticks - self.suggested[-1]
         return max(events[-1], min(suggested, max(due.values(), default=0), *urgent))
+
+
+def with_times(trace: Trace, timing: Timing) -> Trace:
+    """Return an unfolded trace with the times of a solution, and without its inner ticks."""
+    steps: list[TraceStep] = []
+    ticks: list[TraceStep] = []
+    loop_start = trace.loop_start
+    event = previous = 0
+    for step, time in zip(trace.steps, timing.times, strict=True):
+        if is_tick(step.step) and step.number not in (trace.loop_start, trace.length):
+            ticks.append(step)
+            continue
+        before = timing.state_at(event, previous if is_tick(step.step) else time)
+        event += not is_tick(step.step)
+        timed = replace(
+            step,
+            number=len(steps) + 1,
+            time=time / MICROSECONDS,
+            elapsed=(time - previous) / MICROSECONDS,
+            ticks=tuple(ticks),
+            real_states=(before, timing.state_at(event, time)),
+        )
+        steps.append(timed)
+        if step.number == trace.loop_start:
+            loop_start = len(steps)
+        ticks = []
+        previous = time
+    period = timing.period and timing.period / MICROSECONDS
+    return replace(trace, steps=tuple(steps), loop_start=loop_start, period=period)

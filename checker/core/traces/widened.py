@@ -9,7 +9,6 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
-from roamcheck.model.compiler.durations import MICROSECONDS
 from roamcheck.nodes.errors import ReplayMismatch
 
 from .elapsed import is_tick
@@ -35,37 +34,13 @@ def in_real_time(trace: Trace) -> Trace:
     """
     if not trace.is_widened:
         return trace
-    from .timing import Timing, solve
+    from .timing import Timing, solve, with_times
 
     trace = trace.unfolded
     timing = solve(trace.model, trace.steps, trace.loop_start)
     if not isinstance(timing, Timing):
         raise ImpossibleTiming(timing, sum(not is_tick(step.step) for step in trace.steps))
-    steps: list[TraceStep] = []
-    ticks: list[TraceStep] = []
-    loop_start = trace.loop_start
-    event = previous = 0
-    for step, time in zip(trace.steps, timing.times, strict=True):
-        if is_tick(step.step) and step.number not in (trace.loop_start, trace.length):
-            ticks.append(step)
-            continue
-        before = timing.state_at(event, previous if is_tick(step.step) else time)
-        event += not is_tick(step.step)
-        timed = replace(
-            step,
-            number=len(steps) + 1,
-            time=time / MICROSECONDS,
-            elapsed=(time - previous) / MICROSECONDS,
-            ticks=tuple(ticks),
-            real_states=(before, timing.state_at(event, time)),
-        )
-        steps.append(timed)
-        if step.number == trace.loop_start:
-            loop_start = len(steps)
-        ticks = []
-        previous = time
-    period = timing.period and timing.period / MICROSECONDS
-    return replace(trace, steps=tuple(steps), loop_start=loop_start, period=period)
+    return with_times(trace, timing)
 
 
 def extended(trace: Trace, *steps: TraceStep) -> Trace:

@@ -15,8 +15,11 @@ from roamcheck import Network, Program
 class End(Program):
     patient = True
     horizon = 5  # the 10-second timeouts of the handshakes do not expire
-    # Each ping would have a new payload, so no state would repeat.
-    stubs = {"random.getrandbits": lambda node, bits: 0}  # noqa: RUF012
+    # Each ping would have a new payload and mask, so no state would repeat.
+    stubs = {  # noqa: RUF012
+        "secrets.token_bytes": lambda node, size: bytes(size),
+        "random.getrandbits": lambda node, bits: 0,
+    }
 
     def __init__(self, pings, overlaps, closes=False):
         self.overlaps, self.closes = overlaps, closes

@@ -12,16 +12,8 @@ from typing import Any
 
 from roamcheck.nodes.class_node import Effects, handler_effects
 from roamcheck.nodes.learned import FORMER_SOCKETS
-from roamcheck.nodes.segments import (
-    ANSWERS,
-    DATA,
-    ENDINGS,
-    PROBE_ANSWERS,
-    Kind,
-    Post,
-    Segment,
-    Surroundings,
-)
+from roamcheck.nodes.runtime import Surroundings
+from roamcheck.nodes.segments import ANSWERS, DATA, ENDINGS, PROBE_ANSWERS, Kind, Post, Segment
 from roamcheck.nodes.sends import Close, Send
 from roamcheck.programs.runtime.addresses import (
     Resolver,

@@ -16,9 +16,7 @@ from functools import cached_property
 from random import Random
 from typing import TYPE_CHECKING
 
-from roamcheck.checker.core.audit.lockstep import NO_CLAIMS, Disagrees, Inconclusive
 from roamcheck.checker.core.audit.network_lockstep import NetworkLockstep
-from roamcheck.checker.core.engines.memoized.predicate_memo import PredicateMemos
 from roamcheck.checker.core.live.direct import DirectExecutor, has_direct_steps
 from roamcheck.checker.core.live.executor import Unrepeatable
 from roamcheck.checker.core.live.observer import Observer, Unobservable
@@ -31,8 +29,9 @@ from roamcheck.model.network import network_runtime
 from roamcheck.nodes.class_node import Blueprint
 from roamcheck.nodes.errors import HandlerError, RebuildModel
 
+from .following import follow, make_lockstep
 from .known_steps import Taken, take_known_steps
-from .sampler import EXCEPTION, NeedsGraph, Run, Sampler
+from .sampler import EXCEPTION, NeedsGraph, Sampler
 from .weights import Periods, Weigh, Weights, draw
 
 if TYPE_CHECKING:
@@ -164,7 +163,7 @@ class LiveRuns:
             self.count(len(walk.taken))
             return False
         self.followed += 1
-        run = self.follow(walk)
+        run = follow(self.lockstep, sampler, walk.start, walk.taken)
         if isinstance(run, str) or (walk.failures and not run.violations):
             self.report(walk, seed, weigh, run if isinstance(run, str) else "no such failure")
             raise NeedsGraph
@@ -175,6 +174,10 @@ class LiveRuns:
         sampler.record(run)
         self.observer = self.make_observer()
         return True
+
+    @cached_property
+    def lockstep(self) -> NetworkLockstep:
+        return make_lockstep(self.builder, self.executor, self.sampler.graph)
 
     def report(self, walk: Walk, seed: int, weigh: Weigh, reason: str) -> None:
         """Record the failures that the graph does not confirm, unless the user's code is why."""
@@ -251,42 +254,3 @@ class LiveRuns:
         if awaits_rest:
             walk.failures = observer.failures_at_rest(state, untried, cut_off)
         return False
-
-    # ---- on the graph ----------------------------------------------------------------------------
-
-    @cached_property
-    def lockstep(self) -> NetworkLockstep:
-        assert self.builder.compiler is not None
-        tables = self.sampler.graph.rows
-        memos = PredicateMemos(tables.values)
-        return NetworkLockstep(self.executor, tables, memos, NO_CLAIMS, self.builder.compiler)
-
-    def follow(self, walk: Walk) -> Run | str:
-        """Return the same run on the graph, up to its first violation, or else what differs."""
-        lockstep = self.lockstep
-        if walk.start is None:
-            return "the nodes start without an exception"
-        try:
-            position = lockstep.follow(None, walk.start, lockstep.initial_rows)
-            initial = lockstep.initial_rows.index(position.row)
-            run = Run(self.sampler.graph, self.sampler.pending, initial)
-            for index, state in walk.taken:
-                choices = run.choices()
-                if run.violations:
-                    break
-                outcomes = {
-                    target.row: (step, target)
-                    for step, target in reversed(choices)
-                    if lockstep.counterparts[step] == index
-                }
-                if not outcomes:
-                    return f"step {len(run.steps) + 1} is not enabled"
-                position = lockstep.follow(position, state, outcomes)
-                run.take(*outcomes[position.row])
-        except Disagrees as disagrees:
-            subject, live, searched = disagrees.args[0]
-            return f"{subject} is {live}, and {searched} in the snapshot"
-        except (Inconclusive, Unrepeatable):
-            return "its states cannot be told apart or reached again"
-        run.choices()  # records an exception in the last state
-        return run

@@ -75,6 +75,10 @@ SCRIPTS = {
     "abort after a half-close": ("rzrww", "elz"),
     "write after own half-close": ("ew", "rr"),
     "reset before accept": ("wl", "zprr"),
+    "a large write": ("b", "a"),
+    "a slow reader": ("be", "zza"),
+    "a large write to a peer that closes": ("zb", ""),
+    "a large write, then an abort": ("blz", "za"),
     "never accepted": ("wrr", "-z"),
 }
 
@@ -187,6 +191,33 @@ async def pair():
     return log
 
 
+async def full_buffers():
+    """Only the amounts differ between systems."""
+    loop = asyncio.get_running_loop()
+    with listen(0) as listener, new_socket() as sock:
+        await loop.sock_connect(sock, listener.getsockname())
+        pairs = (sock, (await loop.sock_accept(listener))[0]), socket.socketpair()
+        log = []
+        for a, b in pairs:
+            a.setblocking(False)
+            b.setblocking(False)
+            a.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, 4_096)
+            sent = a.send(bytes(1_000_000))
+            log.append(0 < sent < 1_000_000)
+            while isinstance(taken := attempt(a.send, bytes(1_000)), int):
+                sent += taken
+            writing = asyncio.create_task(loop.sock_sendall(a, bytes(300_000)))
+            await asyncio.sleep(0.01)
+            log += [taken, writing.done()]
+            sent += 300_000
+            while sent:
+                sent -= len(await loop.sock_recv(b, 50_000))
+            log += [await writing, attempt(b.recv, 1)]
+            a.close()
+            b.close()
+    return log
+
+
 async def datagrams():
     loop = asyncio.get_running_loop()
     with new_socket(socket.SOCK_DGRAM) as a, new_socket(socket.SOCK_DGRAM) as b:
@@ -231,7 +262,18 @@ class Alone(Program):
 
 
 @pytest.mark.parametrize(
-    "script", [unconnected, ports, options, refused, own_server, pair, datagrams, numeric_names]
+    "script",
+    [
+        unconnected,
+        ports,
+        options,
+        refused,
+        own_server,
+        pair,
+        full_buffers,
+        datagrams,
+        numeric_names,
+    ],
 )
 def test_a_script_within_one_node(script):
     real = repr(asyncio.run(script()))

@@ -13,7 +13,7 @@ from __future__ import annotations
 from typing import NamedTuple
 
 MAX_CUT = 128  # a smaller segment gives a cut at each of its multiples up to this offset
-HIGH_WATER = 65_536  # above this many buffered bytes, a transport of asyncio pauses its protocol
+LOW_WATER = 16_384  # `drain` returns once its transport has no more than this many bytes left
 
 
 class Sizes(NamedTuple):
@@ -37,7 +37,7 @@ def bulk_write(length: int, window: int) -> int:
     A round trip for each window would multiply the states by the length. So the middle travels in
     a few parts. The end is held back, so the sender still waits if the peer stops reading.
     """
-    held_back = max(length // 16, min(length // 2, HIGH_WATER), window)
+    held_back = max(length // 16, LOW_WATER + 1, window) if length > LOW_WATER + 1 else window
     return max(window, length - held_back)
 
 

@@ -4,6 +4,7 @@ A script is a string of operations, and its log has what each returned or raised
 
     w  write a byte      e  write the end of file     p  ask for the peer's address
     r  read              l  reset when closing        z  sleep
+    b  write a large block, through a small buffer    a  read to the end: has a whole block come?
 
 Each script ends by closing its socket. `style` says which interface of asyncio it uses.
 """
@@ -16,6 +17,7 @@ import struct
 from roamcheck import Network, Program
 
 NO_LINGER = socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0)
+BLOCK = b"x" * 100_000
 
 
 class Raw:
@@ -57,6 +59,22 @@ class Raw:
     async def r(self):
         return await asyncio.get_running_loop().sock_recv(self.sock, 9)
 
+    async def b(self):
+        self.sock.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, 4_096)
+        await self.write_all(BLOCK)
+
+    async def write_all(self, data):
+        await asyncio.get_running_loop().sock_sendall(self.sock, data)
+
+    async def read_some(self):
+        return await asyncio.get_running_loop().sock_recv(self.sock, len(BLOCK))
+
+    async def a(self):
+        size = 0
+        while isinstance(data := await self.read_some(), bytes) and data:
+            size += len(data)
+        return size == len(BLOCK)
+
     async def e(self):
         self.sock.shutdown(socket.SHUT_WR)
 
@@ -83,6 +101,13 @@ class Streams(Raw):
 
     async def r(self):
         return await self.reader.read(9)
+
+    async def write_all(self, data):
+        self.writer.write(data)
+        await self.writer.drain()
+
+    async def read_some(self):
+        return await self.reader.read(len(BLOCK))
 
     async def e(self):
         self.writer.write_eof()
@@ -118,6 +143,11 @@ class Protocols(Raw, asyncio.Protocol):
         if self.transport.is_closing() and self.events.empty():
             return "closing"
         return await self.events.get()
+
+    async def write_all(self, data):
+        self.transport.write(data)
+
+    read_some = r
 
     async def e(self):
         self.transport.write_eof()

@@ -1,5 +1,6 @@
 """Time in programs: what a state remembers of it, and when timers fire."""
 
+import json
 import subprocess
 import sys
 import time
@@ -8,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from roamcheck import check, load
+from roamcheck import check, load, replay
 from roamcheck.checker.core.results.result import DISPLAYED
 from support.one_program import OneProgram
 
@@ -213,6 +214,16 @@ def test_an_endless_keepalive_has_few_states():
     pytest.importorskip("websockets")
     result = check(load(MODELS / "websocket_keepalive.py"), max_states=100)
     assert statuses(result) == {"answered": "holds"}
+
+
+def test_a_trace_from_before_clocks_moved_replays_by_its_steps(tmp_path):
+    path = tmp_path / "trace.jsonl"
+    checked("ages", use="difference", tick=1)["is_false"].trace.save(path)
+    first, *steps = path.read_text().splitlines()
+    header = json.loads(first) | {"version": "0.3.0", "digest": "0" * 16}
+    path.write_text("\n".join([json.dumps(header), *steps]))
+    (text,) = replay(path, f"{CLOCKS}:ages").warnings
+    assert "changes clock readings" in text
 
 
 # ---- clocks move ---------------------------------------------------------------------------------

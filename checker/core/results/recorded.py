@@ -67,6 +67,9 @@ def replay_in(system: System, recording: Recording, model: Model) -> Trace:
             for relabelled in relabellings(system.presenter, model, moved):
                 with suppress(ReplayMismatch):
                     return replay_as_labelled(system, relabelled, model)
+        correction = recording.general_correction()
+        if correction and recording.header.initial < len(model.initial_states):
+            return replay_as_labelled(system, recording, model, correction)
         raise
 
 
@@ -112,16 +115,18 @@ def relabellings(presenter: Presenter, model: Model, recording: Recording) -> It
             stack.append(((*steps, relabelled), match.after, cycle_start))
 
 
-def replay_as_labelled(system: System, recording: Recording, model: Model) -> Trace:
+def replay_as_labelled(
+    system: System, recording: Recording, model: Model, correction: str = ""
+) -> Trace:
     header = recording.header
-    if header.initial not in matching_starts(recording, model):
+    if not correction and header.initial not in matching_starts(recording, model):
         raise ReplayMismatch(
             "no step replays: the initial state differs from the recorded one; the model or the"
             " header has changed; --steps-only (steps_only=True) runs the same schedule against"
             " changed code"
         )
     # `replay_steps` adds a warning here if a later bug fix has changed a recorded step.
-    corrections: list[str] = []
+    corrections = [correction] if correction else []
     try:
         steps = replay_steps(system.presenter, model, recording, corrections)
         # A correction may drop steps, so the rest and the start of the cycle are renumbered.

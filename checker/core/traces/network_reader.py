@@ -87,6 +87,14 @@ class NetworkRecording(Recording):
         as_stored = short_hash(self.text_by_equality(without_origin(state)).encode())
         return as_stored == self.stored_digest(number) or super().has_state(number, state)
 
+    def general_correction(self) -> str | None:
+        if self.inputs.get("clocks") and str(self.inputs.get("version")).startswith("0.3."):
+            return (
+                "the trace predates a correction that changes clock readings (they now differ, as"
+                " real ones do), so only its steps are compared"
+            )
+        return None
+
     def correction(self, step: TraceStep) -> str | None:
         """Describe the later bug fix, if any, that makes an old trace differ at this step."""
         return next(

@@ -78,6 +78,10 @@ class Recording(ABC):
         """Return the indices of the steps that earlier releases all recorded under this label."""
         return []
 
+    def general_correction(self) -> str | None:
+        """Describe the later bug fix, if any, that may make every state of an old trace differ."""
+        return None
+
     def correction(self, step: TraceStep) -> str | None:
         """Describe the later bug fix, if any, that makes an old trace differ at this step."""
         return None

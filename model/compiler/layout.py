@@ -147,6 +147,10 @@ class NodeLayout(ABC):
         """Return what a node's application may do now."""
         return ()
 
+    def tried(self, options: Sequence[Any]) -> Sequence[Any]:
+        """Return the options that a step follows: all, unless the nodes are live objects."""
+        return options
+
     def pack(self, message: Any) -> Any:
         """Return a message from outside in the form in which channels hold it."""
         return self.objects.pack(message)

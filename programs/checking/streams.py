@@ -74,7 +74,9 @@ class StreamExecution(TcpExecution):
             return
         queue = self.requests(node)
         outcomes: list[Outcome | Disabled] = []
-        for index, request in enumerate(queue):
+        closes = (n for n, each in enumerate(queue) if isinstance(sends_of(each)[0], Close))
+        for index in self.layout.tried(range(next(closes, len(queue) - 1) + 1)):
+            request = queue[index]
             branch = self.fork()
             branch.values["wish", node, ""] = queue[:index] + queue[index + 1 :]
             (send,) = sends_of(request)
@@ -89,8 +91,6 @@ class StreamExecution(TcpExecution):
                 # It may wait for a partition to heal.
                 is_urgent &= send.segment.kind not in RETRIED or not self.is_cut(node, send.other)
             outcomes += [after.outcome(send, is_urgent) for after in branches]
-            if isinstance(send, Close):
-                break
         yield from outcomes or [Disabled(f"the minimum latency of {node}'s segment has passed")]
 
     def in_flight(self, channel: Channel, segment: Segment, request: Request) -> Any:

@@ -27,6 +27,7 @@ from roamcheck.nodes.class_node import CURRENT, DEFAULT_SECONDS
 from roamcheck.nodes.interface import NodeState
 from roamcheck.nodes.outcomes import LATER, HandlerCall, Outcome, takes_connection
 from roamcheck.nodes.sends import ResetTimer
+from roamcheck.nodes.snapshot import is_snapshot
 from roamcheck.nodes.timing import PATIENT_CLOCK
 
 from .known_states import KnownObjects
@@ -51,14 +52,16 @@ ORDINARY_SETS: Mapping[type, type] = {}
 
 
 def has_direct_steps(layout: NetworkCompiler) -> bool:
-    """Return whether a `DirectExecutor` can run the network, given that it has only class nodes."""
+    """Return whether a `DirectExecutor` has shortcuts for the network's steps."""
+    if not all(is_snapshot(node) for nodes in layout.initial_nodes for node in nodes.values()):
+        return False
     is_passive = all(type(fault) in PASSIVE_FAULTS for fault in layout.faults)
     # A delivery that keeps its message counts only if it changes the state, which takes snapshots.
     return is_passive and not layout.monitors and not layout.keeps_delivered
 
 
 class DirectExecutor(NetworkExecutor):
-    """A faster executor for networks with `has_direct_steps`. Its states are plain tuples."""
+    """An executor that is faster if the network `has_direct_steps`. Its states are plain tuples."""
 
     objects: KnownObjects
 
@@ -66,7 +69,8 @@ class DirectExecutor(NetworkExecutor):
         super().__init__(*arguments, **keywords)
         layout = self.layout
         self.names = [*layout.nodes]  # they occupy the first slots
-        self.node_slots = range(len(self.names))
+        is_direct = has_direct_steps(layout)
+        self.node_slots = range(len(self.names) if is_direct else 0)  # those with shortcuts
         self.appends = [spec.append for spec in layout.slot_specs]
         self.routes = [self.routes_from(name) for name in self.names]
         self.shortcuts: dict[int, Callable[[State], State | None]] = {}
@@ -76,7 +80,7 @@ class DirectExecutor(NetworkExecutor):
         self.is_bounded = bool(self.model.constraints or self.within)
         # By node and then by event, the step that calls `timeout` or `act`.
         self.triggered: list[dict[str, int]] = [{} for _ in self.names]
-        for index, step in enumerate(self.model.steps):
+        for index, step in enumerate(self.model.steps if is_direct else ()):
             self.add_shortcut(index, step)
         replaced = {index for steps in self.triggered for index in steps.values()}
         self.selectors = [each for each in self.selectors if each.step not in replaced]
@@ -317,7 +321,7 @@ def outcomes_of(state: LiveState, call: HandlerCall, choose: Chooser) -> list[Ou
     handler = getattr(node, event, None)
     is_plain = type(handler) is MethodType and not takes_connection(handler.__func__, 3)
     # A mutable action stands for a part of the node, which has to be looked up.
-    if not is_plain or (event == "act" and not is_atomic(last)):
+    if not is_plain or live.definition.stubs.patches or (event == "act" and not is_atomic(last)):
         return state.outcomes(call, choose)
     effects = LiveCall(live, choose)
     effects.event = event

@@ -16,6 +16,7 @@ from typing import Any
 from roamcheck.model.classes.live import Chooser, LiveNode
 from roamcheck.model.classes.lowering import ClassNodes
 from roamcheck.model.classes.packets import is_atomic
+from roamcheck.model.network import network_runtime
 from roamcheck.nodes.objects.freezing import Form, UnsupportedState, freeze
 from roamcheck.nodes.objects.thawing import thaw
 
@@ -65,11 +66,12 @@ class KnownObjects(LiveObjects):
         super().__init__(classes, choose, compares_copies=False)
         self.states: dict[Hashable, SampledState] = {}
         self.messages: dict[str, Any] = {}  # the atomic ones, by their `repr`
+        self.may_freeze = not network_runtime(classes.network).is_opaque
         self.hits = 0  # handler calls that a known reaction has saved
 
     def state_of(self, live: LiveNode) -> SampledState:
         count = len(self.states)
-        if count >= min(MAX_KNOWN_STATES, GRACE_STATES + self.hits):
+        if not self.may_freeze or count >= min(MAX_KNOWN_STATES, GRACE_STATES + self.hits):
             return SampledState(self, live)
         definition = live.definition
         try:

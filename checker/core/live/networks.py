@@ -45,8 +45,9 @@ from roamcheck.nodes.frozen_calls import call_handler
 from roamcheck.nodes.interface import NodeState, method_of
 from roamcheck.nodes.learned import Learned
 from roamcheck.nodes.outcomes import HandlerCall
+from roamcheck.nodes.runtime import runtime_of
 from roamcheck.nodes.sends import SendOrder
-from roamcheck.nodes.snapshot import NO_OBJECTS, ObjectLayer, is_snapshot, unpack
+from roamcheck.nodes.snapshot import NO_OBJECTS, ObjectLayer, is_snapshot, node_class, unpack
 from roamcheck.nodes.values.identity import ExactTuple, is_same
 
 from .executor import Executor, Unrepeatable
@@ -113,6 +114,7 @@ class LiveCompiler(NetworkCompiler):
         self.calls: list[HandlerCall] = []  # of the current step
         # The first call of the next step and its outcomes, if it has been made already.
         self.answered: tuple[HandlerCall, Sequence[Any]] | None = None
+        self.is_probing = False  # see `NetworkExecutor.probing`
         one_outcome = Learned(distinct_messages=learned.distinct_messages)
         self.factory = OneOutcomeFactory(self, one_outcome, keeps_delivered=self.keeps_delivered)
 
@@ -124,12 +126,17 @@ class LiveCompiler(NetworkCompiler):
         """Return a list of the option that the script picks; empty if there is none."""
         return options if len(options) < 2 else [options[self.scripts.choose(options)]]
 
+    def tried(self, options: Sequence[Any]) -> Sequence[Any]:
+        return self.pick_one(options)
+
     def react(
         self, node_name: str, state: NodeState, event: str, *arguments: Any, connection: int = 0
     ) -> tuple[tuple[NodeState, Any], ...]:
         # The step tries each timer or action in turn. All but the chosen one count as deferred.
         if event in ("timeout", "act") and not is_same(arguments[0], self.trigger[0]):
             return ()
+        if self.is_probing and runtime_of(node_class(state.node)).has_event_loop:
+            return ((state.with_clocks(), ()),)
         return state.with_clocks().react(
             node_name,
             event,
@@ -288,10 +295,24 @@ class NetworkExecutor(Executor):
             values = tuple([state[slot] for slot in constraint.predicate.reads])
             return any(constraint.predicate.check(values) for _ in self.scripts.runs())
 
-        return any(
-            constraint.applies(state[constraint.slot]) and fails(constraint)
-            for constraint in step.constraints
-        )
+        with self.probing():
+            return any(
+                constraint.applies(state[constraint.slot]) and fails(constraint)
+                for constraint in step.constraints
+            )
+
+    @contextmanager
+    def probing(self) -> Iterator[None]:
+        """Enclose steps that are taken only to see whether they are enabled.
+
+        A program accepts every input, so it is not called, and need not be brought back.
+        """
+        was_probing = self.layout.is_probing
+        self.layout.is_probing = True
+        try:
+            yield
+        finally:
+            self.layout.is_probing = was_probing
 
     def is_quiescent(self, state: State) -> bool:
         """Return whether no node can do anything. Any call of a class node counts as activity."""

@@ -7,8 +7,10 @@ from inspect import Parameter, signature
 from operator import itemgetter
 from typing import Any, NamedTuple
 
+from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
 from roamcheck.model.interface import Property, PropertyKind, State
 from roamcheck.nodes.errors import RebuildModel
+from roamcheck.nodes.snapshot import is_snapshot
 
 from .direct import DirectExecutor
 
@@ -53,11 +55,12 @@ class Observer:
             kind: [prop.name for prop in properties if prop.kind is kind] for kind in PropertyKind
         }
         self.of_states = [name for kind in STATE_KINDS for name in self.by_kind[kind]]
-        self.quiescent = self.by_kind[PropertyKind.QUIESCENT]
+        self.quiescent = [n for n in self.by_kind[PropertyKind.QUIESCENT] if n in executor.direct]
         self.leads_to = self.by_kind[PropertyKind.LEADS_TO]
         self.awaits_rest = bool(self.quiescent) or any(map(self.by_kind.get, FINAL_KINDS))
         self.seeks_cycles = any(map(self.by_kind.get, CYCLE_KINDS))
         self.plans: dict[tuple[type, ...], tuple[list[list[Group]], list[str]]] = {}
+        self.seeks_errors = True  # whether `no_exception` has no trace yet
         self.asserting: set[str] = set()  # the properties that pass by returning None
         self.reset()
 
@@ -211,7 +214,7 @@ class Observer:
         # until some handler has deferred one.
         if not executor.has_deferred and any(index in executor.shortcuts for index in active):
             return []
-        failures = [name for name in self.quiescent if self.may_fail(name, state)]
+        failures = self.suspects_at_rest(state)
         final = [n for n in self.by_kind[PropertyKind.EVENTUALLY_ALWAYS] if self.may_fail(n, state)]
         awaited = sorted({name for name, _ in self.awaiting})
         if not (failures or final or awaited) or self.has_enabled(state, active):
@@ -221,6 +224,9 @@ class Observer:
         if (final or awaited) and not is_cut_off and not self.has_enabled(state, moves):
             failures += [*final, *awaited]
         return failures
+
+    def suspects_at_rest(self, state: Any) -> list[str]:
+        return [name for name in self.quiescent if self.may_fail(name, state)]
 
     def may_fail(self, name: str, state: State) -> bool:
         """Evaluate a property in a state to which it may not apply, and where it may thus raise."""
@@ -232,7 +238,31 @@ class Observer:
             return True
 
     def has_enabled(self, state: State, steps: Sequence[int]) -> bool:
-        return any(self.executor.take(state, index) is not None for index in steps)
+        with self.executor.probing():
+            return any(self.executor.fire(state, index) is not None for index in steps)
+
+
+class ProgramObserver(Observer):
+    """An observer that never compares two states, which for programs costs many steps."""
+
+    def __init__(self, executor: DirectExecutor, properties: Sequence[Property]) -> None:
+        super().__init__(executor, properties)
+        self.awaits_rest = True  # a task's exception that nobody has retrieved counts only then
+
+    def visit(self, state: Any, is_node_step: bool = False) -> list[str]:
+        executor = self.executor
+        before = self.state
+        self.state = state
+        for name in self.leads_to:
+            self.update_awaiting(name, state)
+        failures = [name for name in self.of_states if executor.is_flagged(name, state)]
+        of_steps = () if before is None else self.by_kind[PropertyKind.EVERY_STEP]
+        return failures + [n for n in of_steps if executor.step_violates(n, before, state)]
+
+    def suspects_at_rest(self, state: Any) -> list[str]:
+        nodes = (state[slot].node for slot in self.slots if state[slot].up)
+        has_error = any(is_snapshot(n) and n.restore()._unretrieved_error() for n in nodes)
+        return super().suspects_at_rest(state) + [NO_EXCEPTION] * (has_error and self.seeks_errors)
 
 
 def form_of(state: Any) -> Hashable:

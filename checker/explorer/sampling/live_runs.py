@@ -19,14 +19,13 @@ from typing import TYPE_CHECKING
 from roamcheck.checker.core.audit.network_lockstep import NetworkLockstep
 from roamcheck.checker.core.live.direct import DirectExecutor, has_direct_steps
 from roamcheck.checker.core.live.executor import Unrepeatable
-from roamcheck.checker.core.live.observer import Observer, Unobservable
+from roamcheck.checker.core.live.observer import Observer, ProgramObserver, Unobservable
 from roamcheck.checker.core.networks.builder import NetworkBuilder
 from roamcheck.checker.core.system.system import ModelBuilder
 from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
 from roamcheck.model.compiler.set_warnings import set_warnings
 from roamcheck.model.interface import State
 from roamcheck.model.network import network_runtime
-from roamcheck.nodes.class_node import Blueprint
 from roamcheck.nodes.errors import HandlerError, RebuildModel
 
 from .following import follow, make_lockstep
@@ -63,6 +62,9 @@ class Walk:
     start: State | None = None  # None if starting has failed
     taken: Taken = field(default_factory=list)
     failures: Sequence[str] = ()  # the properties that it violates, or whose goal it reaches
+    last_tried: int | None = None  # the step that was being taken when an exception ended it
+    # The steps that raise, once that is no news. As on the graph, the run goes on without them.
+    raising: set[int] = field(default_factory=set)
     is_doubtful: bool = False  # only the graph can judge it, for example because it has a cycle
 
 
@@ -71,14 +73,12 @@ def live_runs(builder: ModelBuilder, sampler: Sampler, memory: Memory) -> LiveRu
     if not isinstance(builder, NetworkBuilder) or not builder.lowering or not builder.compiler:
         return None
     network = builder.system.network
-    if network_runtime(network).runs_libraries:  # only the guards keep them from doing real I/O
+    if [step.action for step in sampler.model.steps] == ["start"]:  # that step raises
         return None
-    nodes = [node for nodes in network.initial_nodes() for node in nodes.values()]
-    if not all(isinstance(node, Blueprint) for node in nodes):
-        return None
-    has_failed_to_start = [step.action for step in sampler.model.steps] == ["start"]
+    if network_runtime(network).is_opaque:  # the graph repeats a program's inputs for each step
+        return LiveRuns(builder, sampler, memory)
     # A step property compares two states of one node.
-    if has_failed_to_start or network.every_step or not has_direct_steps(builder.compiler):
+    if network.every_step or not has_direct_steps(builder.compiler):
         return None
     if memory.is_suitable is None:
         memory.is_suitable = has_predictable_code(builder.lowering.nodes)
@@ -106,6 +106,7 @@ class LiveRuns:
     def __init__(self, builder: NetworkBuilder, sampler: Sampler, memory: Memory) -> None:
         self.builder = builder
         self.sampler = sampler
+        self.runtime = network_runtime(builder.system.network)
         if memory.layout is not sampler.model.layout:
             memory.layout = sampler.model.layout
             memory.lengths.clear()
@@ -123,7 +124,10 @@ class LiveRuns:
     def make_observer(self) -> Observer:
         sampler = self.sampler
         properties = enumerate(sampler.model.properties)
-        return Observer(self.executor, [prop for n, prop in properties if n in sampler.pending])
+        kind = ProgramObserver if self.runtime.is_opaque else Observer
+        observer = kind(self.executor, [prop for n, prop in properties if n in sampler.pending])
+        observer.seeks_errors = EXCEPTION in sampler.pending
+        return observer
 
     def sample(self, seed: int, weigh: Weigh) -> bool:
         """Execute, count and record one run, and return whether it has found anything.
@@ -147,7 +151,7 @@ class LiveRuns:
     def is_wasteful(self) -> bool:
         sampler = self.sampler
         repeats = self.executor.objects.repeated_inputs
-        return (
+        return not self.runtime.is_opaque and (
             repeats > MAX_REPEATS_PER_STEP * (sampler.steps + GRACE_STEPS)
             or self.followed > MAX_FOLLOWED_SHARE * sampler.run_count + GRACE_RUNS
             # A live run ends at an exception, whereas one on the graph takes another step.
@@ -157,7 +161,8 @@ class LiveRuns:
     def judge(self, seed: int, weigh: Weigh) -> bool:
         sampler = self.sampler
         walk = self.walk(seed, weigh)
-        if not (walk.failures or walk.is_doubtful or sampler.run_count + 1 in SPOT_CHECKS):
+        is_spot_check = sampler.run_count + 1 in SPOT_CHECKS and not self.runtime.is_opaque
+        if not (walk.failures or walk.is_doubtful or is_spot_check):
             if len(self.lengths) < MAX_REMEMBERED_RUNS:
                 self.lengths[seed] = len(walk.taken)
             self.count(len(walk.taken))
@@ -199,7 +204,8 @@ class LiveRuns:
         periods = weigh(self.rng)
         walk = Walk()
         try:
-            self.extend(walk, periods)
+            with self.runtime.uncollected():
+                self.extend(walk, periods)
         except (RebuildModel, MemoryError):
             raise
         except (Unobservable, Unrepeatable):
@@ -242,7 +248,9 @@ class LiveRuns:
                 walk.failures = observer.failures_at_rest(state, untried, cut_off)
                 if walk.failures:
                     return False
-            after = executor.take(state, index)
+            after = None if index in walk.raising else self.take(walk, state, index)
+            if index in walk.raising:
+                cut_off.append(index)
             if after is not None:
                 if not executor.is_bounded or executor.is_within_bounds(after):
                     walk.taken.append((index, after))
@@ -254,3 +262,15 @@ class LiveRuns:
         if awaits_rest:
             walk.failures = observer.failures_at_rest(state, untried, cut_off)
         return False
+
+    def take(self, walk: Walk, state: State, index: int) -> State | None:
+        walk.last_tried = index
+        try:
+            after = self.executor.take(state, index)
+        except HandlerError:
+            if self.observer.seeks_errors:
+                raise
+            walk.raising.add(index)
+            after = None
+        walk.last_tried = None
+        return after

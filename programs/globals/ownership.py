@@ -103,6 +103,7 @@ class OwnGlobals(SharedState):
     def swap_in(self, program: Any) -> None:
         remains = COPIES.hold(program)
         remains.shared = self
+        remains.reads.clear()
         self.running = program
         changed = vars(remains.loop).pop("globals", {})
         for each in self.owned.values():

@@ -1,15 +1,15 @@
 """Which program's globals does a property see?
 
-A property of one program sees that program's. With several, each global that the property can
-reach must have one candidate: the program whose attributes lead to it or, if the property names
-it, the one that has changed it. Otherwise the property is refused. The import's values would make
-it hold for no reason.
+A property of one program sees that program's. With several, each global that a call has read
+(`reads.py`) must have one candidate: the program whose attributes lead to it or, if the property
+names it, the one that has changed it. Otherwise the property is refused. The import's values would
+make it hold for no reason.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from contextlib import contextmanager
+from contextlib import contextmanager, nullcontext
 from types import CodeType
 from typing import Any
 
@@ -25,6 +25,7 @@ from roamcheck.nodes.values.identity import attributes
 from roamcheck.programs.runtime.discarded import COPIES
 
 from .ownership import OwnGlobals
+from .reads import Executed, Found, Reads, traced
 from .variables import Global
 
 # Methods that an operator or a built-in function calls, so that no code names them.
@@ -36,7 +37,7 @@ REFLECTION = ("attrgetter", "getattr", "vars", "__dict__")  # may read any attri
 
 
 class Reach(Scan):
-    """What some code or data may lead a property to.
+    """What some code or data may lead a property to, in any call.
 
     Of a class or a node, only the members that the code names count. Its other methods are the
     program itself, which leads to all of its globals.
@@ -113,6 +114,7 @@ class PropertyGlobals:
         self.reach: Reach | None = None  # of all the properties
         self.known: dict[int, tuple[Any, Reach]] = {}  # by address: a property, and what it names
         self.given: dict[int, set[str]] = {}  # likewise, the programs that its calls have got
+        self.reads: dict[tuple[int, ...], Reads] = {}  # by the number of globals, and the code
 
     def may_be_read(self, node: Any, values: Iterable[object]) -> bool:
         """Return whether a property that reads these values of a node may see its globals."""
@@ -145,30 +147,66 @@ class PropertyGlobals:
             if len(programs) == 1:
                 with self.shared.applied(programs[0]):
                     return call(arguments)
-            with self.mixed(self.candidates(function, named, programs)):
-                return call(arguments)
+            return self.call_on_several(function, call, arguments, programs)
 
         return call_with_globals
 
-    def candidates(self, function: Any, named: Reach, programs: list[Any]) -> dict[Global, Any]:
-        """Return the program whose version of each global the property is to see."""
-        reaches = []
-        for program in programs:
-            with self.shared.applied(program):
-                reaches.append(Reach([program], named))
+    def call_on_several(
+        self, function: Any, call: PropertyCall, arguments: dict[str, Any], programs: list[Any]
+    ) -> bool | str:
+        """Repeat a call until it has had the right version of each global that it has read."""
+        executed: Executed = {}
+        chosen: dict[Global, Any] = {}
+        while True:
+            try:
+                with self.mixed(chosen) if chosen else nullcontext():
+                    result: bool | str = traced(executed, call, arguments)
+            except Exception:
+                if (needed := self.candidates(function, executed, programs)).keys() <= {*chosen}:
+                    raise
+            else:
+                if (needed := self.candidates(function, executed, programs)).keys() <= {*chosen}:
+                    return result
+            chosen |= needed
+
+    def candidates(
+        self, function: Any, executed: Executed, programs: list[Any]
+    ) -> dict[Global, Any]:
+        """Return the program whose version of each global the executed code is to see."""
+        key = len(self.shared.owned), *executed
+        if (reads := self.reads.get(key)) is None:
+            reads = self.reads[key] = Reads(self.shared, executed)
+        named = reads.reach_from_import(function)
+        reaches = [self.reach_from(program, reads) for program in programs]
+        if any(isinstance(each, Global) for each in named):  # a version of it may lead to others
+            for program in programs:
+                with self.shared.applied(program):
+                    named = named | reads.reach(function, is_between_steps=False)
+        met = named.union(*reaches)
+        stray = reads.stray(met)
         chosen = {}
         for label in {label: None for program in programs for label in program._loop.globals}:
-            owned = self.shared.owned[label]
-            holders = [
-                p for p, reach in zip(programs, reaches, strict=True) if reach.includes(owned)
-            ]
-            if named.includes(owned):
-                holders += [p for p in programs if label in p._loop.globals]
-            if len({*map(id, holders)}) > 1:
+            if (owned := self.shared.owned[label]) not in met and owned not in stray:
+                continue
+            changers = [program for program in programs if label in program._loop.globals]
+            holders = [p for p, reach in zip(programs, reaches, strict=True) if owned in reach]
+            if owned in named:
+                holders += changers
+            if owned in stray or len({*map(id, holders)}) > 1:
                 raise ambiguity(function, owned)
-            if holders:
-                chosen[owned] = holders[0]
+            chosen[owned] = holders[0]
         return chosen
+
+    def reach_from(self, program: Any, reads: Reads) -> Found:
+        """Return what a program leads the code to. Most steps leave most programs unchanged."""
+        remains = COPIES.hold(program)
+        if (found := remains.reads.get(reads)) is None:
+            found = reads.reach(program)
+            if any(isinstance(each, Global) for each in found):  # its version may lead to others
+                with self.shared.applied(program):
+                    found = reads.reach(program, is_between_steps=False)
+            remains.reads[reads] = found
+        return found
 
     @contextmanager
     def mixed(self, chosen: dict[Global, Any]) -> Iterator[None]:

@@ -48,6 +48,7 @@ class Remains:
         # See `programs/globals/`: the network's `OwnGlobals`, and what it keeps for this life.
         self.shared: Any = None
         self.globals: dict[str, Any] = {}
+        self.reads: dict[object, Any] = {}  # what properties can read of it, until its next step
         self.loop: Any = None  # the program's code could replace its `_loop`
         self.known_peers: set[str] = set()  # those that it has heard from; see `programs/gaps.py`
 

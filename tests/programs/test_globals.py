@@ -4,6 +4,7 @@ import gc
 import os
 import sys
 import textwrap
+from contextlib import nullcontext
 
 import pytest
 
@@ -178,6 +179,48 @@ def test_a_property_sees_the_globals_of_its_program(function, tmp_path):
 def test_a_property_is_refused_if_it_could_mean_several(function, tmp_path):
     with pytest.raises(ModelError, match="prop may read LOG, of which each program has its own"):
         check(write(tmp_path, "LOG = []", LOGGING, function))
+
+
+SERVERS = """
+    import operator, pickle, types
+    LOG = []
+    class Server:
+        nodes = []
+        def __init__(self):
+            self.nodes.append(self)
+            self.log, self.term, self.box = LOG, 1, types.SimpleNamespace(log=LOG)
+            self.weak = weakref.ref(self)
+        def __len__(self): return len(LOG)
+        def size(self): return len(LOG)
+        def leads(self): return self.term
+    get_log = operator.attrgetter("log")
+"""
+SERVING = "self.result = Server()\nawait asyncio.sleep(1)\nLOG.append(self.name)"
+
+
+@pytest.mark.parametrize(
+    ("value", "is_ambiguous"),
+    [
+        row("variable", "s.leads()", False),
+        row("constant name", "getattr(s, 'term', 0)", False),
+        row("captures", "s.size()", True),
+        row("operator", "len(s)", True),
+        row("class", "s.nodes", True),
+        row("namespace", "s.box", True),
+        row("weak", "s.weak().log", True),
+        row("computed name", "getattr(s, 'LOG'.lower())", True),
+        row("vars", "[*vars(s).values()][0]", True),
+        row("attrgetter", "get_log(s)", True),
+        row("format", "'{0.log}'.format(s)", True),
+    ],
+)
+def test_only_what_a_property_reads_can_be_ambiguous(value, is_ambiguous, tmp_path):
+    function = f"""def prop(net):
+    values = [{value} for n in net.nodes.values() if (s := n.result) is not None]
+    return all(value == values[0] for value in values)"""
+    path = write(tmp_path, SERVERS, SERVING, function)
+    with pytest.raises(ModelError, match="prop may read") if is_ambiguous else nullcontext():
+        assert check(path).ok
 
 
 def test_a_property_is_warned_if_only_another_program_changes_its_global(tmp_path):

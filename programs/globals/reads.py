@@ -1,0 +1,198 @@
+"""Which globals can one call of a property have read?
+
+Through its server, its peers and their classes, a program's data leads to nearly every global of
+its libraries. A property reads few of them. So the call is traced, and the data is followed only
+through the attributes that are named by the code that really ran. A container counts as a whole,
+since C code may compare or copy all of it.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import dis
+import gc
+import os
+import re
+import sys
+import weakref
+from collections import deque
+from collections.abc import Callable, Iterable, Iterator
+from operator import attrgetter
+from types import BuiltinFunctionType, CodeType, CoroutineType, FrameType, FunctionType, ModuleType
+from typing import Any
+
+from roamcheck.nodes.analysis.bytecode import global_names, imports, nested_code
+from roamcheck.nodes.analysis.origins import Origin, is_user_code, module_origin, origin_of
+from roamcheck.nodes.guards.reachability import WRAPPERS, defaults
+from roamcheck.nodes.guards.watches import ATOMS, native_base
+from roamcheck.nodes.values.identity import attributes
+
+from .ownership import OwnGlobals
+from .variables import Global
+
+Executed = dict[int, tuple[CodeType, dict[str, Any]]]  # by address: code, and its globals
+Found = set[Global | int]  # globals, and the addresses of executed code
+CONTAINERS = frozenset({dict, list, tuple, set, frozenset, deque})
+NO_DATA = (asyncio.AbstractEventLoop, CodeType, CoroutineType, FrameType)
+ANY_GLOBAL = frozenset({"eval", "exec", "globals"})
+ANY_ATTRIBUTE = ANY_GLOBAL | {"attrgetter", "vars", "__dict__", "__getattribute__", "__reduce_ex__"}
+# The instructions after `getattr` in a call like `getattr(a.raft, "term", None)`.
+CONSTANT_NAME = re.compile(
+    r"LOAD_(FAST|FAST_BORROW|DEREF) (LOAD_ATTR )*LOAD_CONST ((LOAD|BUILD)_\w+ )?(PRE)?CALL"
+)
+
+
+def traced(executed: Executed, function: Callable[[Any], Any], argument: object) -> Any:
+    """Return `function(argument)`, and add the code that it runs to `executed`."""
+
+    def note(frame: FrameType, _event: str, _argument: object) -> None:
+        executed[id(frame.f_code)] = frame.f_code, frame.f_globals
+
+    previous = sys.gettrace()
+    sys.settrace(note)  # the guards have the profile hook
+    try:
+        return function(argument)
+    finally:
+        sys.settrace(previous)
+
+
+class Reads:
+    """What the `executed` code can read, of the globals that are owned so far."""
+
+    def __init__(self, shared: OwnGlobals, executed: Executed) -> None:
+        self.executed = {**executed}  # keeps the addresses in use
+        self.code = {
+            address: (code, namespace)
+            for address, (code, namespace) in executed.items()
+            if origin_of(namespace) is not Origin.CHECKER
+        }
+        named = {name for code, _ in self.code.values() for name in attribute_names(code)}
+        self.reflects = None in named
+        self.names = {name for name in named if name is not None}
+        self.owned: dict[int, list[Global]] = {}  # by the target's address
+        for each in shared.owned.values():
+            self.owned.setdefault(id(each.target), []).append(each)
+        # Between steps, the import's objects are always the same, and so is what they lead to.
+        self.imported = shared.scan.visited
+        self.known: dict[int, Found] = {}
+
+    def reach(self, root: object, is_between_steps: bool = True) -> Found:
+        """Return what the code can have read by starting from `root`."""
+        found: Found = set()
+        seen = {}
+        stack = [root]
+        while stack:
+            value = stack.pop()
+            if type(value) in ATOMS or (address := id(value)) in seen:
+                continue
+            seen[address] = value
+            if is_between_steps and address in self.imported:
+                found |= self.reach_from_import(value)
+                continue
+            if address in self.owned:
+                found.update(each for each in self.owned[address] if self.is_named(each.name))
+            stack += self.parts(value, found)
+        return found
+
+    def reach_from_import(self, value: object) -> Found:
+        if id(value) not in self.known:
+            self.known[id(value)] = self.reach(value, is_between_steps=False)
+        return self.known[id(value)]
+
+    def is_named(self, name: str | None) -> bool:
+        return name is None or self.reflects or name in self.names
+
+    def named(self, members: Any) -> list[object]:
+        if self.reflects:
+            return [value for name, value in members.items() if not str(name).endswith("__")]
+        return [members[name] for name in self.names if name in members]
+
+    def parts(self, value: Any, found: Found) -> Iterable[object]:
+        kind: type = type(value)
+        if kind in CONTAINERS:
+            return gc.get_referents(value)
+        if kind is FunctionType:
+            return self.function_parts(value, found)
+        if issubclass(kind, type):
+            if not module_origin(value.__module__).is_checked and not is_user_code(value):
+                return ()
+            operators = [v for name, v in vars(value).items() if name[-2:] == "__" and callable(v)]
+            return [*self.named(vars(value)), *operators, *value.__bases__, kind]
+        if issubclass(kind, ModuleType):
+            names = {*vars(value), *self.names} if self.reflects else self.names
+            return self.variables(vars(value), names, found)
+        if kind is attrgetter or (kind is BuiltinFunctionType and value.__module__ == "_pickle"):
+            found.update(each for group in self.owned.values() for each in group)  # unseen reads
+        if kind in WRAPPERS:
+            return [getattr(value, name) for name in WRAPPERS[kind]]
+        if issubclass(kind, NO_DATA):
+            return ()
+        if kind in weakref.ProxyTypes:
+            return (value.__repr__.__self__,) if "to NoneType" not in repr(value) else ()
+        base = native_base(kind)
+        if base is object and kind.__module__ != "typing":
+            cached = vars(value) if kind.__dictoffset__ else {}  # which `attributes` leaves out
+            return [kind, *self.named(attributes(value) | cached)]
+        if issubclass(base, asyncio.Future):  # its callbacks lead to the rest of the program
+            return value._result, value._exception
+        if base is weakref.ref:
+            return (weakref.ref.__call__(value),)
+        return gc.get_referents(value)
+
+    def function_parts(self, function: FunctionType, found: Found) -> Iterator[object]:
+        yield from self.named(vars(function))
+        if id(function.__code__) in self.executed:
+            yield from function.__closure__ or ()
+            yield from (value for _, value in defaults(function))
+            for code in nested_code(function.__code__):
+                if id(code) in self.code:
+                    found.add(id(code))
+                    yield from self.code_parts(id(code), found)
+
+    def code_parts(self, address: int, found: Found) -> list[object]:
+        code, namespace = self.code[address]
+        names = {*global_names(code)}
+        if not names.isdisjoint(ANY_GLOBAL):
+            names |= {*namespace, *self.names}
+        modules = [
+            module
+            for name, _, level in imports(code)
+            for module in (name, name.partition(".")[0], level and namespace.get("__package__"))
+        ]
+        return [*self.variables(namespace, names, found), *map(sys.modules.get, modules)]
+
+    def variables(self, namespace: dict[str, Any], names: set[str], found: Found) -> list[object]:
+        if not origin_of(namespace).is_checked and namespace is not vars(os):
+            return []
+        found.update(each for each in self.owned.get(id(namespace), ()) if each.name in names)
+        return [namespace.get(name) for name in names if not name.endswith("__")]
+
+    def stray(self, met: Found) -> Found:
+        """Return what is read by the code that has run although it was not `met` on the way."""
+        found: Found = set()
+        for address in self.code.keys() - met:
+            if address not in self.known:
+                own = self.known[address] = set()
+                own |= self.reach(self.code_parts(address, own))
+            found |= self.known[address]
+        return found
+
+
+def attribute_names(code: CodeType) -> Iterator[str | None]:
+    """Yield the attributes that some code may read. None stands for all."""
+    if not ANY_ATTRIBUTE.isdisjoint(code.co_names):
+        yield None
+    instructions = [*dis.get_instructions(code)]
+    for index, each in enumerate(instructions):
+        if each.argval == "getattr" and each.opcode in dis.hasname:
+            if not CONSTANT_NAME.match(" ".join(i.opname for i in instructions[index + 1 :])):
+                yield None
+        elif each.opname == "MATCH_CLASS" and each.arg:
+            yield None
+        elif each.opcode in dis.hasname and each.opname != "LOAD_GLOBAL":
+            is_network = (instructions[index - 1].argval, each.argval) == ("net", "nodes")
+            yield from () if is_network else (each.argval,)
+    for constant in code.co_consts:  # as in `getattr(a, "log")` and `"{0.log}".format(a)`
+        for text in constant if type(constant) in (tuple, frozenset) else (constant,):
+            if type(text) is str:
+                yield from (text,) if text.isidentifier() else re.findall(r"\.(\w+)", text)

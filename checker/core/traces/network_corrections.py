@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from dataclasses import replace
 from itertools import islice, permutations, product
 from typing import Any
 
@@ -19,6 +20,7 @@ from .trace import TraceStep
 
 REQUESTS = "(links of "  # how the label of a node's queue of link requests begins
 CROSSING = "a dial that crosses another one makes a second connection, and is no longer dropped"
+SILENCE = "a partition times out only the end of a connection that awaits an acknowledgement"
 MAX_ORDERS = 1_000
 
 
@@ -47,6 +49,19 @@ def single_lane_states(model: Model, state: State) -> Iterator[State]:
             value = tuple(with_payload(r, make_request([*map(plain, sends_of(r))])) for r in value)
         options.append(permutations(value) if slot in ended else [value])
     return islice(product(*options), MAX_ORDERS)
+
+
+def with_timeouts(model: Model, state: State) -> State:
+    """Return `state` as it was when a partition timed out both ends of a program's connection."""
+
+    def former(ended: Any) -> Any:
+        return (
+            replace(ended, cause="timeout") if getattr(ended, "cause", "") == "silence" else ended
+        )
+
+    slots = LinkSlots.of(model).ended
+    values: Any = state
+    return tuple(tuple(map(former, v)) if slot in slots else v for slot, v in enumerate(values))
 
 
 def had_label(step: Step, recorded: RecordedStep) -> bool:
@@ -107,5 +122,6 @@ def former_states(executed: TraceStep) -> Iterator[tuple[State, str]]:
         yield tuple(state), "a function move counts against `moves` and `at_most`"
     if lane_count(executed.model) > 1:
         yield from ((old, CROSSING) for old in single_lane_states(executed.model, executed.after))
+    yield with_timeouts(executed.model, executed.after), SILENCE
     if (former := former_aodv_state(executed)) is not None:
         yield former, CORRECTION

@@ -9,7 +9,7 @@ from asyncio import get_running_loop
 from collections.abc import Callable, Container, Iterable
 from itertools import count
 from math import inf
-from typing import TYPE_CHECKING, Any, NoReturn, Self
+from typing import Any, NoReturn, Self
 
 from roamcheck.nodes.class_node import handler_effects
 from roamcheck.nodes.segments import (
@@ -27,9 +27,6 @@ from roamcheck.programs.runtime.refusals import JOB_WAITS, PIPE, RUNNING, refuse
 
 from .options import Options, failure
 from .sizes import REAL_SIZES, bulk_read, bulk_write, early_cuts
-
-if TYPE_CHECKING:
-    from .kernel import Kernel
 
 FIRST_FD = 1_000_000  # no process has a real descriptor with such a number
 MAX_DATAGRAM = 65_507
@@ -49,10 +46,10 @@ def may_happen(event: str, otherwise: str) -> bool:
     return handler_effects("socket").select([otherwise, event]) == event
 
 
-def running_kernel() -> Kernel:
+def running_kernel() -> Any:
+    """Return the `Kernel`, whose module imports this one."""
     loop: Any = get_running_loop() if RUNNING.job is None else RUNNING.job.job.loop
-    kernel: Kernel = loop.kernel
-    return kernel
+    return loop.kernel
 
 
 def not_modelled(name: str) -> Callable[..., NoReturn]:
@@ -287,7 +284,7 @@ class Socket(Options):
         return self.recvfrom_into(buffer, nbytes, flags)[0]
 
     def receive_window(self) -> float:
-        window = self.kernel.sizes.tcp_window
+        window: float = self.kernel.sizes.tcp_window
         if self.family == UNIX and self.partner:  # such a pair has only the sender's buffer
             return min(window, self.partner._buffer_size(socket.SO_SNDBUF))
         return min(window, self._buffer_size(socket.SO_RCVBUF))
@@ -359,7 +356,7 @@ class Socket(Options):
         if self.kernel.is_former():
             return inf
         window = min(self.kernel.sizes.tcp_window, self._buffer_size(socket.SO_SNDBUF))
-        room = min(window, self.peer_window) - self.written
+        room: float = min(window, self.peer_window) - self.written
         if self.partner:
             room = min(room, self.partner.receive_window() - self.partner.unread())
         return max(room, 1)

@@ -38,7 +38,8 @@ ANY_GLOBAL = frozenset({"eval", "exec", "globals"})
 ANY_ATTRIBUTE = ANY_GLOBAL | {"attrgetter", "vars", "__dict__", "__getattribute__", "__reduce_ex__"}
 # The instructions after `getattr` in a call like `getattr(a.raft, "term", None)`.
 CONSTANT_NAME = re.compile(
-    r"LOAD_(FAST|FAST_BORROW|DEREF) (LOAD_ATTR )*LOAD_CONST ((LOAD|BUILD)_\w+ )?(PRE)?CALL"
+    r"LOAD_(FAST|FAST_BORROW|DEREF) (LOAD_ATTR )*LOAD_CONST "
+    r"((LOAD_(CONST|COMMON_CONSTANT|SMALL_INT)|BUILD_(LIST|MAP)) )?(PRE)?CALL"
 )
 
 

@@ -21,6 +21,7 @@ import gc
 import weakref
 from collections.abc import Callable, Iterable
 from functools import cached_property, partial
+from os.path import commonprefix
 from typing import Any, NamedTuple
 
 from roamcheck.model.compiler.channels import sort_key
@@ -45,6 +46,7 @@ from .calls import NodeDefinition, NodeFailure, Script, ScriptedCall, Timers, al
 MIN_RUNS_PER_COLLECTION = 64
 MAX_RUNS_PER_COLLECTION = 32_768
 INTERVAL_GROWTH = 16
+MAX_VALUE_LENGTH = 120  # in an error
 NOT_REPEATABLE = (
     "does something else when it runs again: a node may depend on nothing but itself and its input"
 )
@@ -185,7 +187,7 @@ class LocalState:
         for path in before | after:
             old, new = before.get(path, "(unset)"), after.get(path, "(unset)")
             if old != new:
-                return f"{self.definition.name}.{path} {old} → {new}"
+                return f"{self.definition.name}.{path} {change_text(old, new)}"
         # The forms differ, but in nothing that the attributes' texts show.
         return "the order, sharing or internal state of its objects"
 
@@ -437,6 +439,16 @@ class LocalStateTable:
                 state.unordered_digest = digest((unordered.form, unordered_context))
             self.states[key] = state
         return state
+
+
+def change_text(old: str, new: str) -> str:
+    """Show two values. Of a long one, such as a whole server, show where it begins to differ."""
+    if max(len(old), len(new)) > MAX_VALUE_LENGTH:
+        same = len(commonprefix([old, new]))  # noqa: RUF071 - these are no paths
+        start = max(0, same - MAX_VALUE_LENGTH // 4)
+        end = start + MAX_VALUE_LENGTH // 2
+        old, new = ("…" * (start > 0) + x[start:end] + "…" * (end < len(x)) for x in (old, new))
+    return f"{old} → {new}"
 
 
 def count_collections() -> int:

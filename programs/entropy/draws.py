@@ -20,7 +20,7 @@ from hashlib import shake_128
 from types import FrameType
 from typing import Any, TypeVar
 
-from roamcheck.nodes.analysis.origins import Origin, origin_of
+from roamcheck.nodes.analysis.origins import OWN_PROGRAMS, Origin, origin_of
 from roamcheck.nodes.class_node import CURRENT
 from roamcheck.nodes.guards.barrier import find_caller
 from roamcheck.nodes.guards.purity import is_public
@@ -147,7 +147,8 @@ def current_draws(name: str) -> Draws | None:
     frame, outer_name = outside_caller()
     origin = origin_of(frame.f_globals)
     # The checker samples choices in the midst of a step. A loop may run `uuid4` as a job.
-    is_checker = origin is Origin.CHECKER and not module_of(frame).startswith("roamcheck.programs.")
+    is_program = module_of(frame).startswith(("roamcheck.programs.", OWN_PROGRAMS))
+    is_checker = origin is Origin.CHECKER and not is_program
     if is_checker or origin is Origin.DIAGNOSTIC:
         return None
     return None if (outer_name or name) in draws.harmless else draws

@@ -30,6 +30,10 @@ MISUSE = {
     "node.timers() changes the node: node.n 0 → 1": Program(
         members="def timers(self): self.n += 1; return []" + TIMEOUT
     ),
+    f"node.n …{'a' * 30}0' → …{'a' * 30}1'": Program(
+        "self.n = 'a' * 500 + '0'",
+        members="def timers(self): self.n = self.n[:-1] + '1'; return []" + TIMEOUT,
+    ),
     "node.actions() changes the node": Program(
         members="def actions(self): self.n += 1; return []\ndef act(self, action): pass"
     ),

@@ -4,7 +4,9 @@ from pathlib import Path
 
 import pytest
 
-from roamcheck import check, load
+from roamcheck import Network, Program, check, load
+from roamcheck.server.broker.peers import Peers
+from roamcheck.server.broker.service import BrokerService
 
 MODEL = Path(__file__).parents[3] / "examples" / "brokers" / "checked.py"
 
@@ -21,3 +23,12 @@ MODEL = Path(__file__).parents[3] / "examples" / "brokers" / "checked.py"
 )
 def test_an_event_arrives_exactly_once(params):
     check(load(MODEL, params=params)).assert_holds("at_most_once").assert_holds("complete")
+
+
+class Starter(Program):
+    async def main(self):
+        self.service = BrokerService("b1", Peers({"b1": ("b1", 7000)}, {}), None, print)
+
+
+def test_a_broker_draws_its_identifiers_without_a_stub():
+    assert check(Network({"b1": Starter()})).ok

@@ -392,7 +392,9 @@ def test_every_kind_of_step_has_its_words_and_every_connection_its_name(faults, 
     steps = [export.format_step(trace, number) for number in range(0, trace.length, 5)]
     for text in (str(trace), *steps, export.mermaid(trace), pages.render(trace, "html", path)):
         assert not re.search(r"Segment\(|Post\(|Open\(|Close\(|timer (<|&lt;)", text)
-    opened = re.findall(r"a: connection (\d+) to b opens", str(trace))
+    changes = str([step.displayed_changes for step in trace.steps])  # also of folded steps
+    opened = [*dict.fromkeys(re.findall(r"connection (\d+) to b opens", changes))]
+    assert opened
     assert opened == [str(number) for number in range(len(opened))]
     assert str(replay(path, network)) == str(trace)
 

@@ -218,6 +218,10 @@ class Effects(ABC):
     def pick(self, count: int) -> int:
         """Resolve a nondeterministic choice: return an index below `count`."""
 
+    def pick_overlap(self) -> int:
+        """Choose whether a program's loop pauses (1), so that an input can overlap, or not (0)."""
+        return self.pick(2)
+
     def select(self, options: Sequence[T]) -> T:
         """Return the result of `Node.choose`."""
         return options[self.pick(len(options))]

@@ -86,7 +86,7 @@ class Runtime:
         """Return the class that does the job of `base` in a network with such nodes.
 
         The checker asks this for `ClassNodes`, `TcpExecution`, `RuntimeFacts`, `NodePresenter`,
-        `NetworkLockstep` and `RuntimeDiagnosis`.
+        `NetworkLockstep`, `Check` and `RuntimeDiagnosis`.
         """
         return base
 

@@ -86,6 +86,7 @@ def subclasses() -> dict[type, type[Any]]:
     from .checking.facts import ProgramFacts
     from .checking.lockstep import ProgramLockstep
     from .checking.nodes import ProgramNodes
+    from .checking.overlaps_last import OverlapsLast
     from .checking.streams import StreamExecution
     from .wording.presenter import ProgramPresenter
 
@@ -96,5 +97,6 @@ def subclasses() -> dict[type, type[Any]]:
         ProgramPresenter,
         ProgramLockstep,
         ProgramDiagnosis,
+        OverlapsLast,
     )
     return {kind.__bases__[0]: kind for kind in kinds}

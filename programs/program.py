@@ -221,7 +221,7 @@ class Program(Node):
                 may_pause
                 and self._overlaps
                 and not loop.kernel.is_reading_bulk()
-                and effects.pick(2)
+                and effects.pick_overlap()
             ):
                 self._overlaps -= 1
                 return PAUSED

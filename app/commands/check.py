@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import shlex
 import sys
 from collections.abc import Sequence
 from functools import partial
@@ -27,7 +28,7 @@ from roamcheck.app.options import (
     warn_unused,
     world_option,
 )
-from roamcheck.app.results import Reporter
+from roamcheck.app.results import Reporter, wrap_command
 from roamcheck.checker import loader
 from roamcheck.checker.core.check import check_system
 from roamcheck.checker.core.results.result import Result
@@ -339,8 +340,11 @@ def check_target(
     is_both = len(results) > 1
     costs = cost_record(cost_config, options["max_states"]) if cost_config and result.model else {}
     paths = []
-    for each in results:
+    commands = [search_command(each, target, options, params) for each in results]
+    for each, command in zip(results, commands, strict=True):
         extra = costs | (coverage(each) if options["counts"] else {})
+        if command:
+            extra["next_command"] = shlex.join(command)
         paths.append(reporter.record(each, extra, name_world=has_both))
     if not reporter.lines.quiet:
         if is_both:
@@ -352,10 +356,30 @@ def check_target(
         if costs:
             print_cost(costs["cost"])
         reporter.print_traces(result)
+        if command := next(filter(None, commands), None):
+            report.say("to go deeper, sample runs instead:\n" + wrap_command(command))
         # Advice is for a person; in a log it is noise.
         if report.is_terminal() and is_violated_by_loss(result):
             report.warn("note: how likely is that? `roamcheck probability` takes a rate of loss")
     return ExitCode.INTERRUPTED if results[-1].stats.interrupted else result.exit_code
+
+
+def search_command(
+    result: Result, target: str, options: CheckOptions, params: Sequence[str]
+) -> list[str] | None:
+    """Return the `search` of the same model, if a limit or Ctrl-C stopped a check of programs."""
+    stats = result.stats
+    is_stopped = not stats.complete and (stats.interrupted or stats.diagnosis is not None)
+    if not is_stopped or not result.system.runtime.has_event_loop:
+        return None
+    values = {
+        "--set": params,
+        "--property": options["properties"],
+        "--world": [result.system.world] if options["world"] else [],
+        "--losses": [] if options["losses"] is None else [str(options["losses"])],
+    }
+    flags = (word for flag, given in values.items() for value in given for word in (flag, value))
+    return ["roamcheck", "search", target, *flags]
 
 
 def is_violated_by_loss(result: Result) -> bool:

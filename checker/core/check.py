@@ -30,7 +30,7 @@ from .results.assembly import (
 from .results.early import Announcer, EarlyViolation, ViolationListener
 from .results.kept import aborted_search, casts_doubt, with_findings
 from .results.result import Result
-from .search.context import Cache
+from .search.context import Cache, SearchContext
 from .support.options import EngineOptions
 from .support.output import output_shown
 from .system.system import ExcludeFailure, ModelBuilder, OtherMeaning, System, Uses
@@ -95,7 +95,7 @@ def check_system(
         return make_result(builder, engine.name, None, {}, Stats())
     if options.max_states is None and options.max_memory is None:
         options = replace(options, max_states=system.default_max_states)
-    check = Check(builder, engine, options, progress)
+    check = system.runtime.subclass(Check)(builder, engine, options, progress)
     if on_violation is not None and not options.first:
         check.announcer = Announcer(builder, check.findings, on_violation, engine.name)
     diagnostician = Diagnostician(builder, options)
@@ -227,9 +227,7 @@ class Check:
         context = self.builder.context._replace(findings=self.findings, for_audit=Cache())
         progress = self.progress if watch is None else watch.observe
         with nullcontext() if refinement is None else refinement.retrying_exactly():
-            exploration = dispatch.explore(
-                self.builder, model, self.engine, self.options, progress, context
-            )
+            exploration = self.explore(model, progress, context)
             self.findings.record_failure(model, exploration.failed)
             latest = self.result_of(model, exploration)
             if refinement is not None:
@@ -265,6 +263,11 @@ class Check:
             self.progress = with_note(self.progress, PAST_FAILURE)
         self.earlier = result
         raise ExcludeFailure(error)
+
+    def explore(
+        self, model: Model, progress: Observer | None, context: SearchContext
+    ) -> Exploration:
+        return dispatch.explore(self.builder, model, self.engine, self.options, progress, context)
 
     def on_finding(self, watch: WideningWatch | None, model: Model, is_urgent: bool) -> None:
         if self.announcer is not None:

@@ -109,6 +109,8 @@ class ScriptedCall(Effects):
     node's running timers, as (name, seconds) pairs.
     """
 
+    overlap_choices: tuple[int, ...] = ()  # the positions of the choices of `pick_overlap`
+
     def __init__(
         self, definition: NodeDefinition, node: Node, timers: Timers, script: Script
     ) -> None:
@@ -158,6 +160,10 @@ class ScriptedCall(Effects):
         if count > 1:
             self.order_choices.add(len(self.widths))
         return self.pick(count)
+
+    def pick_overlap(self) -> int:
+        self.overlap_choices += (len(self.widths),)
+        return self.pick(2)
 
     def sort_key(self, value: Any) -> str:
         """Order set members by their frozen forms, which hold no addresses or hashes."""

@@ -170,6 +170,7 @@ class Merger:
 
     def __init__(self, table: LocalStateTable, learned: Learned, excluded: Container[str]) -> None:
         self.table = table
+        self.run_handler = table.react  # a search without overlaps replaces it
         self.learned = learned
         self.excluded = excluded
         self.by_digest: dict[str, MergedSnapshot] = {}
@@ -226,7 +227,7 @@ class Merger:
         lists. May request a rebuild without merging.
         """
         try:
-            results = self.table.react(state, call)
+            results = self.run_handler(state, call)
         except NodeFailure as failure:
             return (failure,)
         if call.event in QUERIES:

@@ -253,10 +253,19 @@ class LocalStateTable:
             known = state.reactions[key] = run(state, call)
         return known
 
-    def handle(self, state: LocalState, call: HandlerCall) -> tuple[Transition | NodeFailure, ...]:
+    def handle(
+        self, state: LocalState, call: HandlerCall, overlaps: bool = True
+    ) -> tuple[Transition | NodeFailure, ...]:
         """Run a handler with each sequence of choices, and return the results that do not defer."""
+
+        def run(script: Script) -> tuple[ScriptedCall, Transition | NodeFailure | None]:
+            effects, result = self.run_twice(state.definition, state, call, script)
+            for position in () if overlaps else effects.overlap_choices:
+                effects.widths[position] = 1  # which leaves no other option to try
+            return effects, result
+
         self.sampled_folds.clear()
-        results = all_choices(call, partial(self.run_twice, state.definition, state, call))
+        results = all_choices(call, run)
         self.has_branched |= len(results) > 1
         if self.sampled_folds and len({*map(result_key, results)}) > 1:
             self.sampled |= self.sampled_folds

@@ -10,10 +10,18 @@ from weakref import WeakKeyDictionary
 
 from roamcheck.model.classes.calls import NodeDefinition
 from roamcheck.model.classes.lowering import ClassNodes
-from roamcheck.model.classes.table import NOT_REPEATABLE, Derivation, LocalState, LocalStateTable
+from roamcheck.model.classes.table import (
+    NOT_REPEATABLE,
+    Derivation,
+    LocalState,
+    LocalStateTable,
+    call_key,
+)
 from roamcheck.nodes.class_node import Blueprint, Node
 from roamcheck.nodes.errors import ModelError
+from roamcheck.nodes.handlers import QUERIES
 from roamcheck.nodes.learned import Learned
+from roamcheck.nodes.outcomes import HandlerCall
 from roamcheck.nodes.timing import Precision
 from roamcheck.programs.gaps import note_unreferenced_tasks
 from roamcheck.programs.globals.guards import OwningGuards
@@ -43,6 +51,15 @@ BUILT_PROGRAMS: WeakKeyDictionary[Blueprint, dict[str, BuiltProgram]] = WeakKeyD
 
 
 class ProgramTable(LocalStateTable):
+    def react_without_overlaps(self, state: LocalState, call: HandlerCall) -> tuple[Any, ...]:
+        """Like `react`, but leave out the outcomes in which a loop pauses."""
+        if call.event in QUERIES:
+            return self.react(state, call)
+        key = f"{call_key(call)} without overlaps"
+        if key not in state.reactions:
+            state.reactions[key] = self.handle(state, call, overlaps=False)
+        return state.reactions[key]
+
     def run(self, definition: NodeDefinition, *rest: Any, **options: Any) -> Any:
         definition.references.globals.accept_imports()
         return super().run(definition, *rest, **options)

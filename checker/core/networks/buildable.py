@@ -10,10 +10,11 @@ from roamcheck.checker.core.system.system import (
 )
 from roamcheck.model.compiler.faults.ticks import Scale, scale_of
 from roamcheck.model.compiler.network_layout import Pairing
-from roamcheck.model.network import Network
+from roamcheck.model.network import Network, network_runtime
 from roamcheck.nodes.errors import (
     UsageError,
 )
+from roamcheck.nodes.runtime import Runtime
 
 
 @dataclass(frozen=True, repr=False)
@@ -33,6 +34,10 @@ class BuildableNetwork(System):
     def scale(self) -> Scale | None:
         """The unit in which the model counts time; None if it is not timed."""
         return None if self.network.latency is None else scale_of(self.network, self.learned)
+
+    @property
+    def runtime(self) -> Runtime:
+        return network_runtime(self.network)
 
     def refuse_opaque_nodes(self, feature: str, advice: str) -> None:
         for blueprint in self.network.blueprints():

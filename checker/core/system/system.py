@@ -29,6 +29,7 @@ from roamcheck.model.interface import Measure, Model
 from roamcheck.nodes.errors import RebuildModel
 from roamcheck.nodes.learned import Learned
 from roamcheck.nodes.records import record
+from roamcheck.nodes.runtime import PLAIN_RUNTIME, Runtime
 
 if TYPE_CHECKING:
     from roamcheck.model.runtime.log import NodeConfig
@@ -117,6 +118,11 @@ class System(ABC):
     def require_shippable(self) -> None:
         """Raise UsageError if a pickled copy would run other code than this process does."""
         return
+
+    @property
+    def runtime(self) -> Runtime:
+        """What the nodes run on, such as the event loops of programs."""
+        return PLAIN_RUNTIME
 
     def refuse_opaque_nodes(self, feature: str, advice: str) -> None:
         """Raise UsageError if a node's state cannot be copied, stored or renamed for `feature`."""

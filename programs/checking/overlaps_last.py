@@ -1,0 +1,175 @@
+"""Overlaps multiply the states, but most bugs need none. So `--first` looks without them first.
+
+That search runs on a second build of the model, which lacks the outcomes in which a loop pauses.
+Its states are states of the model as written, so its paths can be followed there, and are reported
+only once they have been. It never contributes a `holds`.
+
+It may be endless, while a shallow bug needs an overlap. So it takes turns with the full search, and
+each turn is longer than the last. The handlers' results are memoized, so a turn repeats little.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from copy import copy
+from dataclasses import replace
+from math import inf, isqrt
+from typing import Any
+
+from roamcheck.checker.core import dispatch
+from roamcheck.checker.core.check import Check
+from roamcheck.checker.core.diagnosis.sizes import overlapping_nodes
+from roamcheck.checker.core.dispatch import Observer
+from roamcheck.checker.core.networks.builder import NetworkBuilder, place_of
+from roamcheck.checker.core.results.assembly import failure_of
+from roamcheck.checker.core.results.kept import aborted_search, confirm
+from roamcheck.checker.core.search.context import SearchContext
+from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
+from roamcheck.checker.core.verdicts.findings import Finding
+from roamcheck.checker.core.verdicts.verdict import (
+    Counterexample,
+    Exploration,
+    Violated,
+    is_outcome_decided,
+)
+from roamcheck.model.interface import Model, State, Step, fire
+from roamcheck.nodes.errors import HandlerError
+
+from .nodes import ProgramTable
+
+FIRST_TURN = 256  # states without overlaps
+GROWTH = 4  # from one turn to the next; also how many times fewer states the full search gets
+# A step takes time in proportion to its depth, so a turn's depth grows with the root of its states.
+DEPTH_FACTOR = 4
+NOTE = "found in a search without overlaps; a trace with one may be shorter"
+
+
+class OverlapsLast(Check):
+    """The check of a network with programs. Its attributes let a rebuilt model go on."""
+
+    builder: NetworkBuilder
+    turn: int | None = FIRST_TURN  # in states; None once only the full search is left
+    calm: NetworkBuilder | None = None  # of the model without overlaps
+    calm_for: object = None  # the compiler of the full model, whose states `calm` has
+    searched: tuple[Model, Exploration] | None = None  # by `calm`, in this turn
+
+    def explore(
+        self, model: Model, progress: Observer | None, context: SearchContext
+    ) -> Exploration:
+        if not self.options.first or not overlapping_nodes(model):
+            return super().explore(model, progress, context)
+        while self.turn is not None:
+            calm_model, calm = self.search_calmly(self.turn, progress)
+            outcome = replace(aborted_search(self.findings, model), counts=calm.counts)
+            if calm.interrupted or calm.stopped is not None:
+                return replace(outcome, interrupted=calm.interrupted, stopped=calm.stopped)
+            if found := violations(calm_model, calm):
+                if self.record_paths(found, calm_model, model):
+                    return replace(outcome, notes=(NOTE,))
+                break
+            if not self.was_cut_short(calm, self.turn):
+                break
+            limit = int(min(self.turn // GROWTH, self.options.max_states or inf))
+            options = replace(self.options, max_states=limit)
+            full = dispatch.explore(self.builder, model, self.engine, options, progress, context)
+            if full.complete or full.interrupted or full.stopped or full.failed:
+                return full
+            if violations(model, full):
+                return full
+            self.turn *= GROWTH
+            self.searched = None
+        self.turn = self.calm = self.searched = None
+        return super().explore(model, progress, context)
+
+    def search_calmly(self, turn: int, progress: Observer | None) -> tuple[Model, Exploration]:
+        """Return the model without overlaps, and its search in this turn. Raises RebuildModel."""
+        if self.calm is None or self.calm_for is not self.builder.compiler:
+            self.calm = copy(self.builder)  # it shares the local states and the guards
+            self.calm.model = self.searched = None
+            self.calm_for = self.builder.compiler
+        if self.searched is None:
+            calm = self.calm
+            calm.system = self.builder.system
+            model, _ = calm.build()
+            assert calm.lowering is not None
+            merger = calm.lowering.merger
+            assert isinstance(merger.table, ProgramTable)
+            merger.run_handler = merger.table.react_without_overlaps
+            states, depth = self.limits(turn)
+            options = replace(self.options, max_states=states, max_depth=depth)
+            search = dispatch.explore(calm, model, self.engine, options, progress, calm.context)
+            failure_of(model, search)  # raises all but a handler's exception
+            calm.verify()
+            self.searched = model, search
+        return self.searched
+
+    def limits(self, turn: int) -> tuple[int, int]:
+        """Return the most states and the greatest depth of a turn without overlaps."""
+        depth = DEPTH_FACTOR * isqrt(turn)
+        if self.options.max_depth is not None:
+            depth = min(depth, self.options.max_depth)
+        return min(turn, self.options.max_states or turn), depth
+
+    def was_cut_short(self, calm: Exploration, turn: int) -> bool:
+        """Return whether the next turn would get further."""
+        states, depth = self.limits(turn)
+        more_states, more_depth = self.limits(turn * GROWTH)
+        if calm.complete:
+            return False
+        if calm.counts.states >= states:
+            return more_states > states
+        return calm.counts.depth >= depth and more_depth > depth
+
+    def record_paths(self, paths: dict[str, Counterexample], calm: Model, model: Model) -> bool:
+        """Record those that are also counterexamples in `model`. Return whether there are any."""
+        confirmed = {
+            name: moved
+            for name, path in paths.items()
+            if (moved := followed(path, calm, model)) is not None
+            if confirm(Finding(name, moved, model, is_shortest=False), self.builder.system, model)
+        }
+        self.findings.record(model, confirmed)
+        return bool(confirmed)
+
+
+def violations(model: Model, search: Exploration) -> dict[str, Counterexample]:
+    """Return a search's counterexamples, if they decide the check."""
+    paths = {n: v.counterexample for n, v in search.verdicts.items() if isinstance(v, Violated)}
+    if (failure := failure_of(model, search)) is not None:
+        return paths | {NO_EXCEPTION: failure}
+    return paths if is_outcome_decided(model, paths) else {}
+
+
+def followed(path: Counterexample, calm: Model, model: Model) -> Counterexample | None:
+    """Return the path through the same states of `model`, which numbers the outcomes otherwise."""
+    ours = model.initial_states[path.initial]
+    theirs = calm.initial_states[path.initial]
+    steps = []
+    for step in map(calm.steps.__getitem__, path.steps):
+        theirs = outcome_of(calm, step, theirs)
+        for index in same_action(model, step):
+            if (after := outcome_of(model, model.steps[index], ours)) == theirs:
+                break
+        else:
+            return None
+        ours = after
+        steps.append(index)
+    return replace(path, steps=tuple(steps))
+
+
+def outcome_of(model: Model, step: Step, state: State) -> Any:
+    """Return what `fire` does, or the place of the exception with which a path ends."""
+    try:
+        return fire(model, step, state)
+    except HandlerError as error:
+        return place_of(error)
+
+
+def same_action(model: Model, step: Step) -> Iterator[int]:
+    """Yield the steps that are outcomes of the same action as `step`."""
+
+    def label(each: Step) -> object:
+        return each.action, [pair for pair in each.arguments if pair[0] != "way"]
+
+    wanted = label(step)
+    return (index for index, each in enumerate(model.steps) if label(each) == wanted)

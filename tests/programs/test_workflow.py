@@ -1,0 +1,93 @@
+"""From a check that is too large to the next step: `--first`, `search` and the pytest fixture."""
+
+import json
+import shlex
+from pathlib import Path
+
+import pytest
+from click.testing import CliRunner
+
+from roamcheck import check, load, replay
+from roamcheck.app.commands.check import check as check_command
+from roamcheck.app.commands.search import search as search_command
+from roamcheck.programs.checking import overlaps_last
+
+pytestmark = pytest.mark.integration
+MODEL = str(Path(__file__).parent / "models" / "workflow.py")
+
+
+def jobs(**params):
+    return load(MODEL, params=params)
+
+
+@pytest.mark.parametrize(
+    ("fault", "selected", "name"),
+    [
+        ("skips", "few", "few"),
+        ("raises", "few", "no_exception"),
+        ("cycles", "finished", "finished"),
+    ],
+)
+def test_first_finds_a_bug_without_overlaps_on_the_model_as_written(
+    tmp_path, fault, selected, name
+):
+    result = check(jobs(rounds=9, fault=fault), properties=selected, first=True)
+    assert result[name].failed
+    assert not result[name].shortest
+    assert overlaps_last.NOTE in result.footer()
+    assert "overlaps=1" in "\n".join(result.heading())
+    (tmp_path / "trace.jsonl").write_text(result[name].trace.dumps())
+    assert replay(tmp_path / "trace.jsonl", MODEL).property == name
+
+
+@pytest.mark.parametrize("rounds", [1, -1], ids=["finite", "endless"])
+def test_first_finds_a_bug_that_needs_an_overlap(monkeypatch, rounds):
+    monkeypatch.setattr(overlaps_last, "FIRST_TURN", 16)
+    result = check(jobs(rounds=rounds), properties="atomic", first=True)
+    assert result["atomic"].failed
+    assert result["atomic"].shortest
+
+
+@pytest.mark.parametrize(
+    ("rounds", "limits"), [(2, {}), (-1, {"max_states": 20}), (-1, {"max_depth": 3})]
+)
+def test_first_without_a_violation_is_a_plain_check(monkeypatch, rounds, limits):
+    monkeypatch.setattr(overlaps_last, "FIRST_TURN", 4)
+    system = jobs(rounds=rounds, client=False)
+    first, plain = (
+        check(system, properties="atomic", first=first, audit=0, **limits).to_json()
+        | {"seconds": 0}
+        for first in (True, False)
+    )
+    assert first == plain
+
+
+def test_ctrl_c_without_overlaps_ends_the_whole_check():
+    calls = []
+
+    def interrupt(progress):
+        calls.append(progress)
+        raise KeyboardInterrupt
+
+    result = check(jobs(), first=True, progress=interrupt)
+    assert result.stats.interrupted
+    assert len(calls) == 1
+
+
+def test_a_check_at_its_limit_prints_a_search_that_can_be_pasted(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    words = [MODEL, "--set", "rounds=9", "--set", "fault=it's $fine", "--property", "few"]
+    stopped = CliRunner().invoke(check_command, [*words, "--max-depth", "1", "--json", "out"])
+    assert stopped.exit_code == 3
+    printed = shlex.split(stopped.stdout.partition("runs instead:")[2].replace("\\\n", ""))
+    assert printed == ["roamcheck", "search", *words]
+    assert shlex.split(json.loads(Path("out").read_text())["next_command"]) == printed
+    assert CliRunner().invoke(search_command, [*printed[2:], "--compare", "0"]).exit_code == 1
+
+
+@pytest.mark.parametrize("options", [["--set", "rounds=1"], ["--set", "rounds=9", "--first"]])
+def test_a_check_that_has_its_answer_suggests_no_search(tmp_path, monkeypatch, options):
+    monkeypatch.chdir(tmp_path)
+    result = CliRunner().invoke(check_command, [MODEL, "--set", "client=False", *options])
+    assert result.exit_code in (0, 1)
+    assert "roamcheck search" not in result.output

@@ -92,6 +92,10 @@ class Node:
         """Return whether the last call has changed nothing that the node's form does not show."""
         return False
 
+    def _ignores_ticks(self) -> bool:
+        """Return whether time that passes would change nothing in the node, but for its timers."""
+        return True
+
     def _unretrieved_error(self) -> BaseException | None:
         """Return an exception that violates `no_exception` if the network is now quiescent."""
         return None

@@ -67,6 +67,10 @@ class Runtime:
         """Return a context in which no garbage collection changes a live node."""
         return nullcontext()
 
+    def stepping(self) -> AbstractContextManager[None]:
+        """As `uncollected`, for many steps of live nodes, which may then share their set-up."""
+        return nullcontext()
+
     def holding_rest(self, node: Any, met: Container[int]) -> AbstractContextManager[None] | None:
         """Return a context in which a node refers to all of its state, unless it does already.
 

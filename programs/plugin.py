@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Container
-from contextlib import AbstractContextManager
+from collections.abc import Container, Iterator
+from contextlib import AbstractContextManager, contextmanager
 from functools import cache
 from typing import Any, TypeVar
 
@@ -11,8 +11,8 @@ from roamcheck.nodes.runtime import Runtime
 
 from .certificates import CERTIFICATE_STUBS, CONTEXT_READERS
 from .disk.libraries import DISK_STUBS
-from .disk.mounting import DISK_READERS, FILE_FUNCTIONS
-from .entropy.serving import SERVED
+from .disk.mounting import DISK_READERS, FILE_FUNCTIONS, REDIRECTIONS
+from .entropy.serving import BOUND_METHODS, SERVED
 from .runtime.discarded import COPIES
 from .runtime.environment import ENVIRONMENT
 from .runtime.hashes import ORDERED_FUNCTIONS, ConstantHashes
@@ -60,6 +60,11 @@ class ProgramRuntime(Runtime):
 
     def uncollected(self) -> AbstractContextManager[None]:
         return COPIES.uncollected()
+
+    @contextmanager
+    def stepping(self) -> Iterator[None]:
+        with COPIES.uncollected(), REDIRECTIONS.held(), BOUND_METHODS.redirections.held():
+            yield
 
     def holding_rest(self, node: Any, met: Container[int]) -> AbstractContextManager[None] | None:
         """`all_tasks` can still wake a task that nothing refers to."""

@@ -143,6 +143,9 @@ class Program(Node):
     def _has_only_waited(self) -> bool:
         return self._loop.clock.is_still
 
+    def _ignores_ticks(self) -> bool:
+        return self._loop.clock.ignores_ticks()
+
     def _unretrieved_error(self) -> BaseException | None:
         return next((task._exception for task in self._loop.failed), None)
 

@@ -18,7 +18,8 @@ import ctypes
 import gc
 import sys
 from collections import deque
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from contextlib import contextmanager
 from ctypes import c_char_p, c_int, c_void_p, py_object, pythonapi
 from functools import partial
 from operator import call, setitem
@@ -59,11 +60,22 @@ class Redirections:
         self.make = [each for change in self.changes for each in change.make]
         self.undo = [each for change in self.changes for each in change.undo]
         self.depth = 0
+        self.is_held = False
+
+    @contextmanager
+    def held(self) -> Iterator[None]:
+        """Keep the changes through many steps. To make them takes as long as a simple step."""
+        with self:
+            was_held, self.is_held = self.is_held, True
+            try:
+                yield
+            finally:
+                self.is_held = was_held
 
     def __enter__(self) -> None:
         self.depth += 1
         # No bytecode runs in between, so no thread or signal handler sees a function half changed.
-        deque(map(call, self.make), maxlen=0)
+        deque(map(call, () if self.is_held else self.make), maxlen=0)
 
     def __exit__(self, *_: object) -> None:
         self.depth -= 1

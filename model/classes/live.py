@@ -97,10 +97,11 @@ class LiveNode:
 
     With `uses_stubs`, the class's `stubs` replace the functions that they name during each call.
     `history` has the inputs so far, from which the node can be rebuilt. It becomes None after
-    MAX_RECORDED_INPUTS of them.
+    MAX_RECORDED_INPUTS of them, unless it `records_all`.
     """
 
     observes_send_order = False  # if so, `broadcast` does not sort a set of names
+    records_all = False
 
     def __init__(self, definition: NodeDefinition, uses_stubs: bool) -> None:
         self.definition = definition
@@ -123,7 +124,7 @@ class LiveNode:
         earlier = self.history
         if call.event == "__init__":
             self.history = InputLog(call, script=(), earlier=None, length=0)
-        elif earlier is not None and earlier.length < MAX_RECORDED_INPUTS:
+        elif earlier is not None and (self.records_all or earlier.length < MAX_RECORDED_INPUTS):
             self.history = InputLog(call, tuple(effects.script), earlier, earlier.length + 1)
         else:
             self.history = None
@@ -192,17 +193,22 @@ class LiveNode:
                 " before changing it"
             )
 
-    def rerun(self, history: InputLog) -> None:
-        """Replace the node by a new one that has handled the same inputs."""
+    def rerun(self, history: InputLog, handled: InputLog | None = None) -> int:
+        """Replace the node by one that has handled these inputs, and return how many were given.
+
+        If `history` continues the inputs that the node has `handled`, it only gets the rest.
+        """
         inputs = [history]
-        while inputs[-1].earlier is not None:
-            inputs.append(inputs[-1].earlier)
+        while (earlier := inputs[-1].earlier) is not None and earlier is not handled:
+            inputs.append(earlier)
         # `history` links from the latest input backwards. Each `script` has the option indices that
         # its call chose, and the new node must choose the same.
         choices = (index for entry in reversed(inputs) for index in entry.script)
-        self.node = allocate(self.definition.kind)
+        if earlier is None:
+            self.node = allocate(self.definition.kind)
         for entry in reversed(inputs):
             self.handle(entry.call, lambda _: next(choices))
+        return len(inputs) - (earlier is None)
 
 
 @contextmanager

@@ -45,13 +45,13 @@ class RandomScripts:
             self.taken = []
             yield
 
-    def choose(self, options: Sequence[Any]) -> int:
-        """Return the index of the option that the current run takes."""
+    def choose(self, options: Sequence[Any], drawn: int | None = None) -> int:
+        """Return the index of the option that this run takes, which may be `drawn` already."""
         taken = self.taken
         if len(taken) < len(self.script):
             index = self.script[len(taken)] % len(options)
         else:
-            index = self.rng.randrange(len(options))
+            index = self.rng.randrange(len(options)) if drawn is None else drawn
             self.untried += [(*taken, other) for other in range(len(options)) if other != index]
         taken.append(index)
         return index

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import socket
 from collections.abc import Mapping, Sequence
+from functools import lru_cache
 from ipaddress import IPv4Address, IPv6Address, ip_address
 from itertools import count
 from typing import Any
@@ -20,6 +21,7 @@ SERVICES = {"domain": 53, "http": 80, "https": 443}
 FIRST_ADDRESS = IPv4Address("10.0.0.1")
 
 
+@lru_cache(1_000)
 def parsed(host: str) -> IPv4Address | IPv6Address | None:
     """Return the address that a host spells out, or None if it is a name."""
     if not (host[:1].isdigit() or ":" in host):

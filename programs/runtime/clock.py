@@ -399,6 +399,15 @@ class Clock:
             return True
         return self.idle_time_left() > 0 if self.level < ABSOLUTE else not self.has_stopped()
 
+    def ignores_ticks(self) -> bool:
+        """Return whether the next tick of a timed model would leave the state as it is."""
+        if self.now + (self.precision.tick or 0) * MICROSECOND > self.end:
+            return True
+        if self.level >= ABSOLUTE:
+            return self.has_stopped()
+        is_waiting = self.pending or self.end < math.inf or self.idle_time_left()
+        return self.level == RELATIVE and not is_waiting
+
     def has_stopped(self) -> bool:
         if not self.may_stop or self.pending or self.now - self.last_run <= self.horizon:
             return False

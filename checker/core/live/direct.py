@@ -19,6 +19,7 @@ from roamcheck.model.compiler.faults.capacity import Capacity
 from roamcheck.model.compiler.faults.crashes import Crashes
 from roamcheck.model.compiler.faults.disconnects import Disconnects
 from roamcheck.model.compiler.faults.partitions import Partitions
+from roamcheck.model.compiler.faults.ticks import model_tick
 from roamcheck.model.compiler.faults.timer_resets import TimerResets
 from roamcheck.model.compiler.layout import HALF_OPEN
 from roamcheck.model.compiler.network_compiler import NetworkCompiler
@@ -29,6 +30,7 @@ from roamcheck.nodes.outcomes import LATER, HandlerCall, Outcome, takes_connecti
 from roamcheck.nodes.sends import ResetTimer
 from roamcheck.nodes.snapshot import is_snapshot
 from roamcheck.nodes.timing import PATIENT_CLOCK
+from roamcheck.nodes.values.identity import ExactTuple
 
 from .known_states import KnownObjects
 from .live_nodes import LiveState
@@ -77,6 +79,7 @@ class DirectExecutor(NetworkExecutor):
         # For the shortcuts whose argument is simple to find: the node, the FIFO channel from
         # another node if the step is a delivery, and that channel's flags.
         self.sources: dict[int, tuple[int, int | None, Sequence[int]]] = {}
+        self.tick = None if model_tick(self.model) is None else len(self.model.steps) - 1
         self.is_bounded = bool(self.model.constraints or self.within)
         # By node and then by event, the step that calls `timeout` or `act`.
         self.triggered: list[dict[str, int]] = [{} for _ in self.names]
@@ -90,9 +93,12 @@ class DirectExecutor(NetworkExecutor):
         self.deferred: dict[Hashable, Reaction] = {}
         self.has_deferred = False
         self.has_chosen = False  # in the latest call
+        # How often a choice of a handler is random, and not its first option: for those of the
+        # runtime, such as an overlap, and for the others.
+        self.rates: tuple[float, float] | None = None
 
     def make_objects(self, classes: ClassNodes) -> KnownObjects:
-        return KnownObjects(classes, self.scripts.choose)
+        return KnownObjects(classes, self.choose_by_script)
 
     def routes_from(self, name: str) -> dict[str, int]:
         """Return, by receiver, the slot to which a message is simply appended."""
@@ -157,7 +163,17 @@ class DirectExecutor(NetworkExecutor):
         return self.fire(state, index) if shortcut is None else shortcut(state)
 
     def fire(self, state: State, index: int) -> State | None:
+        if index == self.tick and self.is_timeless(state):
+            return None
         return super().take(state, index)
+
+    def is_timeless(self, state: Any) -> bool:
+        """Return whether a tick would change nothing, although it gives each program an input."""
+        nodes = (value.node for value in state[: len(self.names)] if is_snapshot(value.node))
+        if not all(node.restore()._ignores_ticks() for node in nodes):
+            return False
+        with self.probing():
+            return ExactTuple(state) == super().take(state, len(self.model.steps) - 1)
 
     def deliver(
         self,
@@ -285,7 +301,16 @@ class DirectExecutor(NetworkExecutor):
 
     def choose(self, options: Sequence[Any]) -> int:
         self.has_chosen = True
-        return self.rng.randrange(len(options))
+        usual = self.usual_option(options)
+        return self.rng.randrange(len(options)) if usual is None else usual
+
+    def choose_by_script(self, options: Sequence[Any]) -> int:
+        return self.scripts.choose(options, self.usual_option(options))
+
+    def usual_option(self, options: Sequence[Any]) -> int | None:
+        if self.rates is None or self.rng.random() < self.rates[type(options) is not range]:
+            return None
+        return 0
 
 
 def offers(event: str, state: LiveState) -> bool:

@@ -94,6 +94,7 @@ class LiveObjects(ObjectLayer):
         with reporting_failures(HandlerCall(name, "__init__")):
             live = LiveNode(definition, uses_stubs=True)
         live.observes_send_order = definition.observes_send_order
+        live.records_all = True
         return self.state_of(live)
 
     def state_of(self, live: LiveNode) -> LiveState:
@@ -130,12 +131,14 @@ class LiveState(Snapshot):
     listed_actions: tuple[Any, ...] | None = None
 
     def __init__(self, objects: LiveObjects, live: LiveNode) -> None:
-        assert live.history is not None, "an execution is longer than a node's history"
+        assert live.history is not None
         self.objects = objects
         self.live = live
         self.history: InputLog = live.history
         self.kind = type(live.node)
         self.name = live.definition.name
+        if self.kind.__runtime__.has_event_loop:  # it has no `timers` method that could list more
+            self.running_timers = live.timers
 
     @cached_property
     def digest(self) -> str:  # type: ignore[override]
@@ -150,14 +153,13 @@ class LiveState(Snapshot):
             self.rebuild()
         return self.live.node
 
-    def rebuild(self) -> None:
+    def rebuild(self, handled: InputLog | None = None) -> None:
         if self.objects.before_rebuild is not None:
             self.objects.before_rebuild()
         wire = self.objects.wire
         wire.is_muted = True
-        self.objects.repeated_inputs += self.history.length
         try:
-            self.live.rerun(self.history)
+            self.objects.repeated_inputs += self.live.rerun(self.history, handled)
         except Exception as error:
             self.spoil()
             raise Unrepeatable from error

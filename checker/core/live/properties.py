@@ -22,6 +22,7 @@ from roamcheck.model.compiler.properties import (
 )
 from roamcheck.model.compiler.step_properties import StepFunction
 from roamcheck.model.interface import PropertyKind
+from roamcheck.nodes.runtime import runtime_of
 from roamcheck.nodes.snapshot import PropertyCall, is_snapshot, node_class
 
 from .structure import Comparison
@@ -180,13 +181,17 @@ class DirectStepProperty:
         # A live node is now at `after`. Going back builds a second object, and leaves this one.
         new = objects.view(after)
         old = objects.view(before)
-        if not is_snapshot(before):
-            if not objects.has_changed(before, after):
-                return False
-        elif Comparison(before.kind.ignore).difference(name, old, new) is None:
+
+        def has_changed() -> bool:
+            if not is_snapshot(before):
+                return objects.has_changed(before, after)
+            return Comparison(before.kind.ignore).difference(name, old, new) is not None
+
+        is_large = runtime_of(node_class(before)).is_opaque  # then it is compared only if need be
+        if not is_large and not has_changed():
             return False
         call: PropertyCall = partial(call_property, function.func, PropertyKind.EVERY_STEP)
         call = objects.with_globals(function.func, call)
         if function.reads.identity is not None:
             call = partial(call_on_copies, call, function.reads.identity, function.bindings(name))
-        return call(function.arguments(old, new)) is not True
+        return call(function.arguments(old, new)) is not True and (not is_large or has_changed())

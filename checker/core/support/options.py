@@ -14,7 +14,7 @@ from roamcheck.nodes.records import record
 
 ENGINES = ("tabled", "reference", "spark")
 STRATEGIES = ("hypothesis", "random", "swarm")
-MAX_RUN_LENGTH = 500  # of the commands' `--steps`
+MAX_RUN_LENGTH = 100_000  # of the commands' `--steps`
 
 # The options that only some engines have.
 ENGINES_BY_OPTION = {

@@ -30,6 +30,7 @@ from roamcheck.nodes.errors import HandlerError, RebuildModel
 
 from .following import follow, make_lockstep
 from .known_steps import Taken, take_known_steps
+from .program_weights import choice_rates
 from .sampler import EXCEPTION, NeedsGraph, Sampler
 from .weights import Periods, Weigh, Weights, draw
 
@@ -107,7 +108,8 @@ class LiveRuns:
         self.builder = builder
         self.sampler = sampler
         self.runtime = network_runtime(builder.system.network)
-        if memory.layout is not sampler.model.layout:
+        # A run of programs that has asked for no rebuild is a run of all later models too.
+        if memory.layout is not sampler.model.layout and not self.runtime.is_opaque:
             memory.layout = sampler.model.layout
             memory.lengths.clear()
         self.lengths = memory.lengths
@@ -204,7 +206,7 @@ class LiveRuns:
         periods = weigh(self.rng)
         walk = Walk()
         try:
-            with self.runtime.uncollected():
+            with self.runtime.stepping():
                 self.extend(walk, periods)
         except (RebuildModel, MemoryError):
             raise
@@ -221,6 +223,9 @@ class LiveRuns:
         executor = self.executor
         observer = self.observer
         observer.reset()
+        if self.runtime.is_opaque:
+            executor.rates = choice_rates(self.rng, self.sampler.max_steps)
+        repeats = executor.objects.repeated_inputs
         walk.start = executor.start()
         if executor.is_bounded and not executor.is_within_bounds(walk.start):
             return
@@ -232,6 +237,10 @@ class LiveRuns:
             if len(walk.taken) == end < max_steps:
                 end, weights = next(periods)
             elif not self.advance(walk, untried, index, weights):
+                return
+            # To go back from a step that raises or leaves the bounds takes all earlier inputs.
+            allowed = MAX_REPEATS_PER_STEP * (len(walk.taken) + GRACE_STEPS)
+            if self.runtime.is_opaque and executor.objects.repeated_inputs - repeats > allowed:
                 return
 
     def advance(self, walk: Walk, untried: list[int], index: int | None, weights: Weights) -> bool:
@@ -254,6 +263,8 @@ class LiveRuns:
             if after is not None:
                 if not executor.is_bounded or executor.is_within_bounds(after):
                     walk.taken.append((index, after))
+                    if not self.is_node_step[index]:  # a fault may have removed the cause
+                        walk.raising.clear()
                     walk.failures = observer.visit(after, self.is_node_step[index])
                     return True
                 cut_off.append(index)

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING
 
 from roamcheck.model.interface import Model
 
+from .program_weights import ProgramPlanner
 from .sampler import Sampler
 from .weights import LazyWeights, Periods, Weigh, constant
 
@@ -30,7 +31,13 @@ def swarm(runs: Sampler | LiveRuns, seed: int) -> None:
 
     def weigh(rng: Random) -> Periods:
         groups = weight_groups(runs.model, rng.choice)
-        return constant(LazyWeights(groups, partial(swarm_weight, rng)))
+        weights = LazyWeights(groups, partial(swarm_weight, rng))
+        if isinstance(runs, Sampler) or not runs.runtime.is_opaque:
+            return constant(weights)
+        planner = ProgramPlanner(runs.model, runs.sampler.max_steps)
+        return constant(
+            dict(enumerate(planner.paced([*map(weights.__getitem__, range(len(groups)))], rng)))
+        )
 
     sample_forever(runs, seed, weigh)
 

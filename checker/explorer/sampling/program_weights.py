@@ -1,0 +1,93 @@
+"""The weights of the long runs of programs.
+
+A fault or an overlap is possible at nearly every step. If it were as likely as any other step, its
+budget would be spent before a cluster has even formed. So each run draws the pace of its faults.
+
+No weights for the nodes' steps suit all bugs. In raftos, uniform runs elect two leaders most often,
+but commands are committed only while messages are faster than timers, and they differ only if a
+node has stalled meanwhile. So runs mix these with the weights of swarm testing.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Sequence
+from random import Random
+
+from roamcheck.model.interface import Model
+
+from .weights import NEVER, Periods
+
+# By the first digit of a plan.
+STRATEGIES = ("uniform", "uniform", "uniform", "stalls", "stalls", "stalls", "swarm", "swarm")
+USUAL_CHOICES = 4  # about so many steps of the nodes are enabled at once
+STALLED = 1e-4  # a factor that leaves a step until little else is enabled
+LONGEST_STALL = 64  # steps; likewise for a node that is down, and for a partition
+
+
+class ProgramPlanner:
+    """Turns plans into the weights of runs of at most `length` steps."""
+
+    def __init__(self, model: Model, length: int) -> None:
+        self.steps = model.steps
+        self.length = length
+        self.sizes = Counter(step.action for step in model.steps)
+        arguments = [dict(step.arguments) for step in model.steps]
+        self.nodes = [each.get("to", each.get("node")) for each in arguments]  # whose input it is
+
+    def periods(self, plan: Sequence[int], rng: Random) -> Periods:
+        """Yield the periods of the run that has this plan."""
+        strategy = STRATEGIES[plan[0]]
+        if strategy == "stalls":
+            return self.stalls(rng)
+        factors = [1.0 if strategy == "uniform" else log_uniform(rng, 1 / 8, 8) for _ in self.steps]
+        return iter([(NEVER, dict(enumerate(self.paced(factors, rng))))])
+
+    def paced(self, weights: Sequence[float], rng: Random) -> list[float]:
+        """Return the weights with new ones for faults and moves. A fair one ends a fault."""
+        rates: dict[str, float] = {}
+        paced = [*weights]
+        for index, step in enumerate(self.steps):
+            if step.kind.is_node_step:
+                continue
+            if step.action not in rates:
+                longest = LONGEST_STALL if step.kind.is_fair else self.length
+                rates[step.action] = USUAL_CHOICES / log_uniform(rng, 1, longest)
+            paced[index] = rates[step.action] / (
+                1 if step.kind.is_fair else self.sizes[step.action]
+            )
+        return paced
+
+    def stalls(self, rng: Random) -> Periods:
+        """Let messages outrun timers, and now and then hold back one node or some links."""
+        patience = log_uniform(rng, 1 / 64, 1 / 2)
+        usual = self.paced([patience if s.action == "timeout" else 1.0 for s in self.steps], rng)
+        # Few steps are enabled when timers wait, so the faults would come sooner than was drawn.
+        usual = [
+            w if s.kind.is_node_step else w * patience
+            for s, w in zip(self.steps, usual, strict=True)
+        ]
+        names = [*dict.fromkeys(self.nodes)]
+        end = 0
+        while True:
+            end += round(log_uniform(rng, 2, LONGEST_STALL))
+            name = rng.choice(names)
+            share = rng.choice((0, 0, 1 / 3))
+            weights = dict(enumerate(usual))
+            for index, node in enumerate(self.nodes):
+                is_stalled = rng.random() < share if share else node is not None and node == name
+                if is_stalled:
+                    weights[index] *= STALLED
+            yield end, weights
+
+
+def choice_rates(rng: Random, length: int) -> tuple[float, float]:
+    """Return a run's `DirectExecutor.rates`.
+
+    A run in which every dial or write meets its rare case would not get far either.
+    """
+    return 1 / log_uniform(rng, 1, length), rng.choice((1, 1, 1 / 4, 1 / 16))
+
+
+def log_uniform(rng: Random, low: float, high: float) -> float:
+    return float(low * (high / low) ** rng.random())

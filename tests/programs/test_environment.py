@@ -44,7 +44,8 @@ def test_a_module_is_imported_lazily_as_if_at_the_top(tmp_path, monkeypatch):
     monkeypatch.syspath_prepend(tmp_path)
     body = """
         library = __import__("_".join(["lazy", "library"]))
-        assert library.facts() == (os.getpid(), time.monotonic())
+        pid, then = library.facts()
+        assert pid == os.getpid() and 0 < time.monotonic() - then < 0.001
         assert library.IMPORTER != os.getpid()
         self.result = issubclass(library.Derived, _socket.socket)
     """

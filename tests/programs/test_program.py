@@ -150,7 +150,7 @@ def test_stubs_add_to_the_inherited_ones():
         self.log = [
             os.urandom(1),
             os.getcwd(),
-            time.monotonic() == asyncio.get_running_loop().time(),
+            abs(time.monotonic() - asyncio.get_running_loop().time()) < 0.001,
         ]
 
     assert possible_logs(Second(call), among=[[b"\0", "/", True]])

@@ -169,6 +169,7 @@ class ModelAssertions:
         return [
             f"the search stopped at max_states={limit:,}; to raise it, pass max_states=N",
             "to the fixture or marker, or run pytest with --roamcheck-max-states N",
+            *['to sample runs instead, pass engine="search"'] * self.system.runtime.has_event_loop,
         ]
 
     def _handler_output(self, trace: Trace | None) -> list[str]:

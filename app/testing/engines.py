@@ -15,12 +15,14 @@ from roamcheck.app import api
 from roamcheck.app.engines import engine_named
 from roamcheck.checker.core.check import check_system
 from roamcheck.checker.core.results.result import Result
-from roamcheck.checker.core.support.options import EngineOptions, SamplingOptions, require_choice
+from roamcheck.checker.core.support.options import EngineOptions, require_choice
 from roamcheck.checker.core.system.system import System
+from roamcheck.checker.loader import without_unset
 from roamcheck.nodes.errors import ReplayMismatch, UsageError
 
 LOG = logging.getLogger("roamcheck")
 ENGINES = ("tabled", "reference", "spark", "search")
+SAMPLING_KEYWORDS = ("examples", "steps", "seed")
 MAX_STATES_IF_UNBOUNDED = 1_000_000  # for models whose state space may be infinite
 MAX_CACHED = 64
 RESULTS = pytest.StashKey[dict[Hashable, Result]]()
@@ -45,6 +47,10 @@ class EngineChoice:
     strict: bool | None = None
     audit: int | None = None
     first: bool = False
+    # For the engine "search".
+    examples: int | None = None
+    steps: int | None = None
+    seed: int | None = None
 
 
 def cached_result(config: pytest.Config, system: System, choice: EngineChoice) -> Result:
@@ -81,12 +87,15 @@ def run_engine(config: pytest.Config, system: System, choice: EngineChoice) -> R
     warn_unused_flags(config, engine)
     if choice.debug and engine != "tabled":
         warn(f"roamcheck: debug has no effect with engine={engine!r}", stacklevel=2)
+    sampling = without_unset({name: getattr(choice, name) for name in SAMPLING_KEYWORDS})
     if engine == "search":
         for name in ("max_states", "strict", "audit", "first"):
             if getattr(choice, name):
                 warn(f"roamcheck: {name} has no effect with engine='search'", stacklevel=2)
-        examples = defaults.roamcheck_examples or SamplingOptions().examples
-        return api.search(system, examples=examples, seed=defaults.roamcheck_seed or 0)
+        flags = {"examples": defaults.roamcheck_examples, "seed": defaults.roamcheck_seed}
+        return api.search(system, **(without_unset(flags) | sampling))
+    for name in sampling:
+        warn(f"roamcheck: {name} has no effect with engine={engine!r}", stacklevel=2)
     debug = engine == "tabled" and (
         defaults.roamcheck_debug if choice.debug is None else choice.debug
     )

@@ -19,9 +19,9 @@ from roamcheck.model.interface import Model
 from roamcheck.nodes.errors import UsageError
 
 from .assertions import LogAssertions, ModelAssertions, fail
-from .engines import EngineChoice
+from .engines import SAMPLING_KEYWORDS, EngineChoice
 
-ENGINE_KEYWORDS = ("engine", "max_states", "first", "debug", "strict", "audit")
+ENGINE_KEYWORDS = ("engine", "max_states", "first", "debug", "strict", "audit", *SAMPLING_KEYWORDS)
 KEYWORDS = ("scenario", *LOAD_OPTIONS, "properties", *ENGINE_KEYWORDS)
 EXPECTATIONS = ("holds", "violated", "within")
 
@@ -39,6 +39,7 @@ class Checker:
 
         The keywords are those of `roamcheck.load`, and `properties`, `engine` ("tabled",
         "reference", "spark" or "search"), `max_states`, `first`, `strict`, `audit` and `debug`.
+        A search also takes `examples`, `steps` and `seed`.
         """
         require_keywords(self._item, "roamcheck(…)", options, KEYWORDS)
         options = marker_options(self._item) | options

@@ -13,7 +13,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from copy import copy
 from dataclasses import replace
-from math import inf, isqrt
+from math import isqrt
 from typing import Any
 
 from roamcheck.checker.core import dispatch
@@ -38,9 +38,10 @@ from roamcheck.nodes.errors import HandlerError
 from .nodes import ProgramTable
 
 FIRST_TURN = 256  # states without overlaps
-GROWTH = 4  # from one turn to the next; also how many times fewer states the full search gets
+GROWTH = 4  # from one turn to the next
 # A step takes time in proportion to its depth, so a turn's depth grows with the root of its states.
-DEPTH_FACTOR = 4
+DEPTH_FACTOR = 2
+EVEN_DEPTH = 48  # after a turn of this depth, the full search gets as many states as that had
 NOTE = "found in a search without overlaps; a trace with one may be shorter"
 
 
@@ -69,7 +70,8 @@ class OverlapsLast(Check):
                 break
             if not self.was_cut_short(calm, self.turn):
                 break
-            limit = int(min(self.turn // GROWTH, self.options.max_states or inf))
+            share = 1 + calm.counts.states * calm.counts.depth // EVEN_DEPTH
+            limit = min(share, self.options.max_states or share)
             options = replace(self.options, max_states=limit)
             full = dispatch.explore(self.builder, model, self.engine, options, progress, context)
             if full.complete or full.interrupted or full.stopped or full.failed:

@@ -1,5 +1,6 @@
 """From a check that is too large to the next step: `--first`, `search` and the pytest fixture."""
 
+import asyncio
 import json
 import shlex
 from pathlib import Path
@@ -41,18 +42,17 @@ def test_first_finds_a_bug_without_overlaps_on_the_model_as_written(
 
 
 @pytest.mark.parametrize("rounds", [1, -1], ids=["finite", "endless"])
-def test_first_finds_a_bug_that_needs_an_overlap(monkeypatch, rounds):
-    monkeypatch.setattr(overlaps_last, "FIRST_TURN", 16)
+def test_first_finds_a_bug_that_needs_an_overlap(rounds):
     result = check(jobs(rounds=rounds), properties="atomic", first=True)
     assert result["atomic"].failed
     assert result["atomic"].shortest
 
 
 @pytest.mark.parametrize(
-    ("rounds", "limits"), [(2, {}), (-1, {"max_states": 20}), (-1, {"max_depth": 3})]
+    ("rounds", "limits"), [(2, {}), (-1, {"max_states": 12}), (-1, {"max_depth": 3})]
 )
 def test_first_without_a_violation_is_a_plain_check(monkeypatch, rounds, limits):
-    monkeypatch.setattr(overlaps_last, "FIRST_TURN", 4)
+    monkeypatch.setattr(overlaps_last.OverlapsLast, "turn", 4)
     system = jobs(rounds=rounds, client=False)
     first, plain = (
         check(system, properties="atomic", first=first, audit=0, **limits).to_json()
@@ -91,3 +91,19 @@ def test_a_check_that_has_its_answer_suggests_no_search(tmp_path, monkeypatch, o
     result = CliRunner().invoke(check_command, [MODEL, "--set", "client=False", *options])
     assert result.exit_code in (0, 1)
     assert "roamcheck search" not in result.output
+
+
+def test_the_fixture_searches_inside_a_running_loop(roamcheck):
+    def search(**options):
+        return roamcheck(MODEL, params={"rounds": 9}, properties="few", engine="search", **options)
+
+    async def test():
+        loop = asyncio.get_running_loop()
+        other = asyncio.create_task(asyncio.sleep(0, "woken"))
+        search(examples=5, seed=1).violated("few")
+        stats = search(examples=3, steps=2).result.stats
+        assert (stats.examples, stats.depth) == (3, 2)
+        assert asyncio.get_running_loop() is loop
+        assert await other == "woken"
+
+    asyncio.run(test())

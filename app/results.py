@@ -272,7 +272,8 @@ def trace_priority(result: Result, name: str) -> tuple[int, ...]:
     prop = result[name]
     # False sorts first. `failure` is a handler's exception. A property that is `ok` and has a trace
     # is a goal that was reached.
-    return prop.failure is None, prop.ok, not prop.required, result.traces[name].length
+    length = result.traces[name].length
+    return prop.failure is None, prop.ok, not prop.required, prop.suspected, length
 
 
 def save_traces(

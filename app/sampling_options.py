@@ -25,7 +25,7 @@ class SearchOptions(ConfigOptions):
     seed: int
     seconds: float | None
     database: str | None
-    compare: int
+    compare: int | None
     mutant: str | None
     generate: int | None
     brokers: int

@@ -13,6 +13,8 @@ from .certificates import CERTIFICATE_STUBS, CONTEXT_READERS
 from .disk.libraries import DISK_STUBS
 from .disk.mounting import DISK_READERS, FILE_FUNCTIONS, REDIRECTIONS
 from .entropy.serving import BOUND_METHODS, SERVED
+from .runtime.clock import Clock
+from .runtime.clock_readings import SECOND
 from .runtime.discarded import COPIES
 from .runtime.environment import ENVIRONMENT
 from .runtime.hashes import ORDERED_FUNCTIONS, ConstantHashes
@@ -70,6 +72,17 @@ class ProgramRuntime(Runtime):
         """`all_tasks` can still wake a task that nothing refers to."""
         parked = [task for address, task in COPIES.tasks_of(node).items() if address not in met]
         return node._loop.holding(parked) if parked else None
+
+    def waits(self, node: Any) -> dict[object, float]:
+        clock: Clock = node._loop.clock
+        # A timeout that is renewed while the clock stands still differs only in its era.
+        waits: dict[object, float] = {
+            (timer.deadline, timer.era): (timer.deadline - clock.now) / SECOND
+            for timer in clock.pending
+        }
+        if clock.tick is not None and clock.is_ticking():
+            waits[clock.now] = clock.tick / SECOND
+        return waits
 
     def outline(self, node: object) -> object:
         return outline(node)

@@ -26,7 +26,13 @@ from roamcheck.app.results import Reporter
 from roamcheck.app.sampling_options import SEED, SearchOptions
 from roamcheck.checker import loader
 from roamcheck.checker.core.results.result import Result
-from roamcheck.checker.core.support.options import MAX_RUN_LENGTH, STRATEGIES, SamplingOptions
+from roamcheck.checker.core.support.options import (
+    COMPARED_PROGRAM_STATES,
+    COMPARED_STATES,
+    MAX_RUN_LENGTH,
+    STRATEGIES,
+    SamplingOptions,
+)
 from roamcheck.checker.core.verdicts.verdict import ExitCode
 from roamcheck.checker.explorer.sampling.sampler import SamplingProgress
 from roamcheck.checker.explorer.sampling.search import search_system
@@ -107,8 +113,7 @@ SAMPLING_ONLY = (
 @click.option(
     "--compare",
     type=click.IntRange(min=0),
-    default=20_000,
-    show_default=True,
+    show_default=f"{COMPARED_STATES}; for programs, {COMPARED_PROGRAM_STATES}",
     metavar="N",
     help="Search N states breadth-first to see whether the traces are shortest (0: skip).",
 )

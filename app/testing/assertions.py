@@ -193,7 +193,8 @@ class ModelAssertions:
         is_goal = any(p.name == name and p.kind is PropertyKind.REACHABILITY for p in properties)
         # A reachability goal passes only if it was reached. Other passes are recorded, so that
         # pytest's summary can say that they are not proofs.
-        if result.stats.sampling is not None and result[name].undecided and not is_goal:
+        is_unrefuted = result[name].undecided and not result[name].suspected
+        if result.stats.sampling is not None and is_unrefuted and not is_goal:
             self._item.user_properties.append((SAMPLED, name))
             return None
         if result[name].ok and not result.strict()[name].ok:
@@ -216,7 +217,7 @@ class ModelAssertions:
             prop = self.result[name]
             with self._muted():  # describing a trace may call the model's code
                 problem = why_not(name)
-                path = self._save(name, prop.trace) if prop.failed and prop.trace else None
+                path = self._save(name, prop.trace) if prop.trace and not prop.ok else None
             if problem is not None:
                 saved = [] if path is None else [f"trace: {path}"]
                 problems.append("\n".join([problem, *self._handler_output(prop.trace), *saved]))

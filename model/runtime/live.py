@@ -36,9 +36,9 @@ class RandomScripts:
         self.script: tuple[int, ...] = ()
         self.taken: list[int] = []
 
-    def runs(self) -> Iterator[None]:
-        """Yield before each run, until every sequence of choices has been tried."""
-        untried: list[tuple[int, ...]] = [()]
+    def runs(self, first: tuple[int, ...] = ()) -> Iterator[None]:
+        """Yield before each run, until every sequence of choices that begins so is tried."""
+        untried: list[tuple[int, ...]] = [first]
         while untried:
             self.script = untried.pop(self.rng.randrange(len(untried)))
             self.untried = untried

@@ -276,13 +276,14 @@ class NetworkExecutor(Executor):
         found.sort()
         return found
 
-    def successors(self, state: State, index: int) -> Iterator[State]:
+    def successors(self, state: State, index: int, script: tuple[int, ...] = ()) -> Iterator[State]:
+        """`script` fixes the first choices. After each outcome, `scripts.taken` has all of them."""
         step = self.model.steps[index]
         if step.constraints:
             if self.is_held_back(step, state):
                 return
             step = replace(step, constraints=())
-        for _ in self.scripts.runs():
+        for _ in self.scripts.runs(script):
             self.layout.calls = []
             after = fire(self.model, step, state)
             if not isinstance(after, Disabled):

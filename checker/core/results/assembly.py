@@ -20,6 +20,7 @@ from roamcheck.checker.core.verdicts.verdict import (
     Holds,
     Mistimed,
     Reachable,
+    Suspected,
     Unknown,
     Unreachable,
     Verdict,
@@ -28,7 +29,7 @@ from roamcheck.checker.core.verdicts.verdict import (
 from roamcheck.model.interface import Model
 from roamcheck.nodes.errors import ReplayMismatch
 
-from .replay import build_trace
+from .replay import Execution, build_trace
 from .result import PropertyResult, Result
 
 
@@ -90,6 +91,9 @@ def make_result(
             assert isinstance(verdict, Unknown)
             verdict = Unknown(f"{verdict.why}: {model.describe_bounds()}")
         trace = None
+        if isinstance(verdict, Suspected) and model is not None:
+            run = Execution(verdict.steps, verdict.initial)
+            trace = build_trace(system, model, run, engine=engine, seed=seed)
         path = path_of(verdict)
         if path is not None and model is not None:
             try:

@@ -28,6 +28,7 @@ from roamcheck.checker.core.verdicts.verdict import (
     Mistimed,
     NotApplicable,
     Reachable,
+    Suspected,
     Unknown,
     Unreachable,
     Verdict,
@@ -49,6 +50,7 @@ STATUSES: dict[type, str] = {
     HoldsWithin: "holds-within",
     Unknown: "unknown",
     Mistimed: "unknown",
+    Suspected: "unknown",
     NotApplicable: "not-applicable",
     Reachable: "comes-about",
     Unreachable: "never",
@@ -66,6 +68,7 @@ NOT_STRICT = "would fail --strict"
 TALLIES = (
     "violated",
     "unreachable",
+    "suspected",
     "undecided",
     "hold",
     "hold vacuously",
@@ -152,6 +155,11 @@ class PropertyResult:
         return isinstance(self.verdict, HoldsWithin | Unknown)
 
     @property
+    def suspected(self) -> bool:
+        """Whether a search has seen a liveness property not settle. It is then `undecided`."""
+        return isinstance(self.verdict, Suspected)
+
+    @property
     def reason(self) -> str | None:
         """The violation, the bound, or why the verdict is unknown or vacuous."""
         match self.verdict:
@@ -165,7 +173,7 @@ class PropertyResult:
     def tally(self) -> str:
         """How the summary line counts this property; see `TALLIES`."""
         if self.undecided:
-            return "undecided"
+            return "suspected" if self.suspected else "undecided"
         if self.failed and not self.required:
             return "violated but not promised"
         if isinstance(self.verdict, Holds):
@@ -192,13 +200,16 @@ class PropertyResult:
             "excludes executions that raise" * self.excludes_exceptions,
         )
         verdict = display_status(self.status) + " (bounded)" * self.bounded
-        return verdict, length, "; ".join(filter(None, details))
+        return "suspected" if self.suspected else verdict, length, "; ".join(filter(None, details))
 
     def caption(self) -> str:
         """Return a title for the trace, such as "a shortest counterexample, 5 steps"."""
         assert self.trace is not None
         noun = "witness" if self.ok else "counterexample"
         length = self.trace.length
+        if isinstance(self.verdict, Suspected):
+            calm = self.verdict.calm_start + 1
+            return f"the first {length} steps of a suspicious run, calm from step {calm} on"
         return f"a {'shortest ' * self.shortest}{noun}, {length} step{'s' * (length != 1)}"
 
     def to_json(self, path: Path | None = None) -> dict[str, Any]:
@@ -232,6 +243,9 @@ class PropertyResult:
             record["vacuous"] = True
         if isinstance(self.verdict, HoldsWithin) or self.capacity_note:
             record["bound"] = self.capacity_note or self.reason
+        if isinstance(self.verdict, Suspected):
+            keys = "calm_start", "calm_steps", "calm_seconds"
+            record["suspicion"] = {key: getattr(self.verdict, key) for key in keys}
         if self.discovery is not None:
             record["found_in_example"] = self.discovery.example
             record["found_length"] = self.discovery.length
@@ -450,9 +464,9 @@ class Result:
         prop = self[name]
         phrases = {"holds": "holds", "holds-within": "is neither proved nor refuted"}
         phrase = phrases.get(prop.status, f"is {prop.cells()[0].replace('-', ' ')}")
-        reason = f": {prop.reason}" if prop.reason and prop.trace is None else ""
+        reason = f": {prop.reason}" if prop.reason and (prop.suspected or not prop.trace) else ""
         # If an exception left the property undecided, the trace to that exception is shown.
-        shown = self[NO_EXCEPTION] if prop.undecided and self.failure else prop
+        shown = self[NO_EXCEPTION] if prop.undecided and self.failure and not prop.trace else prop
         evidence = (
             [f"{shown.caption()}:", str(shown.trace)]
             if shown.trace

@@ -13,6 +13,8 @@ from roamcheck.nodes.errors import UsageError
 from roamcheck.nodes.records import record
 
 ENGINES = ("tabled", "reference", "spark")
+COMPARED_STATES = 20_000
+COMPARED_PROGRAM_STATES = 100  # each costs as much as a hundred sampled steps
 STRATEGIES = ("hypothesis", "random", "swarm")
 MAX_RUN_LENGTH = 100_000  # of the commands' `--steps`
 
@@ -109,7 +111,8 @@ class SamplingOptions:
     seed: int = 0
     seconds: float | None = None
     database: Path | None = None  # Hypothesis's example database
-    compare: int = 20_000  # states searched breadth first for the shortest length; 0: none
+    # The states searched breadth first for the shortest length. None: as suits the model.
+    compare: int | None = None
 
     def validate(self) -> None:
         """Raise UsageError for an invalid value, or an option that the strategy does not have."""

@@ -87,6 +87,21 @@ class Mistimed(Unknown):
     length: int
 
 
+@dataclass(frozen=True, slots=True)
+class Suspected(Unknown):
+    """A liveness property did not settle in a long calm phase, which has no known cycle or end.
+
+    `initial` and `steps` are the beginning of that run, as in a `Counterexample`. The phase begins
+    after `calm_start` of them.
+    """
+
+    initial: int
+    steps: tuple[int, ...]
+    calm_start: int
+    calm_steps: int
+    calm_seconds: float
+
+
 @record(frozen=True, slots=True)
 class NotApplicable:
     """The property is not defined for this model."""

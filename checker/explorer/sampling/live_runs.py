@@ -14,7 +14,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field
 from functools import cached_property
 from random import Random
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 from roamcheck.checker.core.audit.network_lockstep import NetworkLockstep
 from roamcheck.checker.core.live.direct import DirectExecutor, has_direct_steps
@@ -30,6 +30,8 @@ from roamcheck.nodes.errors import HandlerError, RebuildModel
 
 from .following import follow, make_lockstep
 from .known_steps import Taken, take_known_steps
+from .live_replays import LiveRun, Turn
+from .program_findings import Leads, ProgramFindings
 from .program_weights import choice_rates
 from .sampler import EXCEPTION, NeedsGraph, Sampler
 from .weights import Periods, Weigh, Weights, draw
@@ -54,6 +56,7 @@ class Memory:
     layout: object = None  # of the model to which `lengths` applies
     lengths: dict[int, int] = field(default_factory=dict)  # of the runs without a finding, by seed
     executors: dict[int, DirectExecutor] | None = None  # if they are kept: by address of the model
+    leads: Leads = field(default_factory=Leads)
 
 
 @dataclass
@@ -63,6 +66,8 @@ class Walk:
     start: State | None = None  # None if starting has failed
     taken: Taken = field(default_factory=list)
     failures: Sequence[str] = ()  # the properties that it violates, or whose goal it reaches
+    origin: Any = None  # as in `LiveRun`
+    turns: list[Turn] = field(default_factory=list)  # likewise; only for programs
     last_tried: int | None = None  # the step that was being taken when an exception ended it
     # The steps that raise, once that is no news. As on the graph, the run goes on without them.
     raising: set[int] = field(default_factory=set)
@@ -122,6 +127,9 @@ class LiveRuns:
         self.is_node_step = [step.kind.is_node_step for step in self.model.steps]
         self.observer = self.make_observer()
         self.followed = 0  # runs
+        self.programs = None
+        if self.runtime.is_opaque:
+            self.programs = ProgramFindings(builder, sampler, self.executor, memory.leads)
 
     def make_observer(self) -> Observer:
         sampler = self.sampler
@@ -144,6 +152,8 @@ class LiveRuns:
             return False
         if self.is_wasteful():
             raise NeedsGraph
+        if self.programs is not None:
+            return sampler.catching(self.judge_programs, self.programs, seed, weigh)
         return sampler.catching(self.judge, seed, weigh)
 
     def count(self, length: int) -> None:
@@ -163,7 +173,7 @@ class LiveRuns:
     def judge(self, seed: int, weigh: Weigh) -> bool:
         sampler = self.sampler
         walk = self.walk(seed, weigh)
-        is_spot_check = sampler.run_count + 1 in SPOT_CHECKS and not self.runtime.is_opaque
+        is_spot_check = sampler.run_count + 1 in SPOT_CHECKS
         if not (walk.failures or walk.is_doubtful or is_spot_check):
             if len(self.lengths) < MAX_REMEMBERED_RUNS:
                 self.lengths[seed] = len(walk.taken)
@@ -179,6 +189,35 @@ class LiveRuns:
             self.lengths[seed] = len(run.steps)
             return False
         sampler.record(run)
+        self.observer = self.make_observer()
+        return True
+
+    def judge_programs(self, programs: ProgramFindings, seed: int, weigh: Weigh) -> bool:
+        if programs.leads.is_interrupted:
+            raise KeyboardInterrupt
+        if leads := programs.leads.by_seed.get(seed):
+            self.count(leads[0].sampled_length)
+        else:
+            walk = self.walk(seed, weigh)
+            if walk.start is None:
+                raise NeedsGraph
+            run = LiveRun(
+                self.observer, walk.origin, walk.start, walk.taken, walk.turns, walk.failures
+            )
+            length = len(walk.taken)
+            if walk.last_tried is not None:
+                run.turns.append(Turn(walk.last_tried, (*self.executor.scripts.taken,)))
+            if walk.is_doubtful:  # the graph gives the usual report of a mistake in the model
+                programs.spot_check(run, length)
+                raise NeedsGraph
+            self.count(length)
+            if not programs.judge(run, seed):
+                if self.sampler.run_count in SPOT_CHECKS:
+                    programs.spot_check(run)
+                if len(self.lengths) < MAX_REMEMBERED_RUNS:
+                    self.lengths[seed] = length
+                return False
+        programs.confirm_leads(seed, self.observer)
         self.observer = self.make_observer()
         return True
 
@@ -226,6 +265,7 @@ class LiveRuns:
         if self.runtime.is_opaque:
             executor.rates = choice_rates(self.rng, self.sampler.max_steps)
         repeats = executor.objects.repeated_inputs
+        walk.origin = self.programs and self.rng.getstate()
         walk.start = executor.start()
         if executor.is_bounded and not executor.is_within_bounds(walk.start):
             return
@@ -261,8 +301,11 @@ class LiveRuns:
             if index in walk.raising:
                 cut_off.append(index)
             if after is not None:
+                script = executor.scripts.taken
                 if not executor.is_bounded or executor.is_within_bounds(after):
                     walk.taken.append((index, after))
+                    if self.programs is not None:
+                        walk.turns.append(Turn(index, (*script,)))
                     if not self.is_node_step[index]:  # a fault may have removed the cause
                         walk.raising.clear()
                     walk.failures = observer.visit(after, self.is_node_step[index])

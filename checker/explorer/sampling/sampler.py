@@ -18,6 +18,7 @@ from roamcheck.checker.core.verdicts.verdict import (
     Counterexample,
     Counts,
     HoldsWithin,
+    Suspected,
     Unknown,
     Verdict,
     Violated,
@@ -78,7 +79,7 @@ class Run:
         try:
             return [] if self.is_over else self.graph.choices(self.node)
         except HandlerRaised as raised:
-            self._record_exception(raised)
+            self.record_exception(raised)
             return []
 
     def advance(self, weights: Weights, rng: Random, later_outcomes: dict[int, int]) -> bool:
@@ -103,7 +104,7 @@ class Run:
                 for outcome, row in graph.outcomes(node, actions[first]):
                     rows[outcome] = row
             except HandlerRaised as raised:
-                self._record_exception(raised)
+                self.record_exception(raised)
             if new := [other for other in rows if other != first and other not in later_outcomes]:
                 later_outcomes.update(dict.fromkeys(new, first))
                 untried += new
@@ -114,7 +115,7 @@ class Run:
             untried.remove(step)
         return False
 
-    def _record_exception(self, raised: HandlerRaised) -> None:
+    def record_exception(self, raised: HandlerRaised) -> None:
         if EXCEPTION in self.property_indices:
             self.failing_step = raised.step
             self.violations[EXCEPTION] = Violation(summarize(raised.cause)), None  # no cycle
@@ -132,7 +133,7 @@ class Run:
         try:
             target = None if self.is_over else self.graph.target(self.node, step)
         except HandlerRaised as raised:
-            self._record_exception(raised)
+            self.record_exception(raised)
             return False
         if target is not None:
             self.take(step, target)
@@ -184,6 +185,7 @@ class SampledCounterexample:
 
     counterexample: Counterexample
     example: int
+    found_length: int  # before any shrinking
 
 
 @dataclass(frozen=True, slots=True)
@@ -252,6 +254,7 @@ class Sampler:
         self.later_outcomes: dict[int, int] = {}  # see `Run.advance`
         self.live_runs = 0  # those of the runs that were on live objects
         self.disagreements: dict[str, str] = {}  # by property, a failure that was not confirmed
+        self.suspicions: dict[str, Suspected] = {}  # by property
         self.error: BaseException | None = None  # what stopped the search; the caller raises it
         self.start_time = monotonic()
         self._next_report = self.start_time + PROGRESS_INTERVAL
@@ -336,8 +339,11 @@ class Sampler:
             self.error = error
             raise StopSampling from error
 
-    def record(self, run: Run) -> None:
-        """Store the run's counterexamples if they are new or shorter than the stored ones."""
+    def record(self, run: Run, found_length: int | None = None) -> None:
+        """Store the run's counterexamples if they are new or shorter than the stored ones.
+
+        `found_length` is that of the run from which this one was shrunk.
+        """
         for property_index in run.violations:
             name = self.names[property_index]
             path = run.counterexample(property_index)
@@ -345,7 +351,9 @@ class Sampler:
             if previous is None or path.length < previous.counterexample.length:
                 # Keep the number of the run that first violated the property.
                 self.counterexamples[name] = SampledCounterexample(
-                    path, self.run_count if previous is None else previous.example
+                    path,
+                    example=self.run_count if previous is None else previous.example,
+                    found_length=max(found_length or 0, path.length),
                 )
                 counts = Counts(len(self.graph.nodes), self.steps, self.max_depth, quiescent=0)
                 self.findings.record(self.model, {name: path}, counts)
@@ -357,6 +365,8 @@ class Sampler:
         prop = self.model.properties[property_index]
         if prop.name in self.counterexamples:
             return Violated(self.counterexamples[prop.name].counterexample)
+        if prop.name in self.suspicions:
+            return self.suspicions[prop.name]
         bound = (
             f"{self.run_count:,} {('run' if self.run_count == 1 else 'runs')} of at most"
             f" {self.max_depth} steps, {strategy}"

@@ -20,7 +20,11 @@ from roamcheck.checker.core.storage.files import require_writable_folder
 from roamcheck.checker.core.storage.manifests import read_manifest, write_manifest
 from roamcheck.checker.core.support.extras import install_hint
 from roamcheck.checker.core.support.interrupts import defer_interrupts
-from roamcheck.checker.core.support.options import SamplingOptions
+from roamcheck.checker.core.support.options import (
+    COMPARED_PROGRAM_STATES,
+    COMPARED_STATES,
+    SamplingOptions,
+)
 from roamcheck.checker.core.system.system import ModelBuilder, System, Uses
 from roamcheck.checker.core.traces.trace import Trace
 from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
@@ -34,6 +38,7 @@ from roamcheck.nodes.errors import EngineSetupError
 from . import random_walks
 from .lazy_graph import LazyGraph
 from .live_runs import LiveRuns, Memory, live_runs
+from .program_findings import Leads
 from .sampler import NeedsGraph, Sampler, SamplingProgress, StopSampling
 from .shrinking import shrink
 
@@ -46,7 +51,7 @@ def search_system(
 ) -> Result:
     """Sample executions of the system. After Ctrl-C, the result holds what was found so far.
 
-    If `options.compare` is set, a breadth-first search of up to that many states then determines
+    Unless `options.compare` is 0, a breadth-first search of up to that many states then determines
     whether each trace is a shortest one. `on_violation` learns of violations while a long search
     goes on, before they are shrunk.
     """
@@ -70,6 +75,7 @@ def search_with(
     on_violation: ViolationListener | None = None,
 ) -> Result:
     """As `search_system`, with a prepared builder. `graph_of` supplies graphs without states."""
+    memory.leads = Leads()
     refinement = Refinement(builder)
     announcer = None
     if on_violation is not None:
@@ -86,9 +92,14 @@ def search_with(
 
     # `with_model` passes the model to the function, and repeats the call if it must be rebuilt.
     result = builder.with_model(attempt)
-    if result.stats.interrupted or not result.traces or not options.compare:
+    traces = {name: trace for name, trace in result.traces.items() if not result[name].suspected}
+    max_states = options.compare
+    if max_states is None:
+        has_programs = any(trace.has_tasks for trace in traces.values())
+        max_states = COMPARED_PROGRAM_STATES if has_programs else COMPARED_STATES
+    if result.stats.interrupted or not traces or not max_states:
         return result
-    lengths = builder.with_model(partial(shortest_lengths, builder, result.traces, options.compare))
+    lengths = builder.with_model(partial(shortest_lengths, builder, traces, max_states))
     properties = dict(result.properties)
     for name, prop in result.properties.items():
         if name in lengths and prop.discovery and prop.trace:
@@ -127,12 +138,17 @@ def search_model(
         graph=graph,
     )
     sampler.start_time = start_time  # the time limit includes attempts before a rebuild
+    live = live_runs(builder, sampler, memory)
     interrupted = run_strategy(
         sampler,
         options,
         options.database and options.database / safe_stem(builder.system.trace_files.database_name),
-        live_runs(builder, sampler, memory),
+        live,
     )
+    programs = live and live.programs
+    if live is not None and programs is not None:
+        programs.confirm_remaining(live.make_observer())
+        interrupted |= memory.leads.is_interrupted
     # Without measures there was nothing to maximize, so the report must not claim targets.
     options = options if sampler.measures else replace(options, targets=False)
     seconds = sampler.elapsed  # without shrinking
@@ -141,7 +157,9 @@ def search_model(
         if name in sampler.counterexamples:
             found = sampler.counterexamples[name].counterexample
             is_real = partial(has_real_times, builder.system, model, name)
-            verdicts[name] = Violated(shrink(sampler.graph, index, found, is_real=is_real))
+            if programs is None:  # else it has been shrunk on live objects
+                found = shrink(sampler.graph, index, found, is_real=is_real)
+            verdicts[name] = Violated(found)
     undecided = {p.name: sampler.verdict(i, str(options)) for i, p in enumerate(model.properties)}
     undecided |= {name: Unknown(why) for name, why in sampler.disagreements.items()}
     stats = Stats(
@@ -158,7 +176,7 @@ def search_model(
     result = make_result(builder, options.strategy, model, {**undecided, **verdicts}, stats)
     # For each trace, record the run that found it and its length before `shrink`.
     discoveries = {
-        name: replace(result[name], discovery=Discovery(hit.example, hit.counterexample.length))
+        name: replace(result[name], discovery=Discovery(hit.example, hit.found_length))
         for name, hit in sampler.counterexamples.items()
         if name in result.traces
     }

@@ -1,0 +1,156 @@
+"""A random run says nothing about liveness: its timers fire early, and its messages may wait.
+
+So it goes on in a *calm phase*, as a real system does once its faults are over. Partitions heal and
+nodes restart. Messages take no time, and then the timer fires that is due first.
+
+Each program has a time of its own, which only its timers move. To order the timers of all nodes,
+the phase keeps one more clock: a timer is due its duration after the phase has first seen it.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Hashable, Iterator, Mapping, Sequence
+from math import inf
+from typing import Any
+
+from roamcheck.checker.core.support.interrupts import check_interrupt
+from roamcheck.checker.core.traces.elapsed import is_tick, tick_seconds
+from roamcheck.model.compiler.durations import timer_range
+from roamcheck.model.interface import Property, PropertyKind, StepKind
+from roamcheck.nodes.runtime import runtime_of
+from roamcheck.nodes.snapshot import node_class
+from roamcheck.nodes.timing import CLOCK, PATIENT_CLOCK
+
+from .live_replays import LiveRun
+
+MIN_STEPS = 100
+# A property counts as settled once it has been true for twice as long as it took to become so.
+SETTLED_FACTOR = 3
+# Endless traffic must not hold the timers back for ever. So after this many steps without a timer,
+# each takes some time.
+INSTANT_STEPS = 100
+STEP_SECONDS = 0.001
+
+
+class CalmPhase:
+    """Continues `run`, and watches whether the liveness `properties` settle."""
+
+    def __init__(self, run: LiveRun, properties: Sequence[Property] = ()) -> None:
+        self.run = run
+        self.executor = run.observer.executor
+        self.properties = properties
+        self.start = len(run.taken)
+        self.seconds = 0.0
+        self.busy_steps = 0  # since time has passed for a timer
+        self.is_over = False
+        self.last_taken: dict[int, int] = {}  # by step, the length of the phase then
+        # By node: its state when its timers were last read, and when each of them is due.
+        self.due: dict[str, tuple[object, dict[Hashable, float]]] = {}
+        self.last_false: dict[str, int] = {}  # by property, the length of the phase then
+        self.awaited_since: dict[tuple[str, int], int] = {}  # by instance of a `leads_to`
+        self.watch()
+
+    @property
+    def length(self) -> int:
+        return len(self.run.taken) - self.start
+
+    def extend(self, length: int, seconds: float = inf) -> None:
+        """Go on until the phase is this long, the run fails or ends, or all has settled."""
+        while self.length < length and self.seconds < seconds and not self.is_over:
+            check_interrupt()
+            if self.properties and self.length >= MIN_STEPS and not self.unsettled():
+                return
+            has_moved = self.advance()
+            if not has_moved and not self.run.is_cut_off:
+                self.run.check_rest()
+            self.is_over = not has_moved or bool(self.run.failures)
+            if not self.is_over:
+                self.watch()
+
+    # ---- properties ------------------------------------------------------------------------------
+
+    def watch(self) -> None:
+        observer = self.run.observer
+        for prop in self.properties:
+            is_state = prop.kind is PropertyKind.EVENTUALLY_ALWAYS
+            if prop.kind is PropertyKind.TERMINATION or (
+                is_state and observer.may_fail(prop.name, self.run.state)
+            ):
+                self.last_false[prop.name] = self.length
+        since = self.awaited_since
+        self.awaited_since = {each: since.get(each, self.length) for each in observer.awaiting}
+
+    def unsettled(self, recently: float = 1 / SETTLED_FACTOR) -> list[str]:
+        """Return the properties that were false after this share of the phase, or wait long."""
+        names = {name for name, last in self.last_false.items() if last > recently * self.length}
+        names |= {key[0] for key, since in self.awaited_since.items() if 2 * since <= self.length}
+        return [] if self.is_over else [p.name for p in self.properties if p.name in names]
+
+    # ---- the order of steps ----------------------------------------------------------------------
+
+    def advance(self) -> bool:
+        for step, script, seconds in self.options():
+            if self.run.take(step, script):
+                self.last_taken[step] = self.length
+                self.busy_steps = self.busy_steps + 1 if seconds is None else 0
+                if seconds is not None:
+                    self.seconds = max(self.seconds, seconds)
+                elif self.busy_steps > INSTANT_STEPS:
+                    self.seconds += STEP_SECONDS
+                return True
+            if self.run.is_cut_off:
+                break
+        return False
+
+    def options(self) -> Iterator[tuple[int, tuple[int, ...], float | None]]:
+        """Yield the fair steps in order, each with its script and the time to which it leads."""
+        steps = self.executor.model.steps
+        immediate: list[tuple[int, tuple[int, ...]]] = []
+        timers: list[tuple[float, int, tuple[int, ...]]] = []
+        ticks = []
+        for index in self.executor.candidates(self.run.state):
+            step = steps[index]
+            if step.kind is StepKind.ENVIRONMENT:
+                yield index, (), None
+            elif is_tick(step):
+                ticks.append((index, (), self.seconds + tick_seconds(step)))
+            elif step.action == "timeout":
+                for script, due in self.timers_of(dict(step.arguments)["node"]):
+                    if due is None:
+                        immediate.append((index, script))
+                    else:
+                        timers.append((due, index, script))
+            elif step.kind.is_fair:
+                immediate.append((index, ()))
+        immediate.sort(key=lambda option: self.last_taken.get(option[0], 0))
+        timers.sort(key=lambda timer: (timer[0], self.last_taken.get(timer[1], 0)))
+        if self.busy_steps > INSTANT_STEPS:
+            yield from ((i, script, due) for due, i, script in timers if due <= self.seconds)
+        yield from ((index, script, None) for index, script in immediate)
+        # With ticks, the model lets a timer fire only when it is due.
+        yield from ((i, script, self.seconds if ticks else due) for due, i, script in timers)
+        yield from ticks
+
+    def timers_of(self, name: str) -> Iterator[tuple[tuple[int, ...], float | None]]:
+        """Yield the script that fires each timer of a node, and when it is due; None for now."""
+        layout = self.executor.layout
+        state: Any = self.run.state[layout.slot[name]]
+        timers = layout.timers(state)
+        runtime = runtime_of(node_class(state.node))
+        seen, due = self.due.get(name, (None, {}))
+        if seen is not state.node:
+            waits: Mapping[Any, float]
+            if runtime.has_event_loop:
+                waits = runtime.waits(state.node.restore())
+            else:
+                waits = {timer: timer_range(timer, timers[timer])[0] for timer in timers}
+            due = {key: due.get(key, self.seconds + wait) for key, wait in waits.items()}
+            self.due[name] = state.node, due
+        for position, timer in enumerate(timers):
+            script = (position,) if len(timers) > 1 else ()
+            if not runtime.has_event_loop:
+                yield script, due[timer]
+            elif timer in (CLOCK, PATIENT_CLOCK):
+                yield script, min(due.values(), default=self.seconds)
+            else:  # a job, or a loop that is still busy
+                yield script, None

@@ -1,0 +1,161 @@
+"""Take the steps of a live run again, with some left out, to find a shorter run that fails.
+
+`shrinking.py` does that on the graph, where a repeated step is a lookup, so it tries every edit.
+Here each attempt runs its programs from the start. So this is plain delta debugging, with a budget.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Sequence
+from dataclasses import dataclass, field
+from itertools import combinations
+from typing import Any, NamedTuple
+
+from roamcheck.checker.core.live.observer import Observer
+from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
+from roamcheck.model.interface import State
+from roamcheck.nodes.errors import HandlerError
+
+from .known_steps import Taken
+
+STEP_BUDGET = 12_000  # steps that are executed to shrink one run
+BUDGET_PER_STEP = 25  # more, for each step of that run
+START_COST = 5  # starting the programs takes about as long as this many steps
+FIRST_OPTIONS = (0,) * 100  # for the choices that a script lacks; a loop then does not pause
+
+
+class Turn(NamedTuple):
+    """A step of the executor, and the option that it takes at each choice."""
+
+    step: int
+    script: tuple[int, ...]
+
+
+@dataclass
+class LiveRun:
+    """A run on live objects that can go on, for as long as `observer` sees no other."""
+
+    observer: Observer
+    origin: Any  # the state of the executor's random numbers before the start
+    start: State
+    taken: Taken = field(default_factory=list)
+    turns: list[Turn] = field(default_factory=list)  # one more than `taken` if the last has raised
+    failures: Sequence[str] = ()
+    is_cut_off: bool = False  # whether an enabled step has raised, or left the bounds
+
+    @classmethod
+    def replay(cls, observer: Observer, origin: Any, turns: Sequence[Turn], name: str) -> LiveRun:
+        """Take those of the turns that are enabled, until the property `name` fails."""
+        observer.reset()
+        observer.executor.rng.setstate(origin)
+        run = cls(observer, origin, observer.executor.start())
+        run.failures = observer.visit(run.start)
+        for step, script in turns:
+            if name in run.failures:
+                break
+            del run.turns[len(run.taken) :]
+            if step in observer.executor.candidates(run.state):
+                run.take(step, (*script, *FIRST_OPTIONS))
+        run.is_cut_off = False
+        if name not in run.failures:
+            del run.turns[len(run.taken) :]
+            run.check_rest()
+        return run
+
+    @property
+    def state(self) -> State:
+        return self.taken[-1][1] if self.taken else self.start
+
+    @property
+    def raising_step(self) -> int | None:
+        return self.turns[-1].step if len(self.turns) > len(self.taken) else None
+
+    def take(self, step: int, script: tuple[int, ...] = ()) -> bool:
+        """Take a step if it is enabled. The choices beyond `script` are random."""
+        executor = self.observer.executor
+        try:
+            after = next(executor.successors(self.state, step, script), None)
+        except HandlerError:
+            self.is_cut_off = True
+            if self.observer.seeks_errors:
+                self.turns.append(Turn(step, (*executor.scripts.taken,)))
+                self.failures = [NO_EXCEPTION]
+            return False
+        if after is None:
+            return False
+        turn = Turn(step, (*executor.scripts.taken,))
+        if executor.is_bounded and not executor.is_within_bounds(after):
+            self.is_cut_off = True
+            return False
+        self.turns.append(turn)
+        self.taken.append((step, after))
+        self.failures = self.observer.visit(after, executor.model.steps[step].kind.is_node_step)
+        return True
+
+    def check_rest(self) -> None:
+        """Evaluate the properties that apply if the nodes have stopped."""
+        candidates = self.observer.executor.candidates(self.state)
+        self.failures = self.observer.failures_at_rest(self.state, candidates)
+
+
+class LiveShrinker:
+    """Holds the shortest failing turns so far, in `best`.
+
+    `attempt` executes turns. It returns the number of steps that this took, and the turns that show
+    the failure, or None.
+    """
+
+    def __init__(
+        self,
+        turns: Sequence[Turn],
+        attempt: Callable[[Sequence[Turn]], tuple[int, Sequence[Turn] | None]],
+        nodes_of: Callable[[int], set[str]],
+    ) -> None:
+        self.best = turns
+        self.attempt = attempt
+        self.nodes_of = nodes_of
+        self.budget = STEP_BUDGET + BUDGET_PER_STEP * len(turns)
+
+    def shrink(self) -> None:
+        self.adopts([])
+        for name in sorted({name for turn in self.best for name in self.nodes_of(turn.step)}):
+            self.adopts([turn for turn in self.best if name not in self.nodes_of(turn.step)])
+        while self.budget > 0:
+            length = len(self.best)
+            self.delete_chunks()
+            if len(self.best) == length and not any(map(self.adopts, self.small_edits())):
+                return
+
+    def adopts(self, turns: Sequence[Turn]) -> bool:
+        """Keep the turns if they fail sooner."""
+        if self.budget <= 0 or not self.best:
+            return False
+        steps, failing = self.attempt(turns)
+        self.budget -= START_COST + steps
+        if failing is None or len(failing) >= len(self.best):
+            return False
+        self.best = failing
+        return True
+
+    def delete_chunks(self) -> None:
+        """Try deleting each half, then each quarter, down to each step."""
+        size = len(self.best) // 2
+        while size:
+            start = 0
+            while start < len(self.best) and self.budget > 0:
+                if not self.adopts([*self.best[:start], *self.best[start + size :]]):
+                    start += size
+            size = min(size, len(self.best)) // 2
+
+    def small_edits(self) -> Iterator[list[Turn]]:
+        """Yield the run without one step's choices, and then without each pair of steps."""
+        best = self.best
+        for position, turn in enumerate(best):
+            if any(turn.script):
+                yield [*best[:position], Turn(turn.step, ()), *best[position + 1 :]]
+        for a, b in combinations(range(len(best)), 2):
+            if self.budget <= 0:
+                return
+            # Such as a send and its delivery, or a crash and its restart.
+            if self.nodes_of(best[a].step) & self.nodes_of(best[b].step):
+                yield [*best[:a], *best[a + 1 : b], *best[b + 1 :]]

@@ -1,0 +1,305 @@
+"""What becomes of a run of programs on live objects: a calm phase, shrinking, and confirmation.
+
+A step of a program on the guarded model costs about a hundred on live objects. So a failure is
+shrunk on live objects first, and the guarded model takes only the steps that remain. Nothing is
+reported that it has not confirmed.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass, field, replace
+from functools import cached_property, partial
+from typing import Any
+
+from roamcheck.checker.core.audit.network_lockstep import NetworkLockstep
+from roamcheck.checker.core.live.direct import DirectExecutor
+from roamcheck.checker.core.live.executor import Unrepeatable
+from roamcheck.checker.core.live.observer import Observer
+from roamcheck.checker.core.networks.builder import NetworkBuilder
+from roamcheck.checker.core.support.interrupts import check_interrupt
+from roamcheck.checker.core.traces.lassos import has_unmet_premise
+from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
+from roamcheck.checker.core.verdicts.verdict import Suspected
+from roamcheck.model.classes.live import MAX_RECORDED_INPUTS
+from roamcheck.model.interface import Property, PropertyKind, Step
+from roamcheck.model.network import network_runtime
+from roamcheck.nodes.errors import HandlerError, RebuildModel
+
+from .calm import MIN_STEPS, CalmPhase
+from .following import Diverges, StepFollower, make_lockstep
+from .live_replays import LiveRun, LiveShrinker, Turn
+from .sampler import EXCEPTION, NeedsGraph, Run, Sampler
+
+CALM_KINDS = (PropertyKind.EVENTUALLY_ALWAYS, PropertyKind.LEADS_TO, PropertyKind.TERMINATION)
+STATE_KINDS = (PropertyKind.EVERY_STATE, PropertyKind.REACHABILITY)
+# A property is suspected if it is still false in the last quarter of a calm phase that has
+# MAX_CALM_STEPS steps, or else MANY_CALM_STEPS and MANY_CALM_SECONDS.
+LAST_QUARTER = 0.75
+MAX_CALM_STEPS = 8_000
+MANY_CALM_STEPS = 1_000
+MANY_CALM_SECONDS = 3_600
+CYCLE_STEPS = 150  # of a calm phase, in which the guarded model looks for a cycle
+SHOWN_CALM_STEPS = 20  # in the trace of a suspicion, if the property is false by then
+SPOT_CHECK_STEPS = 20
+
+
+@dataclass
+class Lead:
+    """A shrunk failure of the property `name`, which outlives a rebuild of the model."""
+
+    name: str
+    origin: Any  # as in `LiveRun`
+    turns: Sequence[Turn]
+    steps: Sequence[Step]  # to which the turns refer
+    sampled_length: int  # of the run, without its calm phase
+    found_length: int
+    counts: tuple[int, int, int]  # the runs, their steps and the longest, when it was found
+    # If a calm phase follows the turns and the property does not settle, its steps and seconds.
+    calm: tuple[int, float] | None = None
+
+
+@dataclass
+class Leads:
+    """What the attempts of one search have found. To confirm a lead often rebuilds the model."""
+
+    by_seed: dict[int, list[Lead]] = field(default_factory=dict)
+    is_interrupted: bool = False
+
+
+class ProgramFindings:
+    """Judges the runs of `executor`, and passes what is confirmed to `sampler`."""
+
+    def __init__(
+        self, builder: NetworkBuilder, sampler: Sampler, executor: DirectExecutor, leads: Leads
+    ) -> None:
+        self.builder = builder
+        self.sampler = sampler
+        self.executor = executor
+        self.leads = leads
+        self.runtime = network_runtime(builder.system.network)
+        self.properties = {prop.name: prop for prop in sampler.model.properties}
+        self.examined: set[int] = set()  # the seeds whose leads this attempt has dealt with
+        self.lengthened = 0  # steps of calm phases, beyond their least length
+
+    def judge(self, run: LiveRun, seed: int) -> bool:
+        """End a run that has been counted. Return whether it has given a lead."""
+        unsettled: list[str] = []
+        length = len(run.taken)
+        phase = None
+        if not run.failures and (watched := self.watched()):
+            with self.runtime.uncollected():
+                phase = CalmPhase(run, watched)
+                unsettled = self.run_calmly(phase)
+            self.sampler.steps += phase.length
+        names = [name for name in (*run.failures, *unsettled) if self.indices(name)]
+        for name in names:
+            lead = self.shrunk(run, name, length, phase if unsettled else None)
+            if lead is not None:
+                self.leads.by_seed.setdefault(seed, []).append(lead)
+        return bool(names)
+
+    def indices(self, name: str) -> set[int]:
+        """Return those of a property that has no trace yet. `no_exception` may have two."""
+        return {index for index in self.sampler.pending if self.sampler.names[index] == name}
+
+    # ---- the calm phase --------------------------------------------------------------------------
+
+    def watched(self) -> list[Property]:
+        properties = self.properties.values()
+        return [prop for prop in properties if prop.kind in CALM_KINDS and self.indices(prop.name)]
+
+    def run_calmly(self, phase: CalmPhase) -> list[str]:
+        """Return the properties that do not settle, however long the phase is made."""
+        sampler = self.sampler
+        phase.extend(min(MIN_STEPS, longest_calm(phase)))
+        # Only a quiescent end can still improve on a suspicion.
+        phase.properties = [p for p in phase.properties if p.name not in sampler.suspicions]
+        # A protocol that is merely slow would otherwise take nearly all steps of the search.
+        if not phase.unsettled() or 2 * self.lengthened > sampler.steps + 4 * MAX_CALM_STEPS:
+            return []
+        unsettled = lengthen(phase)
+        self.lengthened += phase.length - MIN_STEPS
+        return unsettled
+
+    # ---- shrinking -------------------------------------------------------------------------------
+
+    def shrunk(self, run: LiveRun, name: str, length: int, phase: CalmPhase | None) -> Lead | None:
+        """Return the lead for a failure, or else record that it does not happen again."""
+        sampler = self.sampler
+        lead = Lead(
+            name,
+            origin=run.origin,
+            turns=run.turns if phase is None else run.turns[: phase.start],
+            steps=self.executor.model.steps,
+            sampled_length=length,
+            found_length=len(run.turns),
+            counts=(sampler.run_count, sampler.steps, sampler.max_depth),
+            calm=phase and (phase.length, phase.seconds),
+        )
+        if phase is None and self.attempt(run.observer, lead, lead.turns)[1] is None:
+            self.reject(name, run, "the same steps did not fail a second time")
+            return None
+        attempt = partial(self.attempt, run.observer, lead)
+        shrinker = LiveShrinker(lead.turns, attempt, self.nodes_of)
+        try:
+            shrinker.shrink()
+            if phase is not None and shrinker.best is not lead.turns:
+                # The shrinker has tried only short phases.
+                with self.runtime.uncollected():
+                    again = LiveRun.replay(run.observer, run.origin, shrinker.best, name)
+                    longer = CalmPhase(again, [self.properties[name]])
+                    if name not in lengthen(longer):
+                        return lead
+                lead.calm = longer.length, longer.seconds
+        except KeyboardInterrupt:
+            self.leads.is_interrupted = True
+            if phase is not None:
+                return lead
+        return replace(lead, turns=shrinker.best)
+
+    def attempt(
+        self, observer: Observer, lead: Lead, turns: Sequence[Turn]
+    ) -> tuple[int, Sequence[Turn] | None]:
+        """See `LiveShrinker`."""
+        check_interrupt()
+        prop = self.properties.get(lead.name)
+        try:
+            with self.runtime.uncollected():
+                run = LiveRun.replay(observer, lead.origin, turns, lead.name)
+                if lead.calm is not None and prop is not None:
+                    phase = CalmPhase(run, [prop])
+                    phase.extend(MIN_STEPS)
+                    return len(run.turns), run.turns[: phase.start] if phase.unsettled() else None
+                # It may show only once the remaining messages are delivered.
+                if not run.failures and prop is not None and prop.kind not in STATE_KINDS:
+                    CalmPhase(run).extend(len(turns) - len(run.turns) + 1)
+        except (Unrepeatable, HandlerError):
+            return len(turns), None
+        return len(run.turns), run.turns if lead.name in run.failures else None
+
+    def nodes_of(self, step: int) -> set[str]:
+        arguments = self.executor.model.steps[step].arguments
+        return {value for _, value in arguments if value in self.executor.layout.nodes}
+
+    # ---- on the guarded model --------------------------------------------------------------------
+
+    @cached_property
+    def lockstep(self) -> NetworkLockstep:
+        return make_lockstep(self.builder, self.executor, self.sampler.graph)
+
+    def spot_check(self, run: LiveRun, steps: int = SPOT_CHECK_STEPS) -> None:
+        """Let the guards see the beginning of a run. Raises NeedsGraph if they give another."""
+        try:
+            StepFollower(self.lockstep, self.sampler.graph, ()).follow(run, steps)
+        except Diverges:
+            raise NeedsGraph from None
+
+    def confirm_leads(self, seed: int, observer: Observer) -> None:
+        self.examined.add(seed)
+        try:
+            for lead in self.leads.by_seed.get(seed, ()):
+                self.confirm(lead, observer)
+        except RebuildModel:
+            try:
+                check_interrupt()  # the next attempt would not know of it
+            except KeyboardInterrupt:
+                self.leads.is_interrupted = True
+            raise
+
+    def confirm_remaining(self, observer: Observer) -> None:
+        """Confirm the leads of runs that this attempt was stopped before it could repeat."""
+        sampler = self.sampler
+        for seed, leads in self.leads.by_seed.items():
+            if seed not in self.examined:
+                counts = sampler.run_count, sampler.steps, sampler.max_depth
+                sampler.run_count, sampler.steps, sampler.max_depth = max(counts, leads[0].counts)
+                sampler.live_runs += sampler.run_count - counts[0]
+                self.confirm_leads(seed, observer)
+
+    def confirm(self, lead: Lead, observer: Observer) -> None:
+        sampler = self.sampler
+        name = lead.name
+        indices = self.indices(name)
+        if not indices:
+            return
+        live = self.replayed(lead, observer)
+        length = len(live.taken)
+        if lead.calm is not None:
+            with self.runtime.uncollected():
+                CalmPhase(live).extend(CYCLE_STEPS)
+        follower = StepFollower(self.lockstep, sampler.graph, {*indices, EXCEPTION})
+        try:
+            run = follower.follow(live)
+        except Diverges as diverges:
+            self.reject(name, live, str(diverges))
+            return
+        if EXCEPTION not in sampler.pending and run.violations.pop(EXCEPTION, None):
+            # Some other outcome of a step raises, so the guarded model does not go past that step.
+            return
+        if run.violations:
+            sampler.record(run, lead.found_length)
+            if name == NO_EXCEPTION:
+                sampler.pending -= indices
+        elif lead.calm is not None and (end := self.false_at(run, name, length)) is not None:
+            steps, seconds = lead.calm
+            sampler.suspicions[name] = Suspected(
+                f"it has not settled after a calm phase of {steps:,} steps and {seconds:,.1f} s"
+                " without faults; no cycle proves that it never will",
+                initial=run.initial,
+                steps=tuple(run.steps[:end]),
+                calm_start=length,
+                calm_steps=steps,
+                calm_seconds=round(seconds, 6),
+            )
+        elif not sampler.graph.pruned(run.node):  # a step that a bound holds back is enabled
+            self.reject(name, live, "the guarded model takes the same steps without the failure")
+
+    def replayed(self, lead: Lead, observer: Observer) -> LiveRun:
+        indices = {(s.action, s.arguments): n for n, s in enumerate(self.executor.model.steps)}
+        keys = [(step.action, step.arguments) for step in lead.steps]
+        turns = [Turn(indices[keys[n]], script) for n, script in lead.turns if keys[n] in indices]
+        with self.runtime.uncollected():
+            return LiveRun.replay(observer, lead.origin, turns, lead.name)
+
+    def false_at(self, run: Run, name: str, calm_start: int) -> int | None:
+        """Return the length for the trace of a suspicion, which ends where the property fails."""
+        prop = self.properties[name]
+        shown = min(calm_start + SHOWN_CALM_STEPS, len(run.steps))
+        for end in (*range(shown, calm_start - 1, -1), *range(shown + 1, len(run.nodes))):
+            if prop.kind is PropertyKind.LEADS_TO:
+                if has_unmet_premise(run.graph, prop, run.nodes[: end + 1], end):
+                    return end
+            elif prop.kind is PropertyKind.TERMINATION or run.graph.failing(prop, run.nodes[end]):
+                return end
+        return None
+
+    def reject(self, name: str, run: LiveRun, reason: str) -> None:
+        """Record a failure that does not replay. Raises ModelError if the guards see why."""
+        sampler = self.sampler
+        try:
+            StepFollower(self.lockstep, sampler.graph, (), compares_all=True).follow(run)
+            cause = "all nodes have the same states there, so the property reads something else"
+        except Diverges as diverges:
+            cause = str(diverges)
+        self.builder.verify()
+        causes = [*dict.fromkeys([reason, cause])]
+        if harmless := self.builder.system.network.harmless:
+            causes.append(f"all runs share what harmless= names: {', '.join(harmless)}")
+        sampler.disagreements[name] = (
+            f"run {sampler.run_count} fails on live objects, but does not replay:"
+            f" {'; '.join(causes)}"
+        )
+        sampler.pending -= self.indices(name)
+
+
+def longest_calm(phase: CalmPhase) -> int:
+    """Return the length up to which a node can still be built again from its inputs."""
+    return min(MAX_CALM_STEPS, MAX_RECORDED_INPUTS - MIN_STEPS - phase.start)
+
+
+def lengthen(phase: CalmPhase) -> list[str]:
+    """Extend a phase until its properties settle, and return those that never do."""
+    phase.extend(min(MANY_CALM_STEPS, longest_calm(phase)))
+    phase.extend(longest_calm(phase), MANY_CALM_SECONDS)
+    return phase.unsettled(LAST_QUARTER) if phase.length >= MANY_CALM_STEPS else []

@@ -42,6 +42,9 @@ class Stubs:
         self.paths: set[str] = set()
         self.called: set[str] = set()  # the paths whose stub has run
         self.patches: list[Patch] = []
+        self.prepared = 0  # how many of them the next two cover
+        self.make: list[Callable[[], object]] = []
+        self.undo: list[Callable[[], object]] = []
         # By the address of a standard function: itself and its replacement.
         self.standard: dict[int, tuple[Any, Any]] = {}
         self.searched: set[str] = set()  # the modules in which their aliases have patches
@@ -50,12 +53,16 @@ class Stubs:
     def __enter__(self) -> None:
         if self.standard and len(sys.modules) != len(self.searched):
             self.search_new_modules()
-        for patch in self.patches:
-            setattr(patch.owner, patch.name, patch.replacement)
+        if self.prepared != len(self.patches):
+            self.prepared = len(self.patches)
+            self.make = assignments((p.owner, p.name, p.replacement) for p in self.patches)
+            self.undo = assignments((p.owner, p.name, p.original) for p in reversed(self.patches))
+        for assign in self.make:
+            assign()
 
     def __exit__(self, *_: object) -> None:
-        for patch in reversed(self.patches):
-            setattr(patch.owner, patch.name, patch.original)
+        for assign in self.undo:
+            assign()
 
     def add(self, stubs: Mapping[str, Callable[..., Any]]) -> None:
         """Add stubs by dotted name, such as "os.urandom". Raises ModelError for a wrong name.
@@ -125,6 +132,18 @@ class Stubs:
             for alias, value in [*namespace.items()]:
                 if id(value) in functions and f"{module_name}.{alias}" not in self.paths:
                     self.patches.append(Patch(module, alias, *functions[id(value)]))
+
+
+def assignments(changes: Iterable[tuple[Any, str, Any]]) -> list[Callable[[], object]]:
+    """Return calls that set these attributes. A program has dozens, so each module gets one."""
+    calls: list[Callable[[], object]] = []
+    by_module: dict[ModuleType, dict[str, Any]] = {}
+    for owner, name, value in changes:
+        if type(owner) is ModuleType:
+            by_module.setdefault(owner, {})[name] = value
+        else:
+            calls.append(partial(setattr, owner, name, value))
+    return calls + [partial(vars(module).update, new) for module, new in by_module.items()]
 
 
 def dispatcher(

@@ -113,6 +113,7 @@ class PropertyGlobals:
         self.roots = [*functions, *kinds]
         self.reach: Reach | None = None  # of all the properties
         self.known: dict[int, tuple[Any, Reach]] = {}  # by address: a property, and what it names
+        self.readers: set[int] = set()  # the properties of several programs that have read one
         self.given: dict[int, set[str]] = {}  # likewise, the programs that its calls have got
         self.reads: dict[tuple[int, ...], Reads] = {}  # by the number of globals, and the code
 
@@ -167,6 +168,7 @@ class PropertyGlobals:
             else:
                 if (needed := self.candidates(function, executed, programs)).keys() <= {*chosen}:
                     return result
+            self.readers.add(id(function))
             chosen |= needed
 
     def candidates(

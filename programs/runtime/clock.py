@@ -158,15 +158,18 @@ class Clock:
 
     def read(self, unit: int = SECOND, is_wall: bool = False, is_exact: bool = False) -> Any:
         """Return the time in seconds, or with a `unit` of 1 in nanoseconds."""
-        self.calls += 1
-        era = None if is_exact or self.is_on_time else (self.era, self.delays)
-        moment = Moment(self, self.calls, era, is_wall)
+        moment = self.new_moment(is_wall, is_exact)
         if self.level < ABSOLUTE and self.precision.number is None:
             return Instant(self, moment, self.now, unit)
         number = in_unit(self.now + self.drift - EPOCH + moment.origin, unit)
         if self.precision.number is not None:
             return self.precision.number(number, stamp(self, moment, number, unit))
         return stamp(self, moment, number, unit) if self.has_stand_ins else number
+
+    def new_moment(self, is_wall: bool = False, is_exact: bool = False) -> Moment:
+        self.calls += 1
+        era = None if is_exact or self.is_on_time else (self.era, self.delays)
+        return Moment(self, self.calls, era, is_wall)
 
     def read_for(
         self, frame: FrameType, unit: int = SECOND, is_wall: bool = False, as_date: bool = False
@@ -293,10 +296,21 @@ class Clock:
         if when <= now:
             self.due.append(handle)
             self.due.sort(key=TimerHandle.when)  # stable: ties run in order of creation
-            return
+        else:
+            self.add_timer(handle, self.deadline_of(when))
+
+    def reading_after(self, delay: Any) -> tuple[Any, int] | None:
+        """Return `read() + delay` and its deadline, if that is an ordinary time in the future."""
+        is_ordinary = type(delay) in (int, float) and 0.001 <= delay < YEAR / SECOND
+        if not is_ordinary or self.level >= ABSOLUTE or self.precision.number is not None:
+            return None
+        deadline = self.now + nanoseconds(delay)
+        self.latest = max(self.latest, self.now)
+        return Instant(self, self.new_moment(), deadline, SECOND), deadline
+
+    def add_timer(self, handle: TimerHandle, deadline: float) -> None:
         functions = running_functions(sys._getframe(1))
         self.precision.timer_functions.setdefault(self.name, set()).update(functions)
-        deadline = self.deadline_of(when)
         if YEAR < deadline - self.now < math.inf and self.horizon > YEAR:
             self.precision.assume(self.name, "a timer of {} that is over a year away never fires")
         if deadline - self.now > min(self.horizon, YEAR):

@@ -284,8 +284,8 @@ class Instant(ClockReading):
         self.unit = unit
         self.bound = bound
         self.step = clock.step  # until that ends, its distance from now is known
-        self.is_distant = bound is None and value - clock.now > clock.reach
-        if not self.is_distant:
+        self.is_distant = is_distant = bound is None and value - clock.now > clock.reach
+        if not is_distant:
             clock.latest = max(clock.latest, value if bound is None else bound)
 
     def compared(self) -> tuple[object, ...]:

@@ -65,9 +65,9 @@ class Copies:
         self.is_paused = False
 
     def hold(self, program: object) -> Remains:
-        if id(program) not in self.held:
-            self.held[id(program)] = program, Remains()
-        return self.held[id(program)][1]
+        if (entry := self.held.get(id(program))) is None:
+            entry = self.held[id(program)] = program, Remains()
+        return entry[1]
 
     def tasks_of(self, program: object) -> dict[int, asyncio.Task[Any]]:
         return self.held[id(program)][1].tasks if id(program) in self.held else {}

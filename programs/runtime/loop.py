@@ -149,6 +149,21 @@ class Loop(RefusingLoop, SelectorLoop):  # type: ignore[misc]
         note_timer(handle)
         return handle
 
+    def call_later(
+        self,
+        delay: float,
+        callback: Callable[..., object],
+        *args: Any,
+        context: Context | None = None,
+    ) -> Any:
+        """Skip the arithmetic of readings, which would take longer than the rest of a step."""
+        if (later := self.clock.reading_after(delay)) is None:
+            return super().call_later(delay, callback, *args, context=context)
+        handle = asyncio.TimerHandle(later[0], callback, args, self, context)
+        self.clock.add_timer(handle, later[1])
+        note_timer(handle)
+        return handle
+
     # ---- iterations ------------------------------------------------------------------------------
 
     def is_busy(self) -> bool:

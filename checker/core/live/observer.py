@@ -17,6 +17,7 @@ from .direct import DirectExecutor
 STATE_KINDS = (PropertyKind.EVERY_STATE, PropertyKind.REACHABILITY)
 FINAL_KINDS = (PropertyKind.EVENTUALLY_ALWAYS, PropertyKind.LEADS_TO)
 CYCLE_KINDS = (*FINAL_KINDS, PropertyKind.TERMINATION)
+STATES_PER_FULL_EVALUATION = 32  # of a run of programs; see `ProgramObserver.screen`
 MAX_PASSED = 100_000  # per group; bounds the memory
 
 
@@ -146,7 +147,9 @@ class Observer:
         by_node = [[each for each in groups.values() if slot in each.slots] for slot in self.slots]
         return by_node, general
 
-    def suspects(self, state: Any, group: Group) -> list[str]:
+    def suspects(
+        self, state: Any, group: Group, only: Sequence[Instance] | None = None
+    ) -> list[str]:
         """Return the properties of a group that need a proper evaluation."""
         suspects = []
         nodes = []
@@ -154,7 +157,7 @@ class Observer:
         for slot in group.slots:
             nodes.append(state[slot].node.restore())
             are_known &= self.numbers[slot] is not None
-        for name, function, arguments, usual in group.instances:
+        for name, function, arguments, usual in group.instances if only is None else only:
             try:
                 result = function(*arguments(nodes))
             except Exception:
@@ -248,6 +251,13 @@ class ProgramObserver(Observer):
     def __init__(self, executor: DirectExecutor, properties: Sequence[Property]) -> None:
         super().__init__(executor, properties)
         self.awaits_rest = True  # a task's exception that nobody has retrieved counts only then
+        nodes = [node for nodes in executor.layout.initial_nodes for node in nodes.values()]
+        self.has_groups = all(map(is_snapshot, nodes))
+        self.readers = executor.objects.classes.references.property_globals.readers
+
+    def reset(self) -> None:
+        super().reset()
+        self.visits = 0
 
     def visit(self, state: Any, is_node_step: bool = False) -> list[str]:
         executor = self.executor
@@ -255,9 +265,34 @@ class ProgramObserver(Observer):
         self.state = state
         for name in self.leads_to:
             self.update_awaiting(name, state)
-        failures = [name for name in self.of_states if executor.is_flagged(name, state)]
+        is_full = not self.has_groups or not self.visits % STATES_PER_FULL_EVALUATION
+        self.visits += 1
+        suspects = self.of_states if is_full else self.screen(before, state)
+        failures = [name for name in suspects if executor.is_flagged(name, state)]
+        if not is_full:
+            self.asserting.update(name for name in suspects if name not in failures)
         of_steps = () if before is None else self.by_kind[PropertyKind.EVERY_STEP]
         return failures + [n for n in of_steps if executor.step_violates(n, before, state)]
+
+    def screen(self, before: Any, state: Any) -> list[str]:
+        """Return the properties that need a proper evaluation, with the programs' own globals.
+
+        To find out whose globals a property of several programs reads takes many times its call.
+        So one that has never been seen to read any is first called as it is.
+        """
+        if self.kinds != tuple([state[slot].node.kind for slot in self.slots]):
+            self.begin(state)
+        suspects = {*self.general}
+        for slot in self.slots:
+            for group in self.groups[slot] if state[slot] is not before[slot] else ():
+                plain = []
+                for each in group.instances:
+                    if len(group.slots) == 1 or id(each.function) in self.readers:
+                        suspects.add(each.name)
+                    else:
+                        plain.append(each)
+                suspects.update(self.suspects(state, group, plain))
+        return [name for name in self.of_states if name in suspects]
 
     def suspects_at_rest(self, state: Any) -> list[str]:
         nodes = (state[slot].node for slot in self.slots if state[slot].up)

@@ -14,6 +14,7 @@ from roamcheck.nodes.class_node import reachable
 from roamcheck.nodes.segments import Segment
 
 from .runtime.discarded import COPIES
+from .runtime.hashes import ONE_ORDER
 
 
 class FirstAnswer(NamedTuple):
@@ -23,6 +24,13 @@ class FirstAnswer(NamedTuple):
     peer: str
     port: int  # 0 if the whole peer is down
     is_refusal: bool
+
+
+def note_state(definition: Any, program: Any) -> None:
+    """Record the gaps that show in the state of a program, which has just been frozen."""
+    note_unreferenced_tasks(program)
+    if definition.references.hashes.has_met_order:
+        definition.precision.assume(definition.name, ONE_ORDER)
 
 
 def note_unreferenced_tasks(program: Any) -> None:

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager, nullcontext, suppress
+from functools import partial
 from typing import Any, NamedTuple, TypeVar
 
 from roamcheck.nodes.class_node import (
@@ -83,6 +84,9 @@ class LiveCall(Effects):
         except ModelError as error:
             self.refuse(str(error))
 
+    def unguarded(self, function: Callable[..., T], *arguments: Any) -> T:
+        return self.definition.guards.paused(function, *arguments)
+
     def pick(self, count: int) -> int:
         return self.select(range(count))
 
@@ -144,23 +148,29 @@ class LiveNode:
         if len(packer.by_form) > MAX_CACHED_MESSAGES:
             packer.by_form.clear()
         try:
+            if (watched := self.definition.guards.live_call) is not None:
+                return watched(effects, partial(self.dispatch, effects, call), call)
             with self.stubs:
-                if call.event in QUERIES:
-                    return run_query(effects, self.node, call.event)
-                if call.event in CONSTRUCTION:
-                    # `sets={}` gives ordinary sets: only the checker explores iteration orders.
-                    args, keywords = packer.for_handler(self.definition.arguments, sets={})
-                    if type(self.node) is not self.definition.kind:  # undo a change of class
-                        self.node.__class__ = self.definition.kind
-                    initialize(effects, self.node, args, dict(keywords))
-                    return True
-                arguments = [packer.for_handler(value, sets={}) for value in call.arguments]
-                return run_handler(effects, self.node, call.event, arguments, call.connection)
+                return self.dispatch(effects, call)
         except ModelError as error:
             raise ModelError(f"{call}: {error}") from None
         finally:
             if effects.precision.needed:  # which also voids an exception
                 effects.precision.verify()
+
+    def dispatch(self, effects: LiveCall, call: HandlerCall) -> Any:
+        packer = self.definition.packer
+        if call.event in QUERIES:
+            return run_query(effects, self.node, call.event)
+        if call.event in CONSTRUCTION:
+            # `sets={}` gives ordinary sets: only the checker explores iteration orders.
+            args, keywords = packer.for_handler(self.definition.arguments, sets={})
+            if type(self.node) is not self.definition.kind:  # undo a change of class
+                self.node.__class__ = self.definition.kind
+            initialize(effects, self.node, args, dict(keywords))
+            return True
+        arguments = [packer.for_handler(value, sets={}) for value in call.arguments]
+        return run_handler(effects, self.node, call.event, arguments, call.connection)
 
     def form(self) -> Form:
         """Return the frozen form of as much of the state as can be read."""

@@ -63,6 +63,7 @@ class Guards:
     file_advice = "keep the data in the node, or add {}"
     history_advice = "keep it in self"
     all_run_libraries = False
+    live_call: Callable[..., Any] | None = None  # runs each call during a `live_run`, if set
     shared_class: type[SharedState] = SharedState
 
     def __init__(
@@ -115,6 +116,10 @@ class Guards:
                 previous.enable()  # cProfile installs a C function, which setprofile cannot restore
             elif callable(previous):
                 sys.setprofile(previous)
+
+    def live_run(self, execute: Callable[[], T]) -> T:
+        """Return `execute()`, which builds live nodes and runs them. It may be called again."""
+        return execute()
 
     def paused(self, function: Callable[..., T], *args: object) -> T:
         """Return `function(*args)`, evaluated without the hook."""

@@ -162,8 +162,7 @@ class SharedState:
         self.schedule()
         self.find_caches()
 
-    def schedule(self) -> None:
-        """Choose the watches to compare after every call, and the interval for all the others."""
+    def by_priority(self) -> list[Watch]:
         spaces = self.scan.namespaces.values()
         own = tuple(f"{s.path}." for s in spaces if origin_of(s.target) is Origin.USER)
 
@@ -172,12 +171,16 @@ class SharedState:
             is_foreign = not f"{watch.path}.".startswith(own)
             return is_foreign, callable(watch.target), watch.cost()
 
+        return sorted(self.scan.watches, key=priority)
+
+    def schedule(self) -> None:
+        """Choose the watches to compare after every call, and the interval for all the others."""
         self.frequent: list[Watch] = []  # compared after every call
         self.deferred: list[Watch] = []  # at intervals
         self.inert: list[Watch] = []  # only before a verdict
         self.budget = COST_PER_CALL
         self.deferred_cost = 0
-        for watch in sorted(self.scan.watches, key=priority):
+        for watch in self.by_priority():
             self.assign_turn(watch)
 
     def assign_turn(self, watch: Watch) -> None:

@@ -23,10 +23,9 @@ from roamcheck.nodes.handlers import QUERIES
 from roamcheck.nodes.learned import Learned
 from roamcheck.nodes.outcomes import HandlerCall
 from roamcheck.nodes.timing import Precision
-from roamcheck.programs.gaps import note_unreferenced_tasks
+from roamcheck.programs.gaps import note_state
 from roamcheck.programs.globals.guards import OwningGuards
 from roamcheck.programs.runtime.frames import is_any_named
-from roamcheck.programs.runtime.hashes import ONE_ORDER
 from roamcheck.programs.runtime.object_ids import recording_addresses
 from roamcheck.programs.runtime.settings import Bounds, Settings
 from roamcheck.programs.runtime.sockets.sizes import Sizes
@@ -70,9 +69,7 @@ class ProgramTable(LocalStateTable):
         known = len(self.states)
         state = super().intern(definition, node, *rest, **options)
         if len(self.states) > known and node.__runtime__.has_event_loop:
-            note_unreferenced_tasks(node)
-            if (hashes := definition.references.hashes) and hashes.has_met_order:
-                definition.precision.assume(definition.name, ONE_ORDER)
+            note_state(definition, node)
         return state
 
     def refuse_known_cause(self, definition: NodeDefinition, derivation: Derivation) -> None:

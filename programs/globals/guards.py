@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from types import FrameType
-from typing import Any
+from typing import Any, TypeVar
 
 from roamcheck.nodes.guards.watches import Watch
 from roamcheck.nodes.learned import NOTHING_LEARNED, RebuildWith
@@ -12,9 +12,11 @@ from roamcheck.programs.runtime.guards import ProgramGuards
 from roamcheck.programs.runtime.refusals import RUNNING
 
 from .classes import StepClasses
+from .live_watch import LiveWatch
 from .ownership import OwnGlobals
 from .properties import PropertyGlobals
 
+T = TypeVar("T")
 NOT_VARIABLES = ("id", "open")  # among the names that `harmless` takes
 
 
@@ -29,14 +31,19 @@ class OwningGuards(ProgramGuards):
         super().__init__(kinds, harmless, references, roots)
         self.properties = PropertyGlobals(self.shared, self.kinds, [*filter(callable, roots)])
         self.suspects: list[Watch] | None = None  # all that may still differ after the last call
+        self.live_watch = LiveWatch(self, self.shared)
         references.globals = self.shared
         references.property_globals = self.properties
         references.step_classes = StepClasses(references)
+
+    def live_run(self, execute: Callable[[], T]) -> T:
+        return self.live_watch.run(execute)
 
     def finish_call(self, node: Any) -> bool:
         if not node.__runtime__.has_event_loop:
             return False
         shared = self.shared
+        shared.recover()
         shared.own_changes(node)
         self.suspects = shared.unswappable
         must_repeat, shared.is_undiscovered = shared.is_undiscovered, False

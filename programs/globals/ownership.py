@@ -95,10 +95,25 @@ class OwnGlobals(SharedState):
             unguarded(self.switch_to, outer)
 
     def switch_to(self, program: Any) -> None:
+        try:
+            if self.running is not None:
+                self.swap_out()
+            if program is not None:
+                self.swap_in(program)
+        except BaseException:  # Ctrl-C
+            self.reset()
+            raise
+
+    def reset(self) -> None:
+        """Give all globals the import's values, wherever a swap has stopped."""
+        self.running = None
+        for each in self.owned.values():
+            each.reset()
+
+    def recover(self) -> None:
+        """Clean up after a step that was interrupted just as it began or ended."""
         if self.running is not None:
-            self.swap_out()
-        if program is not None:
-            self.swap_in(program)
+            self.reset()
 
     def swap_in(self, program: Any) -> None:
         remains = COPIES.hold(program)
@@ -112,11 +127,11 @@ class OwnGlobals(SharedState):
     def swap_out(self) -> None:
         program, self.running = self.running, None
         changed: Store = {}
-        kept = COPIES.hold(program).globals
+        remains = COPIES.hold(program)
         for each in self.owned.values():
-            each.swap_out(changed, kept)
+            each.swap_out(changed, remains.globals)
         self.store(program, changed)
-        self.is_clock_read |= COPIES.hold(program).loop.clock.may_be_read()
+        self.is_clock_read = self.is_clock_read or remains.loop.clock.may_be_read()
 
     def store(self, program: Any, changed: Store) -> None:
         if changed:
@@ -156,9 +171,9 @@ class OwnGlobals(SharedState):
         return label
 
     def own_changes(self, program: Any) -> None:
-        """Move what a program's step has changed in shared globals into that program."""
+        """Move what a program's step has changed in shared globals into that program, if any."""
         changed: Store = {}
-        kept = COPIES.hold(program).globals
+        kept = {} if program is None else COPIES.hold(program).globals
         self.unswappable = []
         for watch in touched(self.scan.watches):
             is_settled = True
@@ -186,7 +201,8 @@ class OwnGlobals(SharedState):
                 watch.record()
             else:
                 self.unswappable.append(watch)
-        self.store(program, changed)
+        if program is not None:
+            self.store(program, changed)
 
     def is_declared(self, path: str, watch: Watch) -> bool:
         if not self.harmless:

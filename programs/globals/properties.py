@@ -216,13 +216,17 @@ class PropertyGlobals:
             owned: (dict(program._loop.globals), COPIES.hold(program).globals)
             for owned, program in chosen.items()
         }
-        for owned, (changed, kept) in stores.items():
-            owned.swap_in(changed, kept)
         try:
-            yield
-        finally:
             for owned, (changed, kept) in stores.items():
-                owned.swap_out(changed, kept)
+                owned.swap_in(changed, kept)
+            try:
+                yield
+            finally:
+                for owned, (changed, kept) in stores.items():
+                    owned.swap_out(changed, kept)
+        except KeyboardInterrupt:
+            self.shared.reset()
+            raise
 
     def unseen(self) -> Iterator[tuple[Any, Global, set[str]]]:
         """Yield each property that names a global which only other programs than its own change."""

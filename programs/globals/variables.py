@@ -37,7 +37,7 @@ from .caches import is_pure, object_at, read_entries, write_entries
 from .containers import EXCHANGES, exchange_fields, words
 
 DELETED = ("<deleted>",)  # stands for UNSET in a state
-COUNT_FIELDS = range(3)  # cnt, long_cnt, long_step
+COUNT_FIELDS = slice(3)  # cnt, long_cnt, long_step
 CYCLE_SOURCE, CYCLE_SAVED, CYCLE_INDEX = range(3)
 Store = dict[str, Any]  # by label
 
@@ -56,6 +56,10 @@ class Global:
         raise NotImplementedError
 
     def swap_out(self, changed: Store, kept: Store) -> None:
+        raise NotImplementedError
+
+    def reset(self) -> None:
+        """Restore the value after the import, whether or not a program's version is in."""
         raise NotImplementedError
 
     def rebase(self) -> None:
@@ -84,6 +88,10 @@ class Variable(Global):
         if not is_same(value, self.initial):
             changed[self.label] = DELETED if value is UNSET else value
         self.write(self.initial)
+
+    def reset(self) -> None:
+        if not is_same(self.read(), self.initial):
+            self.write(self.initial)
 
     def rebase(self) -> None:
         self.initial = self.read()
@@ -118,8 +126,9 @@ class Container(Global):
     import's is kept too, since an iterator may point into its memory.
     """
 
-    def __init__(self, target: Any, kind: Any) -> None:
+    def __init__(self, target: Any, kind: Any, initial: tuple[Any, ...]) -> None:
         self.target = target
+        self.initial = initial  # its members
         self.kind = kind
         self.exchange = partial(EXCHANGES[kind], target)
 
@@ -141,12 +150,21 @@ class Container(Global):
 
     def swap_out(self, changed: Store, kept: Store) -> None:
         self.exchange(body := kept[self.label])
+        if len(body) != self.kind.__len__(self.target):
+            changed[self.label] = body
+            return
         own, initial = self.members(body), self.members(self.target)
-        is_untouched = len(own) == len(initial) and all(map(is_, own, initial))
-        if self.kind is set and len(own) == len(initial):  # a copy may have another order
+        is_untouched = all(map(is_, own, initial))
+        if self.kind is set:  # a copy may have another order
             is_untouched = {*map(id, own)} == {*map(id, initial)}
         if not (is_untouched or is_same(own, initial)):
             changed[self.label] = body
+
+    def reset(self) -> None:
+        self.exchange(self.body(self.initial))
+
+    def rebase(self) -> None:
+        self.initial = self.members(self.target)
 
 
 class Environment(Global):
@@ -157,6 +175,7 @@ class Environment(Global):
 
     def __init__(self) -> None:
         self.data = vars(os.environ)["_data"]
+        self.initial: dict[Any, Any] | None = None  # during a step
 
     def swap_in(self, changed: Store, kept: Store) -> None:
         self.initial = self.data.copy()
@@ -167,11 +186,17 @@ class Environment(Global):
                 self.data[key] = value
 
     def swap_out(self, changed: Store, kept: Store) -> None:
-        if self.data != self.initial:
+        if self.initial is not None and self.data != self.initial:
             keys = {key for key, _ in self.data.items() ^ self.initial.items()}
             changed[self.label] = tuple((key, self.data.get(key)) for key in sorted(keys))
+            self.reset()
+        self.initial = None
+
+    def reset(self) -> None:
+        if self.initial is not None:
             self.data.clear()
             self.data.update(self.initial)
+            self.initial = None
 
 
 def changed_global(watch: Watch, name: str | None, label: str, kept: Store) -> Global | None:
@@ -189,7 +214,7 @@ def changed_global(watch: Watch, name: str | None, label: str, kept: Store) -> G
         found.initial = watch.recorded[0]
         return found
     if kind := next((kind for kind in EXCHANGES if issubclass(type(target), kind)), None):
-        container = Container(target, kind)
+        container = Container(target, kind, watch.recorded)
         kept[label] = container.body(watch.recorded)
         return container
     return None
@@ -224,7 +249,7 @@ def write_cycle(cycle: Any, state: tuple[Any, ...]) -> None:
     new = itertools.cycle(remaining)
     object_at(words(new)[CYCLE_SAVED]).extend(saved)
     words(new)[CYCLE_INDEX] = index
-    exchange_fields((CYCLE_SOURCE, CYCLE_SAVED, CYCLE_INDEX), cycle, new)
+    exchange_fields(slice(CYCLE_INDEX + 1), cycle, new)
 
 
 def read_stream(kind: Any, stream: Any) -> tuple[object, ...] | None:

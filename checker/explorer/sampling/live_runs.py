@@ -12,7 +12,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from dataclasses import dataclass, field
-from functools import cached_property
+from functools import cached_property, partial
 from random import Random
 from typing import TYPE_CHECKING, Any
 
@@ -241,6 +241,10 @@ class LiveRuns:
 
     def walk(self, seed: int, weigh: Weigh) -> Walk:
         """Execute a run until it fails, ends or reaches the step limit."""
+        guards = self.executor.objects.classes.guards
+        return guards.live_run(partial(self.attempt, seed, weigh))
+
+    def attempt(self, seed: int, weigh: Weigh) -> Walk:
         self.rng.seed(seed)
         periods = weigh(self.rng)
         walk = Walk()

@@ -1,0 +1,192 @@
+"""The guards would make a run on live objects several times slower, yet it must be as isolated.
+
+So only some runs are *watched*, with the profile hook and a full comparison after each step: the
+first, each that follows one with new code, and a small share of the rest. All are if the code names
+something that only the hook would refuse. The barrier and the stubs stand in every run.
+
+The other runs compare the likeliest globals after each step, and all at their end. A run that has
+changed a shared global, or needs an import, is void. It is repeated, watched, once that global is
+owned. So a run does not depend on what earlier runs have found.
+"""
+
+from __future__ import annotations
+
+import io
+import socket
+import sys
+from collections.abc import Callable
+from itertools import islice
+from types import BuiltinFunctionType
+from typing import TYPE_CHECKING, Any, TypeVar
+
+from roamcheck.nodes.errors import RebuildModel
+from roamcheck.nodes.guards.external import is_file
+from roamcheck.nodes.guards.purity import Guards
+from roamcheck.nodes.guards.shared_state import COST_PER_CALL, is_boilerplate
+from roamcheck.nodes.guards.watches import Watch, touched
+from roamcheck.nodes.learned import NOTHING_LEARNED, RebuildWith
+from roamcheck.nodes.objects.freezing import freeze
+from roamcheck.programs.gaps import note_state
+from roamcheck.programs.runtime.discarded import COPIES
+from roamcheck.programs.runtime.refusals import RUNNING, Refused
+
+from .ownership import OwnGlobals
+
+if TYPE_CHECKING:
+    from roamcheck.model.classes.live import LiveCall
+
+T = TypeVar("T")
+STEPS_PER_WATCHED_STEP = 32
+WATCHED_STEPS_PER_INSPECTION = 32
+# The functions of `external.py` that no stub replaces, and that raise no audit event.
+UNSERVED = frozenset(
+    {"times", "generate_time_safe"}
+    | {
+        f"{c}{unit}"
+        for c in ("clock_gettime", "process_time", "thread_time")
+        for unit in ("", "_ns")
+    }
+)
+
+
+class VoidRun(RebuildModel):
+    """Ends a run that must be repeated. As its base class, it passes the handlers of failures."""
+
+
+class LiveWatch:
+    """Guards the live runs of one network."""
+
+    def __init__(self, guards: Guards, shared: OwnGlobals) -> None:
+        self.guards = guards
+        self.shared = shared
+        self.is_watching = False  # the present run
+        self.is_void = False  # likewise
+        self.has_news = True  # whether the last watched run has met new code
+        self.needs_hook = False
+        self.steps = self.watched_steps = 0
+        self.reviewed = 0, 0  # how many of the scan's values and watches `review_scan` has seen
+        self.likeliest: list[Watch] = []
+        self.positions: set[object] = set()  # of the tasks of the programs that were inspected
+
+    # ---- runs ------------------------------------------------------------------------------------
+
+    def run(self, execute: Callable[[], T]) -> T:
+        """Return the result of the first call of `execute` that is not void."""
+        guards, shared = self.guards, self.shared
+        shared.accept_imports()
+        self.review_scan()
+        is_due = self.watched_steps * STEPS_PER_WATCHED_STEP <= self.steps
+        self.is_watching = self.has_news or self.needs_hook or is_due
+        executed = len(guards.executed)
+        while True:
+            result = self.attempt(execute)
+            if shared.is_outdated:
+                raise RebuildWith(NOTHING_LEARNED)
+            guards.require_unchanged(shared.unswappable, "a program")
+            if not self.is_void:
+                self.has_news = len(guards.executed) > executed
+                return result  # type: ignore[return-value]
+            self.is_watching = True
+
+    def attempt(self, execute: Callable[[], T]) -> T | None:
+        shared = self.shared
+        known = self.knowledge()
+        self.is_void = False
+        alarm: Any = self
+        sys.meta_path.insert(0, alarm)
+        self.guards.live_call = self.call
+        try:
+            return execute()
+        except (Exception, Refused):
+            if not self.is_void:
+                raise
+            return None
+        finally:
+            self.guards.live_call = None
+            sys.meta_path.remove(alarm)
+            shared.recover()
+            shared.own_changes(None)
+            shared.is_undiscovered = False
+            self.is_void |= self.knowledge() != known
+
+    def knowledge(self) -> tuple[int, int]:
+        """Count what changes how steps run: the owned globals, and classes with a constant hash."""
+        references: Any = self.shared.references
+        return len(self.shared.owned), len(references.hashes.twins)
+
+    def find_spec(self, *_: object, **__: object) -> None:
+        """Stop an import in an unwatched step. The module would keep the stubs that it saw."""
+        if RUNNING.effects is not None and self.shared.running and not self.is_watching:
+            self.is_void = True
+            raise Refused
+
+    def review_scan(self) -> None:
+        scan = self.shared.scan
+        if self.reviewed == (len(scan.visited), len(scan.watches)):
+            return
+        values = islice(scan.visited.values(), self.reviewed[0], None)
+        self.needs_hook |= any(map(is_unserved, values)) or not UNSERVED.isdisjoint(scan.attributes)
+        self.reviewed = len(scan.visited), len(scan.watches)
+        self.likeliest = []
+        budget = 2 * COST_PER_CALL
+        for watch in self.shared.by_priority():
+            if watch.cost() <= budget and not is_boilerplate(watch):
+                budget -= watch.cost()
+                self.likeliest.append(watch)
+
+    # ---- steps -----------------------------------------------------------------------------------
+
+    def call(self, effects: LiveCall, handle: Callable[[], T], where: object) -> T:
+        """Return `handle()`, which is one call of a node, with its stubs."""
+        self.steps += 1
+        try:
+            with effects.definition.stubs:
+                result = self.guards.run(handle, effects.refuse) if self.is_watching else handle()
+        except Exception:
+            self.compare(effects.node, where)
+            raise
+        self.compare(effects.node, where)
+        if self.is_watching and effects.node.__runtime__.has_event_loop:
+            self.inspect(effects)
+        return result
+
+    def compare(self, node: Any, where: object) -> None:
+        """Raise VoidRun if a step has changed a shared global, or ModelError if it may not."""
+        shared = self.shared
+        if self.is_watching:
+            self.watched_steps += 1
+            owned = len(shared.owned)
+            self.guards.finish_call(node)
+            self.guards.after_call(where)
+            self.is_void |= len(shared.owned) > owned
+        elif touched(self.likeliest):
+            shared.own_changes(None)
+            self.guards.require_unchanged(shared.unswappable, where)
+            self.is_void |= shared.is_undiscovered
+        if self.is_void:
+            raise VoidRun
+
+    def inspect(self, effects: LiveCall) -> None:
+        """Look at a program's state as `check` does at each, if its tasks wait in new places."""
+        node = effects.node
+        position = effects.name, frozenset(map(task_position, COPIES.tasks_of(node).values()))
+        if position not in self.positions or not self.watched_steps % WATCHED_STEPS_PER_INSPECTION:
+            self.positions.add(position)
+            # This finds the sets, whose members then get a constant hash.
+            freeze(node, effects.references, ignore=type(node).ignore, lenient=True)
+            note_state(effects.definition, node)
+
+
+def task_position(task: Any) -> object:
+    frame = getattr(task.get_coro(), "cr_frame", None)
+    return frame and (frame.f_code, frame.f_lasti)
+
+
+def is_unserved(value: Any) -> bool:
+    """Return whether a value is a real clock, socket or input file that an import has stored."""
+    kind = type(value)
+    if kind is BuiltinFunctionType:
+        return value.__name__ in UNSERVED
+    if issubclass(kind, io.IOBase):
+        return is_file(value)
+    return issubclass(kind, socket.SocketType)

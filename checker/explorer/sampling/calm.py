@@ -41,7 +41,7 @@ class CalmPhase:
         self.properties = properties
         self.start = len(run.taken)
         self.seconds = 0.0
-        self.busy_steps = 0  # since time has passed for a timer
+        self.busy_steps = 0  # since the network was last idle
         self.is_over = False
         self.last_taken: dict[int, int] = {}  # by step, the length of the phase then
         # By node: its state when its timers were last read, and when each of them is due.
@@ -103,7 +103,7 @@ class CalmPhase:
         return False
 
     def options(self) -> Iterator[tuple[int, tuple[int, ...], float | None]]:
-        """Yield the fair steps in order, each with its script and the time to which it leads."""
+        """Yield the fair steps in order, with their scripts, and the new time if they wait."""
         steps = self.executor.model.steps
         immediate: list[tuple[int, tuple[int, ...]]] = []
         timers: list[tuple[float, int, tuple[int, ...]]] = []
@@ -125,7 +125,7 @@ class CalmPhase:
         immediate.sort(key=lambda option: self.last_taken.get(option[0], 0))
         timers.sort(key=lambda timer: (timer[0], self.last_taken.get(timer[1], 0)))
         if self.busy_steps > INSTANT_STEPS:
-            yield from ((i, script, due) for due, i, script in timers if due <= self.seconds)
+            yield from ((i, script, None) for due, i, script in timers if due <= self.seconds)
         yield from ((index, script, None) for index, script in immediate)
         # With ticks, the model lets a timer fire only when it is due.
         yield from ((i, script, self.seconds if ticks else due) for due, i, script in timers)

@@ -1,0 +1,281 @@
+"""What `search` makes of a run of programs: shrinking, confirmation and the calm phase."""
+
+import asyncio
+import signal
+
+import pytest
+
+from roamcheck import Network, Program, replay, search
+from roamcheck.checker.explorer.sampling import live_replays, program_findings
+from roamcheck.nodes.errors import ModelError
+
+pytestmark = pytest.mark.integration
+STARTS = []
+
+
+@pytest.fixture(autouse=True)
+def short_phases(monkeypatch):
+    monkeypatch.setattr(program_findings, "MAX_CALM_STEPS", 400)
+    monkeypatch.setattr(program_findings, "MANY_CALM_STEPS", 400)
+    monkeypatch.setattr(program_findings, "CYCLE_STEPS", 25)
+
+
+def sampled(network, **options):
+    return search(network, **{"strategy": "random", "examples": 3, "steps": 12, **options})
+
+
+class Peer(Program, asyncio.DatagramProtocol):
+    overlaps = 0
+    heard = 0
+
+    async def main(self):
+        loop = asyncio.get_running_loop()
+        self.udp, _ = await loop.create_datagram_endpoint(lambda: self, local_addr=("0.0.0.0", 9))
+        await self.work()
+
+    async def work(self):
+        pass
+
+    def datagram_received(self, data, address):
+        self.heard += 1
+
+
+class Beating(Peer):
+    async def work(self):
+        while True:
+            await asyncio.sleep(1)
+            self.udp.sendto(b"beat", ("b", 9))
+
+
+class Counting(Program):
+    rounds = 0
+
+    async def main(self):
+        while True:
+            await asyncio.sleep(0.1)
+            self.rounds += 1
+
+
+def few(b):
+    return b.heard < 3
+
+
+def beats(**options):
+    return Network({"a": Beating(), "b": Peer(), "c": Counting()}, **options)
+
+
+# ---- shrinking and confirming --------------------------------------------------------------------
+
+
+def test_a_finding_is_shrunk_and_replays(tmp_path):
+    network = beats(always=[few], crashes=1, losses=1)
+    found = sampled(network, steps=200)["few"]
+    assert found.discovery.length > found.trace.length == 6
+    found.trace.save(tmp_path / "few.jsonl")
+    assert replay(tmp_path / "few.jsonl", network).property == "few"
+
+
+def test_the_guarded_model_takes_only_the_steps_of_the_finding():
+    assert sampled(beats(always=[few]), steps=200).stats.states == 7
+
+
+class Racy(Program):
+    inside = most = 0
+
+    async def main(self):
+        await asyncio.start_server(self.serve, port=80)
+
+    async def serve(self, reader, writer):
+        await reader.readline()
+        self.inside += 1
+        self.most = max(self.most, self.inside)
+        await asyncio.sleep(0)
+        self.inside -= 1
+        writer.close()
+
+
+class Client(Program):
+    overlaps = 0
+
+    async def main(self):
+        _, self.writer = await asyncio.open_connection("server", 80)
+        self.writer.write(b"go\n")
+
+
+@pytest.mark.slow
+def test_a_finding_keeps_the_overlap_that_it_needs():
+    def alone(server):
+        return server.most < 2
+
+    nodes = {"server": Racy(), "a": Client(), "b": Client()}
+    result = sampled(Network(nodes, transport="tcp", always=[alone]), examples=2_000, steps=40)
+    assert result["alone"].failed
+
+
+def test_an_exception_is_shrunk():
+    class Fragile(Peer):
+        def datagram_received(self, data, address):
+            self.heard += 1
+            assert self.heard < 2
+
+    result = sampled(Network({"a": Beating(), "b": Fragile(), "c": Counting()}), steps=60)
+    assert result.failure.trace.length == 4
+
+
+def test_a_finding_that_does_not_replay_names_its_cause():
+    class Remembering(Counting):
+        def __init__(self):
+            STARTS.append(0)
+
+        async def main(self):
+            await asyncio.sleep(1)
+            STARTS.append(1)
+            self.rounds = STARTS.count(1)
+
+    def later(a):
+        return a.rounds != 1
+
+    STARTS.clear()
+    network = Network({"a": Remembering()}, always=[later], harmless=[f"{__name__}.STARTS"])
+    try:
+        result = sampled(network)
+    except ModelError as error:
+        assert "does something else when it runs again" in str(error)
+    else:
+        assert result.exit_code == 4
+        assert "STARTS" in result.disagreements[0]
+
+
+def test_ctrl_c_while_shrinking_keeps_the_finding(monkeypatch):
+    monkeypatch.setattr(
+        live_replays.LiveShrinker,
+        "shrink",
+        lambda self: (signal.raise_signal(signal.SIGINT), self.adopts([])),
+    )
+    result = sampled(beats(always=[few], crashes=1), steps=200)
+    assert result.stats.interrupted
+    assert result["few"].failed
+
+
+def test_a_stored_finding_is_tried_first(tmp_path):
+    options = {"strategy": "hypothesis", "examples": 50, "steps": 60, "database": tmp_path}
+    first = sampled(beats(always=[few]), **options)
+    again = sampled(beats(always=[few]), **options)
+    assert again.stats.live_examples == 0
+    assert again["few"].trace.length == first["few"].trace.length == 6
+
+
+# ---- the calm phase ------------------------------------------------------------------------------
+
+
+def has_heard(b):
+    return b.heard > 0
+
+
+def test_a_quiescent_end_is_a_violation():
+    class Once(Peer):
+        async def work(self):
+            for _ in range(15):
+                await asyncio.sleep(1)
+
+    network = Network({"a": Once(), "b": Peer()}, eventually_always=[has_heard])
+    found = sampled(network, steps=2)["has_heard"]
+    assert found.failed
+    assert found.trace.loop_start is None
+
+
+def test_a_fair_cycle_is_a_violation():
+    class Deaf(Peer):
+        def datagram_received(self, data, address):
+            pass
+
+    network = Network({"a": Beating(), "b": Deaf()}, eventually_always=[has_heard], crashes=1)
+    found = sampled(network)["has_heard"]
+    assert found.failed
+    assert found.trace.loop_start is not None
+
+
+def never(c):
+    return c.rounds < 0
+
+
+def has_begun(c):
+    return c.rounds > 0
+
+
+@pytest.mark.parametrize(
+    "options", [{"eventually_always": [never]}, {"leads_to": [(has_begun, never)]}]
+)
+def test_a_run_that_never_settles_is_a_suspicion(options, tmp_path):
+    network = Network({"c": Counting()}, **options)
+    result = sampled(network, examples=1)
+    (found,) = result.properties.values()
+    assert (result.exit_code, found.cells()[0]) == (3, "suspected")
+    assert found.to_json()["suspicion"]["calm_steps"] == 400
+    assert "a calm phase of 400 steps" in found.reason
+    found.trace.save(tmp_path / "run.jsonl")
+    assert replay(tmp_path / "run.jsonl", network).length == found.trace.length
+
+
+def test_a_suspicion_fails_a_test(roamcheck):
+    network = Network({"c": Counting()}, eventually_always=[never])
+    with pytest.raises(pytest.fail.Exception, match="never is suspected"):
+        roamcheck(network, engine="random", examples=1, steps=5).holds()
+
+
+def test_a_slow_property_that_flickers_is_not_suspected():
+    def settles(c):
+        return c.rounds > 250 or c.rounds % 20 > 9
+
+    result = sampled(Network({"c": Counting()}, eventually_always=[settles]), examples=1)
+    assert not result.traces
+
+
+class Watching(Peer):
+    """Misses a heartbeat only if its timer fires out of turn."""
+
+    is_worried = False
+    timer = None
+
+    def datagram_received(self, data, address):
+        self.is_worried = False
+        if self.timer is not None:
+            self.timer.cancel()
+        self.timer = asyncio.get_running_loop().call_later(1.5, setattr, self, "is_worried", True)
+
+
+class Ticking(Watching):
+    tick = 0.5
+
+
+@pytest.mark.parametrize(
+    ("kind", "options"),
+    [(Watching, {"partitions": 1}), (Ticking, {"crashes": 1}), (Watching, {"latency": 0.25})],
+)
+def test_timers_fire_in_the_order_of_one_clock(kind, options):
+    def is_calm(b):
+        return not b.is_worried
+
+    network = Network({"a": Beating(), "b": kind()}, eventually_always=[is_calm], **options)
+    result = sampled(network, examples=2)
+    assert (result.exit_code, result.traces) == (3, {})
+
+
+def test_endless_traffic_does_not_hold_a_timer_back():
+    class Echoing(Peer):
+        is_done = False
+
+        async def work(self):
+            self.datagram_received(b"", ("a", 9))
+            for _ in range(8):
+                await asyncio.sleep(0.01)
+            self.is_done = True
+
+        def datagram_received(self, data, address):
+            self.udp.sendto(b"echo", address)
+
+    def is_done(b):
+        return b.is_done
+
+    network = Network({"a": Echoing(), "b": Echoing()}, eventually_always=[is_done])
+    assert not sampled(network, examples=1, steps=2).traces

@@ -31,6 +31,10 @@ class Turn(NamedTuple):
     script: tuple[int, ...]
 
 
+# The number of steps that executing some turns took, and the turns that show the failure, if any.
+Attempt = tuple[int, Sequence[Turn] | None]
+
+
 @dataclass
 class LiveRun:
     """A run on live objects that can go on, for as long as `observer` sees no other."""
@@ -99,16 +103,12 @@ class LiveRun:
 
 
 class LiveShrinker:
-    """Holds the shortest failing turns so far, in `best`.
-
-    `attempt` executes turns. It returns the number of steps that this took, and the turns that show
-    the failure, or None.
-    """
+    """Holds the shortest failing turns so far, in `best`. `nodes_of` names those of a step."""
 
     def __init__(
         self,
         turns: Sequence[Turn],
-        attempt: Callable[[Sequence[Turn]], tuple[int, Sequence[Turn] | None]],
+        attempt: Callable[[Sequence[Turn]], Attempt],
         nodes_of: Callable[[int], set[str]],
     ) -> None:
         self.best = turns

@@ -8,7 +8,8 @@ reported that it has not confirmed.
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import dataclass, field, replace
+from contextlib import suppress
+from dataclasses import dataclass, field
 from functools import cached_property, partial
 from typing import Any
 
@@ -28,7 +29,7 @@ from roamcheck.nodes.errors import HandlerError, RebuildModel
 
 from .calm import MIN_STEPS, CalmPhase
 from .following import Diverges, StepFollower, make_lockstep
-from .live_replays import LiveRun, LiveShrinker, Turn
+from .live_replays import Attempt, LiveRun, LiveShrinker, Turn
 from .sampler import EXCEPTION, NeedsGraph, Run, Sampler
 
 CALM_KINDS = (PropertyKind.EVENTUALLY_ALWAYS, PropertyKind.LEADS_TO, PropertyKind.TERMINATION)
@@ -137,46 +138,66 @@ class ProgramFindings:
             counts=(sampler.run_count, sampler.steps, sampler.max_depth),
             calm=phase and (phase.length, phase.seconds),
         )
-        if phase is None and self.attempt(run.observer, lead, lead.turns)[1] is None:
-            self.reject(name, run, "the same steps did not fail a second time")
-            return None
-        attempt = partial(self.attempt, run.observer, lead)
-        shrinker = LiveShrinker(lead.turns, attempt, self.nodes_of)
+        try:
+            if phase is not None:
+                self.shrink_suspicion(run.observer, lead)
+            elif self.failing(run.observer, lead, lead.turns)[1] is not None:
+                self.shrink_failure(run.observer, lead)
+            else:
+                self.reject(name, run, "the same steps did not fail a second time")
+                return None
+        except KeyboardInterrupt:  # the lead is still confirmed, as short as it is by now
+            self.leads.is_interrupted = True
+        return lead
+
+    def shrink_failure(self, observer: Observer, lead: Lead) -> None:
+        shrinker = LiveShrinker(lead.turns, partial(self.failing, observer, lead), self.nodes_of)
         try:
             shrinker.shrink()
-            if phase is not None and shrinker.best is not lead.turns:
-                # The shrinker has tried only short phases.
-                with self.runtime.uncollected():
-                    again = LiveRun.replay(run.observer, run.origin, shrinker.best, name)
-                    longer = CalmPhase(again, [self.properties[name]])
-                    if name not in lengthen(longer):
-                        return lead
-                lead.calm = longer.length, longer.seconds
-        except KeyboardInterrupt:
-            self.leads.is_interrupted = True
-            if phase is not None:
-                return lead
-        return replace(lead, turns=shrinker.best)
+        finally:
+            lead.turns = shrinker.best
 
-    def attempt(
-        self, observer: Observer, lead: Lead, turns: Sequence[Turn]
-    ) -> tuple[int, Sequence[Turn] | None]:
-        """See `LiveShrinker`."""
+    def failing(self, observer: Observer, lead: Lead, turns: Sequence[Turn]) -> Attempt:
         check_interrupt()
         prop = self.properties.get(lead.name)
-        try:
+        with suppress(Unrepeatable, HandlerError), self.runtime.uncollected():
+            run = LiveRun.replay(observer, lead.origin, turns, lead.name)
+            # It may show only once the remaining messages are delivered.
+            if not run.failures and prop is not None and prop.kind not in STATE_KINDS:
+                CalmPhase(run).extend(len(turns) - len(run.turns) + 1)
+            return len(run.turns), run.turns if lead.name in run.failures else None
+        return len(turns), None
+
+    def shrink_suspicion(self, observer: Observer, lead: Lead) -> None:
+        """Shrink with short calm phases, and with longer ones if the result is merely slow."""
+        length = MIN_STEPS
+        while length <= MANY_CALM_STEPS:
+            attempt = partial(self.unsettling, observer, lead, length)
+            shrinker = LiveShrinker(lead.turns, attempt, self.nodes_of)
+            shrinker.shrink()
+            if shrinker.best is lead.turns:
+                return
             with self.runtime.uncollected():
-                run = LiveRun.replay(observer, lead.origin, turns, lead.name)
-                if lead.calm is not None and prop is not None:
-                    phase = CalmPhase(run, [prop])
-                    phase.extend(MIN_STEPS)
-                    return len(run.turns), run.turns[: phase.start] if phase.unsettled() else None
-                # It may show only once the remaining messages are delivered.
-                if not run.failures and prop is not None and prop.kind not in STATE_KINDS:
-                    CalmPhase(run).extend(len(turns) - len(run.turns) + 1)
-        except (Unrepeatable, HandlerError):
-            return len(turns), None
-        return len(run.turns), run.turns if lead.name in run.failures else None
+                run = LiveRun.replay(observer, lead.origin, shrinker.best, lead.name)
+                phase = CalmPhase(run, [self.properties[lead.name]])
+                if lengthen(phase):
+                    lead.turns = shrinker.best
+                    lead.calm = phase.length, phase.seconds
+                    return
+            length = max(2 * length, phase.length // 2)
+
+    def unsettling(
+        self, observer: Observer, lead: Lead, length: int, turns: Sequence[Turn]
+    ) -> Attempt:
+        check_interrupt()
+        with suppress(Unrepeatable, HandlerError), self.runtime.uncollected():
+            run = LiveRun.replay(observer, lead.origin, turns, lead.name)
+            phase = CalmPhase(run, [self.properties[lead.name]])
+            phase.extend(length)
+            return len(run.turns), run.turns[: phase.start] if phase.unsettled(
+                LAST_QUARTER
+            ) else None
+        return len(turns), None
 
     def nodes_of(self, step: int) -> set[str]:
         arguments = self.executor.model.steps[step].arguments
@@ -245,7 +266,7 @@ class ProgramFindings:
             steps, seconds = lead.calm
             sampler.suspicions[name] = Suspected(
                 f"it has not settled after a calm phase of {steps:,} steps and {seconds:,.1f} s"
-                " without faults; no cycle proves that it never will",
+                " without faults; no cycle was found, so it still might",
                 initial=run.initial,
                 steps=tuple(run.steps[:end]),
                 calm_start=length,

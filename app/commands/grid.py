@@ -99,13 +99,21 @@ def verdict_cells(record: Mapping[str, Any]) -> dict[str, str]:
     results = dict(record.get("properties", {}))
     for search in record["searches"]:
         for name, result in search.get("properties", {}).items():
-            if result["length"] is not None and results.get(name, {}).get("length") is None:
+            if evidence(result) > evidence(results.get(name, {})):
                 results[name] = {**result, "seed": search["seed"]}
     cells = {}
     for name, result in results.items():
         cells[name] = f"{display_status(result['verdict'])} {result['length'] or ''}".rstrip()
+        if "suspicion" in result:
+            cells[name] = "suspected"
         if result["bounded"]:
             cells[name] += " (bounded)"
         if "seed" in result:
             cells[name] += f" (seed {result['seed']})"
     return cells
+
+
+def evidence(result: Mapping[str, Any]) -> tuple[bool, bool]:
+    """Rank a property's JSON result: a conclusive trace, then a suspicion, then neither."""
+    has_trace = result.get("length") is not None
+    return has_trace and "suspicion" not in result, has_trace

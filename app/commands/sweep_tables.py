@@ -195,6 +195,7 @@ def print_network_report(summary: Row) -> None:
     print_parameters(summary)
     print_rates(summary)
     print_network_causes(summary)
+    print_suspicions(summary["suspicions"])
     print_slowest(summary["slowest"], names)
 
 
@@ -240,6 +241,15 @@ def print_parameters(summary: Row) -> None:
             properties = [*next(iter(values.values()))]
             rows = [[value, *map(str, cells.values())] for value, cells in values.items()]
             print_section(f"combinations by {name}", [f"{name}=", *properties], rows)
+
+
+def print_suspicions(suspicions: Sequence[Row]) -> None:
+    if suspicions:
+        print_title("suspicions, each with the search that saves its trace")
+    for row in suspicions[:MAX_PRINTED_ROWS]:
+        print_text(f"{row['property']} with {overview.combination_name(row)}: {row['why']}")
+        report.say(INDENT + escape_controls(row["command"]))
+    print_omitted(len(suspicions))
 
 
 def print_network_causes(summary: Row) -> None:

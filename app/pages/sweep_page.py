@@ -41,6 +41,7 @@ def render_sweep(location: str, summary: Row, traces: Traces) -> str:
             "Combinations": combinations(summary),
             "Errors": errors(summary),
             "Causes": causes(summary, traces),
+            "Suspicions": suspicions(summary),
             "Rates": rates(summary),
             "Coverage": coverage(summary),
         }
@@ -243,6 +244,14 @@ def causes(summary: Row, traces: Traces) -> str:
         f"{count}. Violations have one cause if they fail the same condition{lines}."
     )
     return introduction + render_causes(summary["causes"], traces)
+
+
+def suspicions(summary: Row) -> str:
+    rows = [
+        [row["property"], overview.combination_name(row), row["why"], row["command"]]
+        for row in summary.get("suspicions", ())
+    ]
+    return text_table(["property", "combination", "why", "for its trace"], rows) if rows else ""
 
 
 def rates(summary: Row) -> str:

@@ -371,7 +371,7 @@ def format_verdict(row: Row | None, combination: Row) -> str:
     if row is None:
         return "error" if combination["outcome"] == "error" else ""
     if row["verdict"] in UNDECIDED:
-        return "undecided"
+        return "undecided" if row["length"] is None else "suspected"
     status = display_status(str(row["verdict"]))
     if row["length"] is not None:
         return f"{status} in {plural(row['length'], 'step')}"
@@ -436,3 +436,16 @@ def replay_command(cause: Row) -> str:
         file = cause["variant"] or cause["protocol"].partition("+")[2] + ".py"
         command += ["--protocol", file]
     return shlex.join(command)
+
+
+def search_command(row: Row, params: Mapping[str, str], asked: Row) -> str:
+    """Return the command that repeats one random search of a network, and saves its traces."""
+    options = [
+        *(("--set", f"{name}={value}") for name, value in sorted(params.items())),
+        *(("--property", name) for name in asked["--property"]),
+        *([("--world", row["world"])] if asked["--world"] else []),
+        *((flag, asked[flag]) for flag in ("--strategy", "--examples", "--steps")),
+        ("--seed", row["seed"]),
+    ]
+    place = "FILE.py" if row["place"] == asked["network"] else row["place"]
+    return shlex.join(["roamcheck", "search", place, *(str(w) for pair in options for w in pair)])

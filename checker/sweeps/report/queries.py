@@ -112,6 +112,13 @@ COMBINATIONS = f"""
 NETWORK_VERDICTS = f"""
     SELECT {NETWORK_GROUPS}, property, verdict, length, why, seed
     FROM ({BEST_VERDICTS}) AS best ORDER BY number, property"""
+# Only a suspicion is undecided and has a trace.
+SUSPICIONS = f"""
+    SELECT {NETWORK_GROUPS}, place, params, property, why, seed
+    FROM (SELECT number, property, why, seed FROM ({BEST_VERDICTS}) AS best
+          WHERE verdict = 'unknown' AND length IS NOT NULL) AS suspected
+    JOIN (SELECT {NETWORK_GROUPS}, place, params FROM explorations) AS named USING (number)
+    ORDER BY number, property"""
 # The denominators of these count jobs, because `no_exception` is listed only where it is violated.
 BY_PARAMETER = f"""
     SELECT parameter, value, property, combinations, {VERDICT_COUNTS}

@@ -17,7 +17,7 @@ from .comparison import compare_protocols
 from .migration import sweep_manifest
 from .on_arrow import ArrowReader
 from .on_spark import SparkReader
-from .overview import result_sentences, with_rate
+from .overview import result_sentences, search_command, with_rate
 from .sql import load, select, temporary_database
 from .tables import TRACE_FIELDS, Reader, TraceKey
 
@@ -28,6 +28,7 @@ NETWORK_SECTIONS = {
     "parameters": queries.BY_PARAMETER,
     "rates": queries.NETWORK_RATES,
     "causes": queries.causes(queries.NETWORK_NAMES),
+    "suspicions": queries.SUSPICIONS,
 }
 SCENARIO_SECTIONS = {
     "outcomes": queries.outcomes(queries.SCENARIO_GROUPS),
@@ -73,6 +74,8 @@ def summarize(
         results["coverage"] = coverage(results["coverage"], printed_lines)
     for row in results.get("combinations", ()):  # Spark does not keep the order of a map
         row["params"] = dict(sorted((row["params"] or {}).items()))
+    for row in results.get("suspicions", ()):
+        row["command"] = search_command(row, row.pop("params") or {}, manifest["asked"])
     # Count the exhaustive checks, one per configuration. "searched" marks random searches, and
     # "questions" is the number of configurations that were planned.
     explored = sum(row["jobs"] for row in results["totals"] if not row["searched"])

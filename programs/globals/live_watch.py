@@ -19,7 +19,7 @@ from itertools import islice
 from types import BuiltinFunctionType
 from typing import TYPE_CHECKING, Any, TypeVar
 
-from roamcheck.nodes.errors import RebuildModel
+from roamcheck.nodes.errors import ModelError, RebuildModel
 from roamcheck.nodes.guards.external import is_file
 from roamcheck.nodes.guards.purity import Guards
 from roamcheck.nodes.guards.shared_state import COST_PER_CALL, is_boilerplate
@@ -142,7 +142,11 @@ class LiveWatch:
         try:
             with effects.definition.stubs:
                 result = self.guards.run(handle, effects.refuse) if self.is_watching else handle()
-        except Exception:
+        except Exception as error:
+            if isinstance(error, ModelError) and not effects.precision.needed:
+                self.is_void |= not self.is_watching  # the guards word it better
+                if not self.is_void:  # the caller might take it for a reason to leave this run
+                    self.guards.refusal = self.guards.refusal or f"{where}: {error}"
             self.compare(effects.node, where)
             raise
         self.compare(effects.node, where)

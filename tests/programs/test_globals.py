@@ -257,6 +257,7 @@ def test_another_kind_of_node_may_not_change_a_global(tmp_path):
 def library(tmp_path, monkeypatch):
     (tmp_path / "registry.py").write_text("PLUGINS = []\nactive = 0\nclosed = []")
     (tmp_path / "late_plugin.py").write_text("import registry\nregistry.PLUGINS.append('late')")
+    os.utime(tmp_path / "registry.py", (0, 0))  # a new file would be imported anew
     monkeypatch.syspath_prepend(tmp_path)
     yield __import__("registry")
     for name in ("registry", "late_plugin"):

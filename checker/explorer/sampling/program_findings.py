@@ -7,11 +7,12 @@ reported that it has not confirmed.
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
 from functools import cached_property, partial
-from typing import Any
+from itertools import chain, repeat
+from typing import Any, TypeVar
 
 from roamcheck.checker.core.audit.network_lockstep import NetworkLockstep
 from roamcheck.checker.core.live.direct import DirectExecutor
@@ -32,6 +33,7 @@ from .following import Diverges, StepFollower, make_lockstep
 from .live_replays import Attempt, LiveRun, LiveShrinker, Turn
 from .sampler import EXCEPTION, NeedsGraph, Run, Sampler
 
+T = TypeVar("T")
 CALM_KINDS = (PropertyKind.EVENTUALLY_ALWAYS, PropertyKind.LEADS_TO, PropertyKind.TERMINATION)
 STATE_KINDS = (PropertyKind.EVERY_STATE, PropertyKind.REACHABILITY)
 # A property is suspected if it is still false in the last quarter of a calm phase that has
@@ -89,9 +91,9 @@ class ProgramFindings:
         length = len(run.taken)
         phase = None
         if not run.failures and (watched := self.watched()):
-            with self.runtime.uncollected():
-                phase = CalmPhase(run, watched)
-                unsettled = self.run_calmly(phase)
+            runs = chain([run], map(partial(self.repeated, run), repeat([*run.turns])))
+            phase, unsettled = self.guarded(lambda: self.run_calmly(next(runs), watched))
+            run = phase.run
             self.sampler.steps += phase.length
         names = [name for name in (*run.failures, *unsettled) if self.indices(name)]
         for name in names:
@@ -99,6 +101,15 @@ class ProgramFindings:
             if lead is not None:
                 self.leads.by_seed.setdefault(seed, []).append(lead)
         return bool(names)
+
+    def guarded(self, execute: Callable[..., T], *arguments: object) -> T:
+        """Call a function that takes steps on live objects. It may be called again."""
+        guards = self.executor.objects.classes.guards
+        with self.runtime.stepping():
+            return guards.live_run(partial(execute, *arguments))
+
+    def repeated(self, run: LiveRun, turns: Sequence[Turn]) -> LiveRun:
+        return LiveRun.replay(run.observer, run.origin, turns, name="")
 
     def indices(self, name: str) -> set[int]:
         """Return those of a property that has no trace yet. `no_exception` may have two."""
@@ -110,7 +121,11 @@ class ProgramFindings:
         properties = self.properties.values()
         return [prop for prop in properties if prop.kind in CALM_KINDS and self.indices(prop.name)]
 
-    def run_calmly(self, phase: CalmPhase) -> list[str]:
+    def run_calmly(self, run: LiveRun, watched: list[Property]) -> tuple[CalmPhase, list[str]]:
+        phase = CalmPhase(run, watched)
+        return phase, self.unsettled(phase)
+
+    def unsettled(self, phase: CalmPhase) -> list[str]:
         """Return the properties that do not settle, however long the phase is made."""
         sampler = self.sampler
         phase.extend(min(MIN_STEPS, longest_calm(phase)))
@@ -141,7 +156,7 @@ class ProgramFindings:
         try:
             if phase is not None:
                 self.shrink_suspicion(run.observer, lead)
-            elif self.failing(run.observer, lead, lead.turns)[1] is not None:
+            elif self.guarded(self.failing, run.observer, lead, lead.turns)[1] is not None:
                 self.shrink_failure(run.observer, lead)
             else:
                 self.reject(name, run, "the same steps did not fail a second time")
@@ -151,7 +166,8 @@ class ProgramFindings:
         return lead
 
     def shrink_failure(self, observer: Observer, lead: Lead) -> None:
-        shrinker = LiveShrinker(lead.turns, partial(self.failing, observer, lead), self.nodes_of)
+        attempt = partial(self.guarded, self.failing, observer, lead)
+        shrinker = LiveShrinker(lead.turns, attempt, self.nodes_of)
         try:
             shrinker.shrink()
         finally:
@@ -160,7 +176,7 @@ class ProgramFindings:
     def failing(self, observer: Observer, lead: Lead, turns: Sequence[Turn]) -> Attempt:
         check_interrupt()
         prop = self.properties.get(lead.name)
-        with suppress(Unrepeatable, HandlerError), self.runtime.uncollected():
+        with suppress(Unrepeatable, HandlerError):
             run = LiveRun.replay(observer, lead.origin, turns, lead.name)
             # It may show only once the remaining messages are delivered.
             if not run.failures and prop is not None and prop.kind not in STATE_KINDS:
@@ -172,25 +188,30 @@ class ProgramFindings:
         """Shrink with short calm phases, and with longer ones if the result is merely slow."""
         length = MIN_STEPS
         while length <= MANY_CALM_STEPS:
-            attempt = partial(self.unsettling, observer, lead, length)
+            attempt = partial(self.guarded, self.unsettling, observer, lead, length)
             shrinker = LiveShrinker(lead.turns, attempt, self.nodes_of)
             shrinker.shrink()
             if shrinker.best is lead.turns:
                 return
-            with self.runtime.uncollected():
-                run = LiveRun.replay(observer, lead.origin, shrinker.best, lead.name)
-                phase = CalmPhase(run, [self.properties[lead.name]])
-                if lengthen(phase):
-                    lead.turns = shrinker.best
-                    lead.calm = phase.length, phase.seconds
-                    return
+            phase, unsettled = self.guarded(self.long_phase, observer, lead, shrinker.best)
+            if unsettled:
+                lead.turns = shrinker.best
+                lead.calm = phase.length, phase.seconds
+                return
             length = max(2 * length, phase.length // 2)
+
+    def long_phase(
+        self, observer: Observer, lead: Lead, turns: Sequence[Turn]
+    ) -> tuple[CalmPhase, list[str]]:
+        run = LiveRun.replay(observer, lead.origin, turns, lead.name)
+        phase = CalmPhase(run, [self.properties[lead.name]])
+        return phase, lengthen(phase)
 
     def unsettling(
         self, observer: Observer, lead: Lead, length: int, turns: Sequence[Turn]
     ) -> Attempt:
         check_interrupt()
-        with suppress(Unrepeatable, HandlerError), self.runtime.uncollected():
+        with suppress(Unrepeatable, HandlerError):
             run = LiveRun.replay(observer, lead.origin, turns, lead.name)
             phase = CalmPhase(run, [self.properties[lead.name]])
             phase.extend(length)
@@ -244,11 +265,7 @@ class ProgramFindings:
         indices = self.indices(name)
         if not indices:
             return
-        live = self.replayed(lead, observer)
-        length = len(live.taken)
-        if lead.calm is not None:
-            with self.runtime.uncollected():
-                CalmPhase(live).extend(CYCLE_STEPS)
+        live, length = self.guarded(self.replayed, lead, observer)
         follower = StepFollower(self.lockstep, sampler.graph, {*indices, EXCEPTION})
         try:
             run = follower.follow(live)
@@ -276,12 +293,16 @@ class ProgramFindings:
         elif not sampler.graph.pruned(run.node):  # a step that a bound holds back is enabled
             self.reject(name, live, "the guarded model takes the same steps without the failure")
 
-    def replayed(self, lead: Lead, observer: Observer) -> LiveRun:
+    def replayed(self, lead: Lead, observer: Observer) -> tuple[LiveRun, int]:
+        """Return the run of a lead, and its length before the calm phase."""
         indices = {(s.action, s.arguments): n for n, s in enumerate(self.executor.model.steps)}
         keys = [(step.action, step.arguments) for step in lead.steps]
         turns = [Turn(indices[keys[n]], script) for n, script in lead.turns if keys[n] in indices]
-        with self.runtime.uncollected():
-            return LiveRun.replay(observer, lead.origin, turns, lead.name)
+        live = LiveRun.replay(observer, lead.origin, turns, lead.name)
+        length = len(live.taken)
+        if lead.calm is not None:
+            CalmPhase(live).extend(CYCLE_STEPS)
+        return live, length
 
     def false_at(self, run: Run, name: str, calm_start: int) -> int | None:
         """Return the length for the trace of a suspicion, which ends where the property fails."""

@@ -14,6 +14,7 @@ from contextlib import closing
 import pytest
 
 from roamcheck import ModelError, check
+from roamcheck.programs.runtime.discarded import COPIES
 from support.commands import roamcheck
 
 PRELUDE = """\
@@ -219,6 +220,20 @@ def test_no_way_changes_the_outside_from_any_kind_of_code(way, kind, outside):
     # A `describe` that fails does not cost the user the counterexample.
     assert done.returncode == (1 if kind == "describe" else 2), done.stderr
     assert "describe raised" in done.stdout or "harmful.py:" in done.stderr
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("way", WAYS)
+@pytest.mark.parametrize(
+    "ending", ["harm()", "try: await asyncio.Future()\n        finally: harm()"]
+)
+def test_sampled_programs_change_nothing_late_in_a_run_or_after_it(way, ending, outside):
+    main = "\n        ".join(["async def main(self):", "for _ in range(25): await asyncio.sleep(1)", ending])
+    path = outside.model(network(f"class N(Program):\n    {main}", "N()", ""), *WAYS[way])
+    done = roamcheck("search", path, "--strategy", "swarm", "--examples", "3", cwd=path.parent)
+    COPIES.collect()
+    outside.assert_unchanged()
+    assert (done.returncode == 2) == (ending == "harm()" and way not in ON_OWN_DISK), done.stderr
 
 
 @pytest.mark.parametrize("kind", ["frozen node", "class node"])

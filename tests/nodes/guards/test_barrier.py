@@ -228,7 +228,9 @@ def test_no_way_changes_the_outside_from_any_kind_of_code(way, kind, outside):
     "ending", ["harm()", "try: await asyncio.Future()\n        finally: harm()"]
 )
 def test_sampled_programs_change_nothing_late_in_a_run_or_after_it(way, ending, outside):
-    main = "\n        ".join(["async def main(self):", "for _ in range(25): await asyncio.sleep(1)", ending])
+    main = "\n        ".join(
+        ["async def main(self):", "for _ in range(25): await asyncio.sleep(1)", ending]
+    )
     path = outside.model(network(f"class N(Program):\n    {main}", "N()", ""), *WAYS[way])
     done = roamcheck("search", path, "--strategy", "swarm", "--examples", "3", cwd=path.parent)
     COPIES.collect()

@@ -220,7 +220,7 @@ def test_a_run_that_never_settles_is_a_suspicion(options, tmp_path):
 def test_a_suspicion_fails_a_test(roamcheck):
     network = Network({"c": Counting()}, eventually_always=[never])
     with pytest.raises(pytest.fail.Exception, match="never is suspected"):
-        roamcheck(network, engine="random", examples=1, steps=5).holds()
+        roamcheck(network, engine="search", examples=1, steps=5).holds()
 
 
 def test_a_slow_property_that_flickers_is_not_suspected():

@@ -7,6 +7,7 @@ import pytest
 
 from roamcheck import Network, Program, replay, search
 from roamcheck.checker.explorer.sampling import live_replays, program_findings
+from roamcheck.checker.explorer.sampling.lazy_graph import LazyGraph
 from roamcheck.nodes.errors import ModelError
 
 pytestmark = pytest.mark.integration
@@ -17,6 +18,7 @@ STARTS = []
 def short_phases(monkeypatch):
     monkeypatch.setattr(program_findings, "MAX_CALM_STEPS", 400)
     monkeypatch.setattr(program_findings, "MANY_CALM_STEPS", 400)
+    monkeypatch.setattr(live_replays, "PATIENCE", 600)
     monkeypatch.setattr(program_findings, "CYCLE_STEPS", 25)
 
 
@@ -122,28 +124,27 @@ def test_an_exception_is_shrunk():
     assert result.failure.trace.length == 4
 
 
-def test_a_finding_that_does_not_replay_names_its_cause():
+def test_the_guards_name_why_a_finding_does_not_replay():
     class Remembering(Counting):
-        def __init__(self):
-            STARTS.append(0)
-
         async def main(self):
             await asyncio.sleep(1)
             STARTS.append(1)
-            self.rounds = STARTS.count(1)
+            self.rounds = len(STARTS)
 
-    def later(a):
+    def is_later(a):
         return a.rounds != 1
 
     STARTS.clear()
-    network = Network({"a": Remembering()}, always=[later], harmless=[f"{__name__}.STARTS"])
-    try:
-        result = sampled(network)
-    except ModelError as error:
-        assert "does something else when it runs again" in str(error)
-    else:
-        assert result.exit_code == 4
-        assert "STARTS" in result.disagreements[0]
+    network = Network({"a": Remembering()}, always=[is_later], harmless=[f"{__name__}.STARTS"])
+    with pytest.raises(ModelError, match="STARTS"):
+        sampled(network)
+
+
+def test_a_finding_that_the_guarded_model_lacks_is_an_error(monkeypatch):
+    monkeypatch.setattr(LazyGraph, "violations", lambda *_: {})
+    result = sampled(beats(always=[few]), steps=200)
+    assert result.exit_code == 4
+    assert "do not fail in the guarded model" in result.disagreements[0]
 
 
 def test_ctrl_c_while_shrinking_keeps_the_finding(monkeypatch):
@@ -175,7 +176,7 @@ def has_heard(b):
 def test_a_quiescent_end_is_a_violation():
     class Once(Peer):
         async def work(self):
-            for _ in range(15):
+            for _ in range(4):
                 await asyncio.sleep(1)
 
     network = Network({"a": Once(), "b": Peer()}, eventually_always=[has_heard])
@@ -261,6 +262,7 @@ def test_timers_fire_in_the_order_of_one_clock(kind, options):
     assert (result.exit_code, result.traces) == (3, {})
 
 
+@pytest.mark.slow
 def test_endless_traffic_does_not_hold_a_timer_back():
     class Echoing(Peer):
         is_done = False

@@ -18,8 +18,10 @@ from roamcheck.nodes.errors import HandlerError
 
 from .known_steps import Taken
 
-STEP_BUDGET = 12_000  # steps that are executed to shrink one run
-BUDGET_PER_STEP = 25  # more, for each step of that run
+# The steps that may be executed without success: a fixed number, and more for each of the run's.
+PATIENCE = 6_000
+PATIENCE_PER_STEP = 8
+TOTAL_FACTOR = 3  # how many times that much may be executed in all
 START_COST = 5  # starting the programs takes about as long as this many steps
 FIRST_OPTIONS = (0,) * 100  # for the choices that a script lacks; a loop then does not pause
 
@@ -114,7 +116,11 @@ class LiveShrinker:
         self.best = turns
         self.attempt = attempt
         self.nodes_of = nodes_of
-        self.budget = STEP_BUDGET + BUDGET_PER_STEP * len(turns)
+        self.budget = self.patience()  # the steps that are left until the next success
+        self.total = TOTAL_FACTOR * self.budget
+
+    def patience(self) -> int:
+        return PATIENCE + PATIENCE_PER_STEP * len(self.best)
 
     def shrink(self) -> None:
         self.adopts([])
@@ -132,9 +138,11 @@ class LiveShrinker:
             return False
         steps, failing = self.attempt(turns)
         self.budget -= START_COST + steps
+        self.total -= START_COST + steps
         if failing is None or len(failing) >= len(self.best):
             return False
         self.best = failing
+        self.budget = min(self.patience(), self.total)
         return True
 
     def delete_chunks(self) -> None:

@@ -22,7 +22,7 @@ from roamcheck.checker.core.networks.builder import NetworkBuilder
 from roamcheck.checker.core.support.interrupts import check_interrupt
 from roamcheck.checker.core.traces.lassos import has_unmet_premise
 from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
-from roamcheck.checker.core.verdicts.verdict import Suspected
+from roamcheck.checker.core.verdicts.verdict import Suspected, Unknown
 from roamcheck.model.classes.live import MAX_RECORDED_INPUTS
 from roamcheck.model.interface import Property, PropertyKind, Step
 from roamcheck.model.network import network_runtime
@@ -55,6 +55,7 @@ class Lead:
     origin: Any  # as in `LiveRun`
     turns: Sequence[Turn]
     steps: Sequence[Step]  # to which the turns refer
+    layout: object  # of the model in which it was found
     sampled_length: int  # of the run, without its calm phase
     found_length: int
     counts: tuple[int, int, int]  # the runs, their steps and the longest, when it was found
@@ -83,6 +84,7 @@ class ProgramFindings:
         self.runtime = network_runtime(builder.system.network)
         self.properties = {prop.name: prop for prop in sampler.model.properties}
         self.examined: set[int] = set()  # the seeds whose leads this attempt has dealt with
+        self.unconfirmed: dict[str, Unknown] = {}  # by property, while its lead is being confirmed
         self.lengthened = 0  # steps of calm phases, beyond their least length
 
     def judge(self, run: LiveRun, seed: int) -> bool:
@@ -98,8 +100,7 @@ class ProgramFindings:
         names = [name for name in (*run.failures, *unsettled) if self.indices(name)]
         for name in names:
             lead = self.shrunk(run, name, length, phase if unsettled else None)
-            if lead is not None:
-                self.leads.by_seed.setdefault(seed, []).append(lead)
+            self.leads.by_seed.setdefault(seed, []).append(lead)
         return bool(names)
 
     def guarded(self, execute: Callable[..., T], *arguments: object) -> T:
@@ -140,14 +141,14 @@ class ProgramFindings:
 
     # ---- shrinking -------------------------------------------------------------------------------
 
-    def shrunk(self, run: LiveRun, name: str, length: int, phase: CalmPhase | None) -> Lead | None:
-        """Return the lead for a failure, or else record that it does not happen again."""
+    def shrunk(self, run: LiveRun, name: str, length: int, phase: CalmPhase | None) -> Lead:
         sampler = self.sampler
         lead = Lead(
             name,
             origin=run.origin,
             turns=run.turns if phase is None else run.turns[: phase.start],
             steps=self.executor.model.steps,
+            layout=sampler.model.layout,
             sampled_length=length,
             found_length=len(run.turns),
             counts=(sampler.run_count, sampler.steps, sampler.max_depth),
@@ -158,9 +159,6 @@ class ProgramFindings:
                 self.shrink_suspicion(run.observer, lead)
             elif self.guarded(self.failing, run.observer, lead, lead.turns)[1] is not None:
                 self.shrink_failure(run.observer, lead)
-            else:
-                self.reject(name, run, "the same steps did not fail a second time")
-                return None
         except KeyboardInterrupt:  # the lead is still confirmed, as short as it is by now
             self.leads.is_interrupted = True
         return lead
@@ -241,7 +239,12 @@ class ProgramFindings:
         self.examined.add(seed)
         try:
             for lead in self.leads.by_seed.get(seed, ()):
+                self.unconfirmed[lead.name] = Unknown(
+                    f"run {lead.counts[0]} fails on live objects, but the search was interrupted"
+                    f" while the guarded model took its {len(lead.turns):,} steps"
+                )
                 self.confirm(lead, observer)
+                del self.unconfirmed[lead.name]
         except RebuildModel:
             try:
                 check_interrupt()  # the next attempt would not know of it
@@ -266,6 +269,9 @@ class ProgramFindings:
         if not indices:
             return
         live, length = self.guarded(self.replayed, lead, observer)
+        fails = name in live.failures or lead.calm is not None
+        if not fails and lead.layout is not sampler.model.layout:
+            return  # it relied on an assumption that a rebuild has dropped
         follower = StepFollower(self.lockstep, sampler.graph, {*indices, EXCEPTION})
         try:
             run = follower.follow(live)
@@ -291,7 +297,8 @@ class ProgramFindings:
                 calm_seconds=round(seconds, 6),
             )
         elif not sampler.graph.pruned(run.node):  # a step that a bound holds back is enabled
-            self.reject(name, live, "the guarded model takes the same steps without the failure")
+            again = "in the guarded model" if fails else "a second time"
+            self.reject(name, live, f"the same steps do not fail {again}")
 
     def replayed(self, lead: Lead, observer: Observer) -> tuple[LiveRun, int]:
         """Return the run of a lead, and its length before the calm phase."""
@@ -321,7 +328,7 @@ class ProgramFindings:
         sampler = self.sampler
         try:
             StepFollower(self.lockstep, sampler.graph, (), compares_all=True).follow(run)
-            cause = "all nodes have the same states there, so the property reads something else"
+            cause = "no node differs, so the property or a program reads something outside"
         except Diverges as diverges:
             cause = str(diverges)
         self.builder.verify()

@@ -253,6 +253,7 @@ class Sampler:
         self.run_count = self.steps = self.max_depth = 0
         self.later_outcomes: dict[int, int] = {}  # see `Run.advance`
         self.live_runs = 0  # those of the runs that were on live objects
+        self.graph_from = examples  # the runs before the graph took over from live objects
         self.disagreements: dict[str, str] = {}  # by property, a failure that was not confirmed
         self.suspicions: dict[str, Suspected] = {}  # by property
         self.error: BaseException | None = None  # what stopped the search; the caller raises it

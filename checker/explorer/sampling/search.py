@@ -157,11 +157,13 @@ def search_model(
         if name in sampler.counterexamples:
             found = sampler.counterexamples[name].counterexample
             is_real = partial(has_real_times, builder.system, model, name)
-            if programs is None:  # else it has been shrunk on live objects
+            # A program's run is shrunk already, on live objects or before it was stored.
+            if programs is None or sampler.counterexamples[name].example > sampler.graph_from:
                 found = shrink(sampler.graph, index, found, is_real=is_real)
             verdicts[name] = Violated(found)
     undecided = {p.name: sampler.verdict(i, str(options)) for i, p in enumerate(model.properties)}
     undecided |= {name: Unknown(why) for name, why in sampler.disagreements.items()}
+    undecided |= programs.unconfirmed if programs else {}
     stats = Stats(
         states=len(sampler.graph.nodes),
         transitions=sampler.steps,
@@ -221,6 +223,7 @@ def run_strategy(
             try:
                 sample(live)
             except NeedsGraph:
+                sampler.graph_from = sampler.run_count
                 sample(None)
     except StopSampling:
         pass  # the normal end, or an error that is kept in `sampler.error`

@@ -114,6 +114,14 @@ def test_a_finding_keeps_the_overlap_that_it_needs():
     assert result["alone"].failed
 
 
+def test_a_step_property_is_judged_on_live_objects():
+    def stays_small(old: Counting, new: Counting):
+        return new.rounds < 3
+
+    result = sampled(beats(every_step=[stays_small]), steps=60)
+    assert (result["stays_small"].trace.length, result.stats.live_examples) == (3, 1)
+
+
 def test_an_exception_is_shrunk():
     class Fragile(Peer):
         def datagram_received(self, data, address):
@@ -224,6 +232,7 @@ def test_a_suspicion_fails_a_test(roamcheck):
         roamcheck(network, engine="search", examples=1, steps=5).holds()
 
 
+@pytest.mark.slow
 def test_a_slow_property_that_flickers_is_not_suspected():
     def settles(c):
         return c.rounds > 250 or c.rounds % 20 > 9

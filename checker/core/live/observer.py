@@ -55,7 +55,10 @@ class Observer:
         self.by_kind = {
             kind: [prop.name for prop in properties if prop.kind is kind] for kind in PropertyKind
         }
-        self.of_states = [name for kind in STATE_KINDS for name in self.by_kind[kind]]
+        names = [name for kind in STATE_KINDS for name in self.by_kind[kind]]
+        # The model has a step property as an invariant.
+        self.of_steps = [name for name in names if name in executor.of_steps]
+        self.of_states = [name for name in names if name not in executor.of_steps]
         self.quiescent = [n for n in self.by_kind[PropertyKind.QUIESCENT] if n in executor.direct]
         self.leads_to = self.by_kind[PropertyKind.LEADS_TO]
         self.awaits_rest = bool(self.quiescent) or any(map(self.by_kind.get, FINAL_KINDS))
@@ -271,7 +274,7 @@ class ProgramObserver(Observer):
         failures = [name for name in suspects if executor.is_flagged(name, state)]
         if not is_full:
             self.asserting.update(name for name in suspects if name not in failures)
-        of_steps = () if before is None else self.by_kind[PropertyKind.EVERY_STEP]
+        of_steps = () if before is None else self.of_steps
         return failures + [n for n in of_steps if executor.step_violates(n, before, state)]
 
     def screen(self, before: Any, state: Any) -> list[str]:

@@ -10,7 +10,7 @@ from dataclasses import replace
 from itertools import count
 from typing import Any
 
-from roamcheck.nodes.class_node import Effects, handler_effects
+from roamcheck.nodes.class_node import CURRENT, Effects, handler_effects
 from roamcheck.nodes.learned import FORMER_SOCKETS
 from roamcheck.nodes.runtime import Surroundings
 from roamcheck.nodes.segments import ANSWERS, DATA, ENDINGS, PROBE_ANSWERS, Kind, Post, Segment
@@ -68,7 +68,8 @@ class Kernel(selectors._BaseSelectorImpl):
 
         No write was split then, no window filled, and no state had closed ports.
         """
-        return FORMER_SOCKETS in (handler_effects("socket").precision.limits or ())
+        effects = CURRENT.get()  # a finalizer may close a socket outside any step
+        return effects is not None and FORMER_SOCKETS in (effects.precision.limits or ())
 
     def assume(self, assumption: str) -> None:
         handler_effects("socket").precision.assume(self.name, assumption)

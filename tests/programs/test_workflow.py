@@ -44,7 +44,9 @@ def test_first_finds_a_bug_without_overlaps_on_the_model_as_written(
     assert replay(tmp_path / "trace.jsonl", MODEL).property == name
 
 
-@pytest.mark.parametrize("rounds", [1, -1], ids=["finite", "endless"])
+@pytest.mark.parametrize(
+    "rounds", [1, pytest.param(-1, marks=pytest.mark.slow)], ids=["finite", "endless"]
+)
 def test_first_finds_a_bug_that_needs_an_overlap(rounds):
     result = check(jobs(rounds=rounds), properties="atomic", first=True)
     assert result["atomic"].failed
@@ -52,7 +54,8 @@ def test_first_finds_a_bug_that_needs_an_overlap(rounds):
 
 
 @pytest.mark.parametrize(
-    ("rounds", "limits"), [(2, {}), (-1, {"max_states": 12}), (-1, {"max_depth": 3})]
+    ("rounds", "limits"),
+    [(2, {}), (-1, {"max_states": 12}), pytest.param(-1, {"max_depth": 3}, marks=pytest.mark.slow)],
 )
 def test_first_without_a_violation_is_a_plain_check(monkeypatch, rounds, limits):
     monkeypatch.setattr(overlaps_last.OverlapsLast, "turn", 4)
@@ -85,7 +88,7 @@ def test_a_check_at_its_limit_prints_a_search_that_can_be_pasted(tmp_path, monke
     printed = shlex.split(stopped.stdout.partition("runs instead:")[2].replace("\\\n", ""))
     assert printed == ["roamcheck", "search", *words]
     assert shlex.split(json.loads(Path("out").read_text())["next_command"]) == printed
-    assert CliRunner().invoke(search_command, [*printed[2:], "--compare", "0"]).exit_code == 1
+    assert CliRunner().invoke(search_command, [*printed[2:], "--examples=3"]).exit_code == 1
 
 
 @pytest.mark.parametrize("options", [["--set", "rounds=1"], ["--set", "rounds=9", "--first"]])
@@ -130,8 +133,8 @@ def test_a_sweep_reports_violations_and_suspicions_of_programs(tmp_path, monkeyp
     assert swept.exit_code == 1
     assert "suspected (seed 0)" in swept.stdout
     assert not Path("beats.txt").exists()
-    reported = CliRunner().invoke(report_command, ["out", "--master=none", "--json=-"])
-    summary = json.loads(reported.stdout)
+    CliRunner().invoke(report_command, ["out", "--master=none", "--json=summary"])
+    summary = json.loads(Path("summary").read_text())
     (cause,) = summary["causes"]
     assert replay(cause["trace"], model).property == "small"
     (suspicion,) = summary["suspicions"]

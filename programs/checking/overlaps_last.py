@@ -57,7 +57,8 @@ class OverlapsLast(Check):
     def explore(
         self, model: Model, progress: Observer | None, context: SearchContext
     ) -> Exploration:
-        if not self.options.first or not overlapping_nodes(model):
+        has_started = len(model.steps) > 1  # else the only step repeats the exception of a start
+        if not (self.options.first and has_started and overlapping_nodes(model)):
             return super().explore(model, progress, context)
         while self.turn is not None:
             calm_model, calm = self.search_calmly(self.turn, progress)

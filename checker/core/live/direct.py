@@ -7,11 +7,12 @@ step. These shortcuts only propose executions: `search` reports none that `fire`
 
 from __future__ import annotations
 
-from collections.abc import Callable, Hashable, Mapping, Sequence
+from collections.abc import Callable, Hashable, Iterator, Mapping, Sequence
 from functools import partial
 from types import MethodType
 from typing import TYPE_CHECKING, Any
 
+from roamcheck.model.classes.calls import Script
 from roamcheck.model.classes.live import Chooser, InputLog, LiveCall, reporting_failures
 from roamcheck.model.classes.packets import is_atomic
 from roamcheck.model.compiler.channels import Removal, sort_key
@@ -159,21 +160,26 @@ class DirectExecutor(NetworkExecutor):
         return found
 
     def take(self, state: State, index: int) -> State | None:
+        """Take a step. For programs, `scripts.taken` is then a script that repeats it."""
         shortcut = self.shortcuts.get(index)
+        self.scripts.taken = []
         return self.fire(state, index) if shortcut is None else shortcut(state)
 
     def fire(self, state: State, index: int) -> State | None:
-        if index == self.tick and self.is_timeless(state):
-            return None
         return super().take(state, index)
 
-    def is_timeless(self, state: Any) -> bool:
+    def successors(self, state: State, index: int, script: Script = ()) -> Iterator[State]:
+        if index == self.tick and self.is_timeless(state, index):
+            return iter(())
+        return super().successors(state, index, script)
+
+    def is_timeless(self, state: Any, tick: int) -> bool:
         """Return whether a tick would change nothing, although it gives each program an input."""
         nodes = (value.node for value in state[: len(self.names)] if is_snapshot(value.node))
         if not all(node.restore()._ignores_ticks() for node in nodes):
             return False
         with self.probing():
-            return ExactTuple(state) == super().take(state, len(self.model.steps) - 1)
+            return ExactTuple(state) == next(super().successors(state, tick), None)
 
     def deliver(
         self,
@@ -208,6 +214,8 @@ class DirectExecutor(NetworkExecutor):
             options = [name for name in options if not self.is_busy(state, slot, name)]
         elif len(options) == 1 and node.number is not None:
             node.sole_options[index] = options[0]
+        if len(options) > 1 and self.rates is not None:  # the compiled step records its choice
+            return self.fire(state, index)
         if len(options) > 1:
             options.sort(key=sort_key)  # so that a seed means the same under every hash seed
             self.rng.shuffle(options)
@@ -294,15 +302,18 @@ class DirectExecutor(NetworkExecutor):
     def finish(self, state: State, index: int, call: HandlerCall, outcomes: Any) -> State | None:
         """Let the compiled step route what a handler has sent, without calling it again."""
         self.layout.answered = call, outcomes
+        chosen = self.scripts.taken
         try:
             return self.fire(state, index)
         finally:
             self.layout.answered = None
+            self.scripts.taken = chosen + self.scripts.taken
 
     def choose(self, options: Sequence[Any]) -> int:
         self.has_chosen = True
         usual = self.usual_option(options)
-        return self.rng.randrange(len(options)) if usual is None else usual
+        self.scripts.taken.append(self.rng.randrange(len(options)) if usual is None else usual)
+        return self.scripts.taken[-1]
 
     def choose_by_script(self, options: Sequence[Any]) -> int:
         return self.scripts.choose(options, self.usual_option(options))

@@ -48,7 +48,7 @@ class SampledState(LiveState):
         self.sole_options = {}
 
     def rebuild(self, handled: InputLog | None = None) -> None:
-        if self.kind.__runtime__.is_opaque:
+        if not self.objects.may_freeze:
             self.live = self.objects.trailing_object(self)
             super().rebuild(self.live.history)
             return

@@ -255,6 +255,8 @@ class ProgramObserver(Observer):
         super().__init__(executor, properties)
         self.awaits_rest = True  # a task's exception that nobody has retrieved counts only then
         nodes = [node for nodes in executor.layout.initial_nodes for node in nodes.values()]
+        self.of_steps = [prop.name for prop in properties if prop.name in executor.of_steps]
+        self.of_states = [name for name in self.of_states if name not in self.of_steps]
         self.has_groups = all(map(is_snapshot, nodes))
         self.readers = executor.objects.classes.references.property_globals.readers
 

@@ -102,6 +102,9 @@ class StepFollower:
                     return run
                 if not outcomes:
                     step = lockstep.executor.model.steps[index]
+                    if step.needs_effect:  # such as a tick; only the graph sees that it has none
+                        position = Position(state, position.row)
+                        continue
                     raise Diverges(f"step {number}, {step}, is not enabled in the guarded model")
                 position = Position(state, self.matching(position, state, [*outcomes]))
                 run.take(outcomes[position.row], self.graph.node(position.row))
@@ -113,7 +116,7 @@ class StepFollower:
             ) from None
         except Unrepeatable:
             raise Diverges("a program raises when it gets the same inputs again") from None
-        if live.raising_step is not None and len(run.steps) == len(live.taken) and not run.is_over:
+        if live.raising_step is not None and number == len(live.taken) and not run.is_over:
             self.outcomes(run, live.raising_step)
         return run
 

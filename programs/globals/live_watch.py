@@ -23,7 +23,7 @@ from roamcheck.nodes.errors import ModelError, RebuildModel
 from roamcheck.nodes.guards.external import is_file
 from roamcheck.nodes.guards.purity import Guards
 from roamcheck.nodes.guards.shared_state import COST_PER_CALL, is_boilerplate
-from roamcheck.nodes.guards.watches import Watch, touched
+from roamcheck.nodes.guards.watches import Watch, read_opaque, touched
 from roamcheck.nodes.learned import NOTHING_LEARNED, RebuildWith
 from roamcheck.nodes.objects.freezing import freeze
 from roamcheck.programs.gaps import note_state
@@ -130,7 +130,9 @@ class LiveWatch:
         self.likeliest = []
         budget = 2 * COST_PER_CALL
         for watch in self.shared.by_priority():
-            if watch.cost() <= budget and not is_boilerplate(watch):
+            # Some readers make new objects each time, so that the quick test always fails.
+            is_quick = watch.read is not read_opaque and watch.is_untouched()
+            if is_quick and watch.cost() <= budget and not is_boilerplate(watch):
                 budget -= watch.cost()
                 self.likeliest.append(watch)
 

@@ -10,6 +10,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager, nullcontext
+from functools import partial
 from types import CodeType
 from typing import Any
 
@@ -25,7 +26,7 @@ from roamcheck.nodes.values.identity import attributes
 from roamcheck.programs.runtime.discarded import COPIES
 
 from .ownership import OwnGlobals
-from .reads import Executed, Found, Reads, traced
+from .reads import Found, Observation, Reads
 from .variables import Global
 
 # Methods that an operator or a built-in function calls, so that no code names them.
@@ -115,7 +116,8 @@ class PropertyGlobals:
         self.known: dict[int, tuple[Any, Reach]] = {}  # by address: a property, and what it names
         self.readers: set[int] = set()  # the properties of several programs that have read one
         self.given: dict[int, set[str]] = {}  # likewise, the programs that its calls have got
-        self.reads: dict[tuple[int, ...], Reads] = {}  # by the number of globals, and the code
+        self.reads: dict[object, Reads] = {}  # by all that they depend on
+        self.reflective: dict[int, tuple[CodeType, bool]] = {}  # see `Observation`
 
     def may_be_read(self, node: Any, values: Iterable[object]) -> bool:
         """Return whether a property that reads these values of a node may see its globals."""
@@ -156,31 +158,42 @@ class PropertyGlobals:
         self, function: Any, call: PropertyCall, arguments: dict[str, Any], programs: list[Any]
     ) -> bool | str:
         """Repeat a call until it has had the right version of each global that it has read."""
-        executed: Executed = {}
+        seen = Observation(self.reflective)
+        candidates = partial(self.candidates, function, seen, arguments, programs)
         chosen: dict[Global, Any] = {}
         while True:
             try:
                 with self.mixed(chosen) if chosen else nullcontext():
-                    result: bool | str = traced(executed, call, arguments)
+                    result: bool | str = seen.call(call, arguments)
             except Exception:
-                if (needed := self.candidates(function, executed, programs)).keys() <= {*chosen}:
+                if (needed := candidates()).keys() <= {*chosen}:
                     raise
             else:
-                if (needed := self.candidates(function, executed, programs)).keys() <= {*chosen}:
+                if (needed := candidates()).keys() <= {*chosen}:
                     return result
             self.readers.add(id(function))
             chosen |= needed
 
     def candidates(
-        self, function: Any, executed: Executed, programs: list[Any]
+        self, function: Any, seen: Observation, arguments: dict[str, Any], programs: list[Any]
     ) -> dict[Global, Any]:
         """Return the program whose version of each global the executed code is to see."""
-        key = len(self.shared.owned), *executed
-        if (reads := self.reads.get(key)) is None:
-            reads = self.reads[key] = Reads(self.shared, executed)
+        key = len(self.shared.owned), id(function), *seen.executed
+
+        def reads_of(reflects: bool, others: tuple[str, ...] = ()) -> Reads:
+            if (reads := self.reads.get((key, reflects, others))) is None:
+                reads = Reads(self.shared, seen.executed, reflects, function, others)
+                self.reads[key, reflects, others] = reads
+            return reads
+
+        def others(program: object) -> tuple[str, ...]:
+            return (*(n for n, node in arguments.items() if node is not program and n != "net"),)
+
+        reflects = bool(seen.inspected) and has_globals(reads_of(True).reach(seen.inspected))
+        reads = reads_of(reflects)
         named = reads.reach_from_import(function)
-        reaches = [self.reach_from(program, reads) for program in programs]
-        if any(isinstance(each, Global) for each in named):  # a version of it may lead to others
+        reaches = [self.reach_from(each, reads_of(reflects, others(each))) for each in programs]
+        if has_globals(named):  # a version of it may lead to others
             for program in programs:
                 with self.shared.applied(program):
                     named = named | reads.reach(function, is_between_steps=False)
@@ -204,7 +217,7 @@ class PropertyGlobals:
         remains = COPIES.hold(program)
         if (found := remains.reads.get(reads)) is None:
             found = reads.reach(program)
-            if any(isinstance(each, Global) for each in found):  # its version may lead to others
+            if has_globals(found):  # its version may lead to others
                 with self.shared.applied(program):
                     found = reads.reach(program, is_between_steps=False)
             remains.reads[reads] = found
@@ -249,6 +262,10 @@ class PropertyGlobals:
                     f"{function_label(function)} does not see how {changer} changes"
                     f" {shown(owned)}, since each program has its own; let it take {changer}"
                 )
+
+
+def has_globals(found: Found) -> bool:
+    return any(isinstance(each, Global) for each in found)
 
 
 def is_program(node: object) -> bool:

@@ -16,7 +16,7 @@ import re
 import sys
 import weakref
 from collections import deque
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Collection, Iterable, Iterator
 from operator import attrgetter
 from types import BuiltinFunctionType, CodeType, CoroutineType, FrameType, FunctionType, ModuleType
 from typing import Any
@@ -43,33 +43,66 @@ CONSTANT_NAME = re.compile(
 )
 
 
-def traced(executed: Executed, function: Callable[[Any], Any], argument: object) -> Any:
-    """Return `function(argument)`, and add the code that it runs to `executed`."""
+class Observation:
+    """What the calls of a property on one state have been seen to do."""
 
-    def note(frame: FrameType, _event: str, _argument: object) -> None:
-        executed[id(frame.f_code)] = frame.f_code, frame.f_globals
+    def __init__(self, reflective: dict[int, tuple[CodeType, bool]]) -> None:
+        self.executed: Executed = {}
+        self.reflective = (
+            reflective  # by address: standard code, and whether it reads any attribute
+        )
+        self.inspected: list[object] = []  # the arguments of such code, as of `asdict`
 
-    previous = sys.gettrace()
-    sys.settrace(note)  # the guards have the profile hook
-    try:
-        return function(argument)
-    finally:
-        sys.settrace(previous)
+    def call(self, function: Callable[[Any], Any], argument: object) -> Any:
+        previous = sys.gettrace()
+        sys.settrace(self.note)  # the guards have the profile hook
+        try:
+            return function(argument)
+        finally:
+            sys.settrace(previous)
+
+    def note(self, frame: FrameType, _event: str, _argument: object) -> None:
+        code = frame.f_code
+        self.executed[id(code)] = code, frame.f_globals
+        if id(code) not in self.reflective:
+            is_standard = origin_of(frame.f_globals) is Origin.STANDARD
+            self.reflective[id(code)] = code, is_standard and None in attribute_names(code)
+        if self.reflective[id(code)][1]:
+            self.inspected += frame.f_locals.values()
 
 
 class Reads:
-    """What the `executed` code can read, of the globals that are owned so far."""
+    """What the `executed` code can read, of the globals that are owned so far.
 
-    def __init__(self, shared: OwnGlobals, executed: Executed) -> None:
+    With `reflects`, it reads any attribute. `function` is the property, which does not read from
+    the program in question what it reads from its parameters `others`.
+    """
+
+    def __init__(
+        self,
+        shared: OwnGlobals,
+        executed: Executed,
+        reflects: bool,
+        function: object,
+        others: Collection[str],
+    ) -> None:
         self.executed = {**executed}  # keeps the addresses in use
         self.code = {
             address: (code, namespace)
             for address, (code, namespace) in executed.items()
             if origin_of(namespace) is not Origin.CHECKER
         }
-        named = {name for code, _ in self.code.values() for name in attribute_names(code)}
-        self.reflects = None in named
-        self.names = {name for name in named if name is not None}
+        own = function.__code__ if type(function) is FunctionType else None
+        if own and any(own.co_name in code.co_names for code, _ in self.code.values()):
+            own = None  # it may call itself with other arguments
+        self.reflects = reflects
+        self.names: set[str] = set()
+        for code, namespace in self.code.values():
+            for name in attribute_names(code, others if code is own else ()):
+                if name is not None:
+                    self.names.add(name)
+                elif origin_of(namespace) is not Origin.STANDARD:
+                    self.reflects = True
         self.owned: dict[int, list[Global]] = {}  # by the target's address
         for each in shared.owned.values():
             self.owned.setdefault(id(each.target), []).append(each)
@@ -179,12 +212,36 @@ class Reads:
         return found
 
 
-def attribute_names(code: CodeType) -> Iterator[str | None]:
-    """Yield the attributes that some code may read. None stands for all."""
+def variables_of(instruction: dis.Instruction) -> tuple[str, ...]:
+    """From Python 3.13, one instruction may load or store two."""
+    value = instruction.argval
+    return value if type(value) is tuple else (value,)
+
+
+def assigned_variables(outer: CodeType) -> set[str]:
+    instructions = (each for code in nested_code(outer) for each in dis.get_instructions(code))
+    stores = (
+        each for each in instructions if each.opname.startswith(("STORE_FAST", "STORE_DEREF"))
+    )
+    return {name for each in stores for name in variables_of(each)}
+
+
+def attribute_names(code: CodeType, ignored: Collection[str] = ()) -> Iterator[str | None]:
+    """Yield the attributes that some code may read. None stands for all.
+
+    Those of a chain like `a.raft.term` are left out if its parameter is `ignored`.
+    """
     if not ANY_ATTRIBUTE.isdisjoint(code.co_names):
         yield None
     instructions = [*dis.get_instructions(code)]
+    ignored = ignored and {*ignored} - assigned_variables(code)
+    is_ignored = False
     for index, each in enumerate(instructions):
+        if each.opname not in ("LOAD_ATTR", "LOAD_METHOD") or each.is_jump_target:
+            is_variable = each.opname.startswith(("LOAD_FAST", "LOAD_DEREF"))
+            is_ignored = is_variable and variables_of(each)[-1] in ignored
+        if is_ignored:
+            continue
         if each.argval == "getattr" and each.opcode in dis.hasname:
             if not CONSTANT_NAME.match(" ".join(i.opname for i in instructions[index + 1 :])):
                 yield None

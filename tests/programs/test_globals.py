@@ -157,11 +157,14 @@ def test_a_memo_table_adds_no_states(tmp_path):
         "def prop(a): return not LOG",
         "def prop(a): return not getattr(a, 'log')",
         "def prop(a, b): return not a.log or b.result == 1",
+        "def prop(a, b): return not a.log or b.result == 1  # both have it",
         "def prop(net): return not net.nodes['a'].log",
     ],
 )
 def test_a_property_sees_the_globals_of_its_program(function, tmp_path):
-    if "net" in function or "b." in function:  # otherwise both programs lead to it
+    if "both" not in function and (
+        "net" in function or "b." in function
+    ):  # otherwise both programs lead to it
         body = LOGGING.replace("= LOG", "= LOG if self.name == 'a' else None")
     else:
         body = LOGGING
@@ -173,6 +176,8 @@ def test_a_property_sees_the_globals_of_its_program(function, tmp_path):
     [
         "def prop(a, b): return a.log == b.log",
         "def prop(a, b): return len(LOG) < 2",
+        "def prop(a, b): return all(len(a.log) < 2 for a in (a, b))",
+        "def prop(a, b): return len((a if a.result else b).log) < 2",
         "def prop(net): return not LOG",
     ],
 )
@@ -182,7 +187,9 @@ def test_a_property_is_refused_if_it_could_mean_several(function, tmp_path):
 
 
 SERVERS = """
-    import operator, pickle, types
+    import copy, operator, types
+    @dataclasses.dataclass
+    class Entry: term: int
     LOG = []
     class Server:
         nodes = []
@@ -209,6 +216,8 @@ SERVING = "self.result = Server()\nawait asyncio.sleep(1)\nLOG.append(self.name)
         row("namespace", "s.box", True),
         row("weak", "s.weak().log", True),
         row("computed name", "getattr(s, 'LOG'.lower())", True),
+        row("copy", "copy.deepcopy(Entry(s.term)).term", False),
+        row("copy of all", "copy.copy(s.box)", True),
         row("vars", "[*vars(s).values()][0]", True),
         row("attrgetter", "get_log(s)", True),
         row("format", "'{0.log}'.format(s)", True),

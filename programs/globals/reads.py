@@ -188,7 +188,7 @@ class Reads:
         names = {*global_names(code)}
         if not names.isdisjoint(ANY_GLOBAL):
             names |= {*namespace, *self.names}
-        modules = [
+        modules: list[Any] = [
             module
             for name, _, level in imports(code)
             for module in (name, name.partition(".")[0], level and namespace.get("__package__"))

@@ -14,10 +14,10 @@ import pytest
 from roamcheck.app import api
 from roamcheck.app.engines import engine_named
 from roamcheck.checker.core.check import check_system
+from roamcheck.checker.core.networks.loading import without_unset
 from roamcheck.checker.core.results.result import Result
 from roamcheck.checker.core.support.options import EngineOptions, require_choice
 from roamcheck.checker.core.system.system import System
-from roamcheck.checker.loader import without_unset
 from roamcheck.nodes.errors import ReplayMismatch, UsageError
 
 LOG = logging.getLogger("roamcheck")

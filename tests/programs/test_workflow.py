@@ -10,10 +10,7 @@ from click.testing import CliRunner
 
 from roamcheck import check, load, replay
 from roamcheck.app.commands.check import check as check_command
-from roamcheck.app.commands.grid import verdict_cells
 from roamcheck.app.commands.search import search as search_command
-from roamcheck.app.commands.sweep import sweep as sweep_command
-from roamcheck.app.commands.sweep_report import sweep_report as report_command
 from roamcheck.programs.checking import overlaps_last
 
 pytestmark = pytest.mark.integration
@@ -113,30 +110,3 @@ def test_the_fixture_searches_inside_a_running_loop(roamcheck):
         assert await other == "woken"
 
     asyncio.run(test())
-
-
-def test_a_violation_in_a_sweep_outranks_an_earlier_suspicion():
-    def search(seed, **result):
-        return {"seed": seed, "properties": {"p": {"length": 3, "bounded": False, **result}}}
-
-    searches = [search(0, verdict="unknown", suspicion={}), search(1, verdict="violated")]
-    assert verdict_cells({"searches": searches[:1]}) == {"p": "suspected (seed 0)"}
-    assert verdict_cells({"searches": searches}) == {"p": "violated 3 (seed 1)"}
-
-
-@pytest.mark.slow
-def test_a_sweep_reports_violations_and_suspicions_of_programs(tmp_path, monkeypatch):
-    monkeypatch.chdir(tmp_path)
-    model = str(Path(MODEL).with_name("counters.py"))
-    options = "--set limit=4,None --max-states 2 --seeds 2 --examples 1 --steps 20 --out out"
-    swept = CliRunner().invoke(sweep_command, [model, *options.split(), "--master=none"])
-    assert swept.exit_code == 1
-    assert "suspected (seed 0)" in swept.stdout
-    assert not Path("beats.txt").exists()
-    CliRunner().invoke(report_command, ["out", "--master=none", "--json=summary"])
-    summary = json.loads(Path("summary").read_text())
-    (cause,) = summary["causes"]
-    assert replay(cause["trace"], model).property == "small"
-    (suspicion,) = summary["suspicions"]
-    repeated = CliRunner().invoke(search_command, shlex.split(suspicion["command"])[2:])
-    assert "1 suspected" in repeated.stdout

@@ -33,6 +33,12 @@ def parsed(host: str) -> IPv4Address | IPv6Address | None:
     return getattr(address, "ipv4_mapped", None) or address
 
 
+@lru_cache(1_000)
+def spelling_of(host: str) -> str:
+    return str(parsed(host))
+
+
+@lru_cache(1_000)
 def is_own_machine(host: str) -> bool:
     address = parsed(host)
     return address.is_loopback or address.is_unspecified if address else host == "localhost"
@@ -80,7 +86,7 @@ class Resolver:
 
     def node_at(self, host: str) -> str | None:
         """Return the node that has this numeric address, if there is one."""
-        host = host if host in self.hosts else str(parsed(host))
+        host = host if host in self.hosts else spelling_of(host)
         if host in self.hosts:
             return self.hosts[host]
         if is_own_machine(host):

@@ -1,9 +1,11 @@
-"""Sample the runs of a class-node network on live objects.
+"""Sample the runs of a network with class nodes or programs on live objects.
 
 A step on the state graph costs a snapshot of its node. A step here costs one handler
 call, or a lookup if that call has been made before. But a live run only raises a suspicion: it is
 then followed through the graph, under the guards, and what `Run` finds there is reported. A few
 runs without suspicion are followed too.
+
+Programs are never compared, so their runs only go forward. `program_findings.py` judges those.
 
 The graph samples the models that live objects would serve badly; see `live_runs` and `NeedsGraph`.
 """

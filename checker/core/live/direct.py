@@ -311,17 +311,19 @@ class DirectExecutor(NetworkExecutor):
 
     def choose(self, options: Sequence[Any]) -> int:
         self.has_chosen = True
-        usual = self.usual_option(options)
-        self.scripts.taken.append(self.rng.randrange(len(options)) if usual is None else usual)
+        drawn = self.drawn(options)
+        self.scripts.taken.append(self.rng.randrange(len(options)) if drawn is None else drawn)
         return self.scripts.taken[-1]
 
     def choose_by_script(self, options: Sequence[Any]) -> int:
-        return self.scripts.choose(options, self.usual_option(options))
+        return self.scripts.choose(options, self.drawn(options))
 
-    def usual_option(self, options: Sequence[Any]) -> int | None:
-        if self.rates is None or self.rng.random() < self.rates[type(options) is not range]:
+    def drawn(self, options: Sequence[Any]) -> int | None:
+        """Return the index of an option by `rates`, if there are any."""
+        if self.rates is None:
             return None
-        return 0
+        fraction = self.rng.random() / self.rates[type(options) is not range]
+        return int(fraction * len(options)) if fraction < 1 else 0
 
 
 def offers(event: str, state: LiveState) -> bool:

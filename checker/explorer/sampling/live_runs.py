@@ -50,6 +50,13 @@ GRACE_RUNS = 10
 MAX_REMEMBERED_RUNS = 100_000  # bounds `Memory.lengths`
 
 
+class OwnRandom(Random):
+    """Keeps the methods that a program's step replaces with ones that must inspect the stack."""
+
+    random = Random.random
+    getrandbits = Random.getrandbits
+
+
 @dataclass
 class Memory:
     """What the attempts of one search share, so that a rebuild of the model repeats little."""
@@ -122,7 +129,7 @@ class LiveRuns:
         self.lengths = memory.lengths
         executors = {} if memory.executors is None else memory.executors
         if id(sampler.model) not in executors:
-            executors[id(sampler.model)] = builder.make_executor(DirectExecutor, Random(0), True)
+            executors[id(sampler.model)] = builder.make_executor(DirectExecutor, OwnRandom(0), True)
         self.executor = executors[id(sampler.model)]
         self.rng = self.executor.rng  # each run sets its own seed
         self.model = self.executor.model

@@ -159,10 +159,10 @@ def has_input(searched: Any, earlier: Any, live: Any) -> bool:
 
     That also tells apart two states that differ only inside an object that cannot be read.
     """
-    if not is_snapshot(live.node):
+    history = getattr(live.node, "history", None)
+    if not is_snapshot(live.node) or history is None:
         return False
     previous, call, script = searched.node.variants[0].derivation
-    history = live.node.history
     is_same_start = earlier is None or previous in earlier.node.variants
     # A script may omit the final choices that take the first option.
     is_same_script = all(a == b for a, b in zip_longest(script, history.script, fillvalue=0))

@@ -152,7 +152,7 @@ class ProgramFindings:
             sampled_length=length,
             found_length=len(run.turns),
             counts=(sampler.run_count, sampler.steps, sampler.max_depth),
-            calm=phase and (phase.length, phase.seconds),
+            calm=None if phase is None else (phase.length, phase.seconds),
         )
         try:
             if phase is not None:
@@ -278,7 +278,7 @@ class ProgramFindings:
         except Diverges as diverges:
             self.reject(name, live, str(diverges))
             return
-        if EXCEPTION not in sampler.pending and run.violations.pop(EXCEPTION, None):
+        if EXCEPTION not in sampler.pending and EXCEPTION in run.violations:
             # Some other outcome of a step raises, so the guarded model does not go past that step.
             return
         if run.violations:
@@ -315,7 +315,8 @@ class ProgramFindings:
         """Return the length for the trace of a suspicion, which ends where the property fails."""
         prop = self.properties[name]
         shown = min(calm_start + SHOWN_CALM_STEPS, len(run.steps))
-        for end in (*range(shown, calm_start - 1, -1), *range(shown + 1, len(run.nodes))):
+        ends: list[int] = [*range(shown, calm_start - 1, -1), *range(shown + 1, len(run.nodes))]
+        for end in ends:
             if prop.kind is PropertyKind.LEADS_TO:
                 if has_unmet_premise(run.graph, prop, run.nodes[: end + 1], end):
                     return end

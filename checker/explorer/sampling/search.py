@@ -145,7 +145,7 @@ def search_model(
         options.database and options.database / safe_stem(builder.system.trace_files.database_name),
         live,
     )
-    programs = live and live.programs
+    programs = None if live is None else live.programs
     if live is not None and programs is not None:
         programs.confirm_remaining(live.make_observer())
         interrupted |= memory.leads.is_interrupted

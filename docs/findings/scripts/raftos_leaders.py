@@ -28,9 +28,11 @@ class Relay(asyncio.DatagramProtocol):
         cluster = self.cluster
         message = JSONSerializer.unpack(raftos.config.cryptor.decrypt(data))
         cluster.first = cluster.first or self.source
-        if cluster.is_healed or cluster.first not in (self.source, self.target):
-            self.forward(data)
-        elif message["term"] == 1 and self.source is cluster.first:
+        if (
+            cluster.is_healed
+            or cluster.first not in (self.source, self.target)
+            or (message["term"] == 1 and self.source is cluster.first)
+        ):
             self.forward(data)
         elif message["term"] == 1 and message.get("vote_granted"):
             cluster.votes.append((self, data))

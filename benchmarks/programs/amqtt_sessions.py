@@ -70,7 +70,7 @@ def at_most_once(subscriber):
 
 
 def at_least_once(publisher, subscriber):
-    return subscriber.received or not publisher.is_acknowledged
+    return subscriber.received > 0 or not publisher.is_acknowledged
 
 
 def amqtt_sessions(qos=1, disconnects=1):

@@ -17,8 +17,9 @@ URI = "mqtt://user:password@broker"  # the broker keeps no session for an anonym
 class Process(Program):
     overlaps = 0
     patient = True
+    horizon = 8  # excludes the pings
 
-    def __init__(self, qos):
+    def __init__(self, qos=None):
         self.qos = qos
 
     async def connect(self):
@@ -27,9 +28,8 @@ class Process(Program):
         await self.client.connect(URI)
 
 
-class Server(Program):
-    overlaps = 0
-    patient = True
+class Server(Process):
+    dormant_timers = ("Broker._session_monitor",)  # no session expires here
 
     async def main(self):
         listeners = {"default": {"type": "tcp", "bind": "0.0.0.0:1883"}}

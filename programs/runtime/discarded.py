@@ -106,13 +106,16 @@ class Copies:
                 self.unawaited += collect_garbage(2)
             for reference in references:
                 if (program := reference()) is not None:
-                    self.held[id(program)] = program, vars(program).pop(REMAINS)
+                    self.held[id(program)] = vars(program).pop(REMAINS)
         self.survivors = len(self.held)
         if is_full:
             self.old_survivors = self.survivors
 
     def let_go(self, address: int) -> weakref.ref[object]:
-        program, vars(program)[REMAINS] = self.held.pop(address)
+        # The entry makes a cycle. Without one, a copy whose `main` has returned would go at once,
+        # and leave its tasks, if they are old, to a later collection that anybody can see.
+        program, _ = entry = self.held.pop(address)
+        vars(program)[REMAINS] = entry
         return weakref.ref(program)
 
 

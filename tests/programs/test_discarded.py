@@ -2,6 +2,7 @@
 
 import gc
 import warnings
+import weakref
 from pathlib import Path
 
 import pytest
@@ -53,3 +54,17 @@ def test_an_interrupt_during_a_finalizer_is_not_lost():
 
     with pytest.raises(KeyboardInterrupt), unobserved():
         Interrupted()
+
+
+def test_an_old_copy_that_its_tasks_do_not_refer_to_waits_for_a_full_collection():
+    class Copy:
+        pass
+
+    reference = weakref.ref(copy := Copy())
+    COPIES.hold(copy)
+    del copy
+    gc.collect(1)  # it joins the oldest generation, as would its tasks
+    COPIES.collect(is_full=False)
+    assert reference() is not None
+    COPIES.collect()
+    assert reference() is None

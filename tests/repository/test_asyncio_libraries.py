@@ -25,6 +25,13 @@ def require(release):
         pytest.skip(f"needs {release}")
 
 
+def last_words(script):
+    path = SCRIPTS / f"{script}.py"
+    assert "roamcheck" not in path.read_text(encoding="utf-8")
+    output = subprocess.check_output([sys.executable, path], text=True)
+    return [line.split()[-1] for line in output.splitlines()]
+
+
 def test_the_streams_example_charges_twice_with_a_replayable_trace(tmp_path):
     model = EXAMPLES / "payment.py"
     trace = check(model, first=True).assert_violated("charged_once")["charged_once"].trace
@@ -124,7 +131,39 @@ def test_a_library_has_its_documented_verdict(release, model, params, violated):
 )
 def test_a_script_fails_only_with_its_cancellation(release, script, right, wrong):
     require(release)
-    path = SCRIPTS / f"{script}.py"
-    assert "roamcheck" not in path.read_text(encoding="utf-8")
-    output = subprocess.check_output([sys.executable, path], text=True)
-    assert [line.split()[-1] for line in output.splitlines()] == [right, wrong]
+    assert last_words(script) == [right, wrong]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("release", "model"),
+    [
+        ("raftos==0.2.6", "raftos_log"),
+        ("mqttools==0.50.0", "mqttools_reconnect"),
+        ("amqtt==0.12.1", "amqtt_sessions"),
+        ("kademlia==2.2.3", "kademlia_store"),
+        ("swim-protocol==0.6.3", "swim_metadata"),
+        (None, "own_brokers"),
+    ],
+)
+def test_a_distributed_system_can_be_searched(release, model, tmp_path):
+    if release:
+        require(release)
+    command = [sys.executable, "-m", "roamcheck", "search", MODELS / f"{model}.py"]
+    done = subprocess.run([*command, "--examples", "1", "--steps", "3"], cwd=tmp_path, check=False)
+    assert done.returncode == 3
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("release", "script", "outcomes"),
+    [
+        ("raftos==0.2.6", "raftos_leaders", "1 2"),
+        ("mqttools==0.50.0", "mqttools_deaf", "received lost"),
+        ("amqtt==0.12.1", "amqtt_lost", "received missing missing AttributeError"),
+        ("kademlia==2.2.3", "kademlia_set", "True ValueError"),
+    ],
+)
+def test_a_script_fails_only_with_its_fault(release, script, outcomes):
+    require(release)
+    assert last_words(script) == outcomes.split()

@@ -1,6 +1,6 @@
-"""amqtt 0.12.1: the broker does not resend a message whose connection broke. Uses loopback.
+"""amqtt 0.12.1: what a broken connection does to a message with QoS 1. Uses loopback.
 
-A relay breaks the subscriber's connection before the message is published, or with it in flight.
+A relay breaks a client's connection at one of four moments. Only the first goes well.
 """
 
 import asyncio
@@ -13,53 +13,69 @@ logging.disable()
 PLUGINS = {"amqtt.plugins.authentication.AnonymousAuthPlugin": {"allow_anonymous": False}}
 
 
-async def connect(name, server):
-    client = MQTTClient(name, {"cleansession": False, "auto_reconnect": False, "plugins": {}})
-    await client.connect(f"mqtt://user:password@127.0.0.1:{server.sockets[0].getsockname()[1]}")
-    return client
+class Relay:
+    """Breaks its connection when told to, or instead of passing on the message."""
 
+    def __init__(self, address, drops_message):
+        self.address, self.drops_message = address, drops_message
 
-async def main(in_flight, qos=1):
-    listeners = {"default": {"type": "tcp", "bind": "127.0.0.1:0"}}
-    broker = Broker({"listeners": listeners, "plugins": PLUGINS})
-    await broker.start()
-    server = broker._servers["default"].instance
-    writers = []
+    async def connect(self, name):
+        self.server = await asyncio.start_server(self.serve, "127.0.0.1", 0)
+        client = MQTTClient(name, {"cleansession": False, "auto_reconnect": False, "plugins": {}})
+        port = self.server.sockets[0].getsockname()[1]
+        await client.connect(f"mqtt://user:password@127.0.0.1:{port}")
+        return client
 
-    def disconnect():
-        while writers:
-            writers.pop().close()
+    async def serve(self, reader, to_client):
+        from_broker, to_broker = await asyncio.open_connection(*self.address)
+        self.to_client, self.to_broker = to_client, to_broker
+        await asyncio.gather(self.copy(reader, to_broker), self.copy(from_broker, to_client))
 
-    async def copy(reader, writer):
+    async def copy(self, reader, writer):
         while data := await reader.read(4096):
-            if b"hello" in data and in_flight and not has_reconnected:
-                disconnect()
+            if b"hello" in data and self.drops_message:
+                self.drops_message = False
+                self.to_client.close()
+                self.to_broker.close()
             else:
                 writer.write(data)
 
-    async def relay(reader, to_client):
-        from_broker, to_broker = await asyncio.open_connection(*server.sockets[0].getsockname())
-        writers.extend([to_client, to_broker])
-        await asyncio.gather(copy(reader, to_broker), copy(from_broker, to_client))
 
-    has_reconnected = False
-    subscriber = await connect("subscriber", await asyncio.start_server(relay, "127.0.0.1", 0))
-    await subscriber.subscribe([("news", qos)])
-    if not in_flight:
-        disconnect()
+async def outcome(address, moment):
+    relay = Relay(address, drops_message=moment == "on the way to the subscriber")
+    subscriber = await relay.connect("subscriber")
+    await subscriber.subscribe([("news", 1)])
+    publisher = await Relay(address, moment == "on the way to the broker").connect("publisher")
+    if moment.startswith("earlier"):
+        relay.to_client.close()
+        if moment == "earlier":
+            relay.to_broker.close()
         await asyncio.sleep(0.2)
-    publisher = await connect("publisher", server)
-    await publisher.publish("news", b"hello", qos)  # returns once the broker has acknowledged it
-    await asyncio.sleep(0.2)
-    has_reconnected = True
-    await subscriber.reconnect()
+        await subscriber.reconnect()
+        await asyncio.sleep(0.2)
     try:
-        await subscriber.deliver_message(timeout_duration=7)  # longer than the broker's timeout
-        print(f"{in_flight=}: the message is received")
+        await publisher.publish("news", b"hello", 1)  # returns once the broker has acknowledged it
+    except AttributeError:
+        return "publish raises AttributeError"
+    await asyncio.sleep(0.2)
+    await subscriber.reconnect()  # does nothing if it is connected
+    try:
+        await subscriber.deliver_message(timeout_duration=6)  # the broker's own timeout is 5 s
     except TimeoutError:
-        print(f"{in_flight=}: the message is lost")
+        return "the message is missing"
+    return "the message is received"
+
+
+async def main(moment):
+    listeners = {"default": {"type": "tcp", "bind": "127.0.0.1:0"}}
+    broker = Broker({"listeners": listeners, "plugins": PLUGINS})
+    await broker.start()
+    address = broker._servers["default"].instance.sockets[0].getsockname()
+    print(f"{moment}: {await outcome(address, moment)}")
     await broker.shutdown()
 
 
-asyncio.run(main(in_flight=False))
-asyncio.run(main(in_flight=True))
+asyncio.run(main("earlier"))
+asyncio.run(main("earlier, unnoticed by the broker"))
+asyncio.run(main("on the way to the subscriber"))
+asyncio.run(main("on the way to the broker"))

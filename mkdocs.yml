@@ -75,6 +75,7 @@ nav:
       - Simulation and TCP runs: docs/findings/evaluation.md
       - Failures in h2: docs/findings/h2.md
       - Failures in asyncio libraries: docs/findings/asyncio.md
+      - Failures in distributed systems: docs/findings/systems.md
   - Development:
       - Architecture: ARCHITECTURE.md
       - Contributing: CONTRIBUTING.md

@@ -1,8 +1,10 @@
 """Two-phase commit, with mutable dataclasses, enums and match."""
+
 from __future__ import annotations
 from dataclasses import dataclass, field
 from enum import Enum, auto
 from roamcheck import Network, Node
+
 
 class Phase(Enum):
     WORKING = auto()
@@ -10,13 +12,16 @@ class Phase(Enum):
     COMMITTED = auto()
     ABORTED = auto()
 
+
 @dataclass
 class Vote:
     yes: bool
 
+
 @dataclass
 class Decision:
     outcome: Phase
+
 
 @dataclass
 class Coordinator(Node):
@@ -31,6 +36,7 @@ class Coordinator(Node):
         if self.votes.keys() == set(self.members):
             outcome = Phase.COMMITTED if all(self.votes.values()) else Phase.ABORTED
             self.broadcast(self.members, Decision(outcome))
+
 
 @dataclass
 class Member(Node):
@@ -47,11 +53,14 @@ class Member(Node):
             case _:
                 raise ValueError(f"unexpected {message!r}")
 
+
 def consistent(p: Member, q: Member) -> bool:
     return not (p.phase is Phase.COMMITTED and q.phase is Phase.ABORTED)
 
+
 def decided(p: Member) -> bool:
     return p.phase in {Phase.COMMITTED, Phase.ABORTED}
+
 
 def model() -> Network:
     nodes = {"tm": Coordinator(["a", "b"]), "a": Member(), "b": Member()}

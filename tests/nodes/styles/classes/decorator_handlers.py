@@ -1,13 +1,17 @@
 """A handshake whose handlers are registered by decorators."""
+
 import functools
 from typing import NamedTuple
 from roamcheck import LATER, Inject, Network, Node
 
+
 class Hello(NamedTuple):
     version: int
 
+
 class Data(NamedTuple):
     text: str
+
 
 def on(kind):
     def mark(method):
@@ -16,12 +20,14 @@ def on(kind):
 
     return mark
 
+
 def once_ready(method):
     @functools.wraps(method)
     def wrapper(self, *args, **kwargs):
         return method(self, *args, **kwargs) if self.version else LATER
 
     return wrapper
+
 
 class Dispatching(Node):
     def __init_subclass__(cls, **kwargs):
@@ -30,6 +36,7 @@ class Dispatching(Node):
 
     def receive(self, sender, message):
         return self.table[type(message)](self, *message)
+
 
 class Server(Dispatching):
     def __init__(self):
@@ -45,9 +52,11 @@ class Server(Dispatching):
     def data(self, text):
         self.lines += [(self.version, text)]
 
+
 class Proxy(Node):
     def receive(self, sender, message):
         self.send("server", message)
+
 
 def model():
     return Network(

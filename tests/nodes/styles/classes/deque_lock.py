@@ -1,10 +1,13 @@
 """A lock server, with a deque and dispatch by getattr."""
+
 import collections
 import roamcheck as rc
+
 
 class Actor(rc.Node):
     def receive(self, sender, message):
         getattr(self, "on_" + message)(sender)
+
 
 class Server(Actor):
     def __init__(self):
@@ -20,6 +23,7 @@ class Server(Actor):
         assert self.queue.popleft() == who
         if self.queue:
             self.send(self.queue[0], "grant")
+
 
 class Client(Actor):
     state = "idle"
@@ -40,14 +44,20 @@ class Client(Actor):
         self.state = "idle"
         self.send("server", "release")
 
+
 def mutex(p: Client, q: Client):
     assert (p.state, q.state) != ("holding", "holding"), f"{p.name} and {q.name}"
+
 
 def waits(c1):
     return c1.state == "waiting"
 
+
 def enters(c1):
     return c1.state == "holding"
 
+
 def model():
-    return rc.Network(dict(server=Server(), c1=Client(), c2=Client()), always=[mutex], leads_to=[(waits, enters)])
+    return rc.Network(
+        dict(server=Server(), c1=Client(), c2=Client()), always=[mutex], leads_to=[(waits, enters)]
+    )

@@ -1,8 +1,10 @@
 """A write-ahead log that survives a crash, with cached_property and a context manager."""
+
 from contextlib import contextmanager
 from decimal import Decimal
 from functools import cached_property
 from roamcheck import Network, Node
+
 
 class Bank(Node):
     durable = ("journal",)
@@ -31,6 +33,7 @@ class Bank(Node):
                 assert amount <= self.limit
         self.send(sender, key)
 
+
 class Till(Node):
     def __init__(self):
         self.unpaid = {"t1": Decimal("1.50"), "t2": Decimal("2.25")}
@@ -44,13 +47,22 @@ class Till(Node):
     def receive(self, sender, key):
         self.unpaid.pop(key, None)
 
+
 def balanced(bank):
     if bank.balance != sum(bank.journal.values()):
         return f"{bank.balance} is not the journal's sum"
     return True
 
+
 def paid(bank, till):
     return not till.unpaid and bank.balance == Decimal("3.75")
 
+
 def model():
-    return Network({"bank": Bank(), "till": Till()}, crashes={"bank": 1}, early_timeouts=0, always=[balanced], eventually_always=[paid])
+    return Network(
+        {"bank": Bank(), "till": Till()},
+        crashes={"bank": 1},
+        early_timeouts=0,
+        always=[balanced],
+        eventually_always=[paid],
+    )

@@ -1,6 +1,8 @@
 """Dining philosophers, with classes and properties made in a function."""
+
 import itertools
 from roamcheck import LATER, Network, Node
+
 
 def model(n=3):
     class Fork(Node):

@@ -1,4 +1,5 @@
 """Delivery in order over a network that reorders, with heapq and logging."""
+
 import heapq
 import logging
 from dataclasses import dataclass, field
@@ -6,10 +7,12 @@ from roamcheck import Network, Node
 
 log = logging.getLogger(__name__)
 
+
 @dataclass(order=True)
 class Packet:
     seq: int
     body: str = field(compare=False)
+
 
 class Source(Node):
     def __init__(self, text):
@@ -19,6 +22,7 @@ class Source(Node):
         for seq, letter in enumerate(self.text):
             log.debug("sending %d", seq)
             self.send("sink", Packet(seq, letter))
+
 
 class Sink(Node):
     def __init__(self):
@@ -31,6 +35,7 @@ class Sink(Node):
         while self.heap and self.heap[0].seq == len(self.out):
             self.out += heapq.heappop(self.heap).body
             self.log.info("delivered %s", self.out)
+
 
 def model(text="abcd"):
     def prefix(sink):

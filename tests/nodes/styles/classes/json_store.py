@@ -1,12 +1,15 @@
 """A key-value store that speaks JSON, with TypedDict and retransmission."""
+
 import json
 from typing import Literal, TypedDict
 from roamcheck import Network, Node
+
 
 class Request(TypedDict):
     id: int
     op: Literal["incr"]
     key: str
+
 
 class Client(Node):
     def __init__(self, keys: list[str]) -> None:
@@ -27,6 +30,7 @@ class Client(Node):
             del self.todo[0]
             self.start()
 
+
 class Database(Node):
     def __init__(self) -> None:
         self.data: dict[str, int] = {}
@@ -38,6 +42,7 @@ class Database(Node):
             value = self.data[request["key"]] = self.data.get(request["key"], 0) + 1
             self.replies[request["id"]] = json.dumps({"id": request["id"], "value": value})
         self.send(sender, self.replies[request["id"]])
+
 
 def model() -> Network:
     return Network(

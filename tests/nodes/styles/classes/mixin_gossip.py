@@ -1,13 +1,17 @@
 """A replicated counter, with generics, an abstract base and mixins."""
+
 import abc
 import copy
 from typing import Generic, Protocol, Self, TypeVar
 from roamcheck import Inject, Network, Node
 
+
 class Lattice(Protocol):
     def __or__(self, other: Self) -> Self: ...
 
+
 T = TypeVar("T", bound=Lattice)
+
 
 class GCounter:
     def __init__(self, counts=None):
@@ -23,9 +27,11 @@ class GCounter:
     def __eq__(self, other):
         return isinstance(other, GCounter) and self.counts == other.counts
 
+
 class GossipMixin:
     def gossip(self):
         self.broadcast(self.peers, copy.deepcopy(self.value))
+
 
 class Replica(GossipMixin, Node, abc.ABC, Generic[T]):
     def __init__(self, peers, value: T):
@@ -41,17 +47,23 @@ class Replica(GossipMixin, Node, abc.ABC, Generic[T]):
         else:
             self.value |= message
 
+
 class Counting(Replica[GCounter]):
     def update(self):
         self.value.counts[self.name] = self.value.counts.get(self.name, 0) + 1
 
+
 def grows(before: Counting, after: Counting):
     return int(after.value) >= int(before.value)
+
 
 def agree(a, b):
     return a.value == b.value
 
+
 def model():
     nodes = {name: Counting({"a", "b"}, GCounter()) for name in "ab"}
     moves = [Inject("a", "add"), Inject("b", "add")]
-    return Network(nodes, moves=moves, duplicates=1, order="any", every_step=[grows], when_quiescent=[agree])
+    return Network(
+        nodes, moves=moves, duplicates=1, order="any", every_step=[grows], when_quiescent=[agree]
+    )

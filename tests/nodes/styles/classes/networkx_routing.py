@@ -1,8 +1,10 @@
 """Link-state routing, with a networkx graph in each node."""
+
 import networkx as nx
 from roamcheck import Network, Node
 
 TOPOLOGY = nx.path_graph(["a", "b", "c"])
+
 
 class Router(Node):
     def __init__(self, neighbours):
@@ -19,11 +21,14 @@ class Router(Node):
             self.graph.add_edges_from(fresh)
             self.broadcast([n for n in self.neighbours if n != sender], fresh)
 
+
 def sound(r: Router):
     return all(TOPOLOGY.has_edge(u, v) for u, v in r.graph.edges)
 
+
 def routes(r: Router):
     return nx.shortest_path_length(r.graph, r.name) == nx.shortest_path_length(TOPOLOGY, r.name)
+
 
 def model():
     nodes = {name: Router(list(TOPOLOGY[name])) for name in TOPOLOGY}

@@ -1,7 +1,9 @@
 """A phone that walks between stations, with Fraction, operator and a table of lambdas."""
+
 import operator
 from fractions import Fraction
 from roamcheck import Network, Node, Walk
+
 
 class Register(Node):
     def __init__(self):
@@ -14,12 +16,14 @@ class Register(Node):
     def receive(self, sender, epoch):
         self.sightings = sorted([*self.sightings, (epoch, sender)])
 
+
 class Station(Node):
     REACTIONS = {"attach": lambda self, epoch: self.send("register", epoch)}
 
     def receive(self, sender, message):
         kind, *arguments = message
         self.REACTIONS[kind](self, *arguments)
+
 
 class Phone(Node):
     def __init__(self):
@@ -33,11 +37,14 @@ class Phone(Node):
         self.station = other
         self.send(other, ["attach", self.__epoch])
 
+
 def found(register, phone):
     return register.location == phone.station
 
+
 def charged(phone):
     return phone.battery > 0.4
+
 
 def model():
     stations = ("east", "west", "north")

@@ -1,7 +1,9 @@
 """A sans-I/O core with callbacks, wrapped in a node, with ipaddress and uuid."""
+
 import ipaddress
 import uuid
 from roamcheck import Network, Node
+
 
 class Pool:
     def __init__(self, network, on_lease):
@@ -14,12 +16,14 @@ class Pool:
             self.leases[identity] = self.free.pop()
         self.on_lease(who, self.leases[identity])
 
+
 class Dhcp(Node):
     def __init__(self):
         self.pool = Pool("192.0.2.0/30", on_lease=lambda who, address: self.send(who, address))
 
     def receive(self, sender, identity):
         self.pool.request(sender, identity)
+
 
 class Host(Node):
     def __init__(self):
@@ -31,6 +35,7 @@ class Host(Node):
     def receive(self, sender, address):
         self.address = address
 
+
 class Rules:
     @staticmethod
     def unique(a: Host, b: Host):
@@ -39,6 +44,7 @@ class Rules:
     @classmethod
     def configured(cls, host: Host):
         return host.address is not None
+
 
 def model():
     nodes = {"dhcp": Dhcp(), "h1": Host(), "h2": Host()}

@@ -1,4 +1,5 @@
 """Cache invalidation, with singledispatchmethod, OrderedDict and partial."""
+
 from collections import OrderedDict, namedtuple
 from functools import partial, singledispatchmethod
 from roamcheck import Inject, Network, Node
@@ -7,6 +8,7 @@ Write = namedtuple("Write", "key value")
 Read = namedtuple("Read", "key")
 Fill = namedtuple("Fill", "key value")
 Drop = namedtuple("Drop", "key")
+
 
 class Origin(Node):
     def __init__(self):
@@ -18,6 +20,7 @@ class Origin(Node):
             self.send("cache", Drop(message.key))
         else:
             self.send(sender, Fill(message.key, self.rows[message.key]))
+
 
 class Cache(Node):
     SIZE = 1
@@ -49,12 +52,24 @@ class Cache(Node):
     def _(self, message: Drop):
         self.entries.pop(message.key, None)
 
+
 def at_most(size, cache):
     return len(cache.entries) <= size
+
 
 def coherent(cache, origin):
     return cache.entries.items() <= origin.rows.items()
 
+
 def model():
-    moves = [Inject("cache", Read("x")), Inject("cache", Read("y")), Inject("origin", Write("x", 1))]
-    return Network({"origin": Origin(), "cache": Cache()}, moves=moves, always=[partial(at_most, 1)], when_quiescent=[coherent])
+    moves = [
+        Inject("cache", Read("x")),
+        Inject("cache", Read("y")),
+        Inject("origin", Write("x", 1)),
+    ]
+    return Network(
+        {"origin": Origin(), "cache": Cache()},
+        moves=moves,
+        always=[partial(at_most, 1)],
+        when_quiescent=[coherent],
+    )

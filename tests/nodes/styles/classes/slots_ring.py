@@ -1,5 +1,7 @@
 """A token ring, with __slots__, properties and lambdas."""
+
 from roamcheck import Network, Node
+
 
 class Station(Node):
     __slots__ = ("_next", "_token")
@@ -26,6 +28,7 @@ class Station(Node):
 
     def receive(self, _sender, _message):
         self.holding = True
+
 
 def model():
     return Network(

@@ -1,11 +1,14 @@
 """A text protocol, with regular expressions and a bound method as the current state."""
+
 import re
 from roamcheck import Network, Node
 
 COMMAND = re.compile(r"(?P<verb>[A-Z]+)(?: (?P<argument>.*))?")
 
+
 class ProtocolError(Exception):
     pass
+
 
 class Server(Node):
     def __init__(self):
@@ -30,6 +33,7 @@ class Server(Node):
         else:
             self.send(sender, "250 ok")
 
+
 class Client(Node):
     def __init__(self, *script):
         self.script = list(script)
@@ -42,6 +46,7 @@ class Client(Node):
     def receive(self, sender, line):
         self.codes.append(int(re.match(r"\d+", line)[0]))
         self.start()
+
 
 def model():
     return Network(

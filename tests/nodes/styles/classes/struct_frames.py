@@ -1,4 +1,5 @@
 """Framing of a byte stream, with struct, zlib, bytearray and IntFlag."""
+
 import enum
 import struct
 import zlib
@@ -6,12 +7,15 @@ from roamcheck import Network, Node
 
 HEADER = struct.Struct("!BHI")
 
+
 class Flags(enum.IntFlag):
     FIRST = 1
     LAST = 2
 
+
 def frame(flags, payload):
     return HEADER.pack(flags, len(payload), zlib.crc32(payload)) + payload
+
 
 class Writer(Node):
     def start(self):
@@ -19,6 +23,7 @@ class Writer(Node):
         cut = self.choose(range(3, len(stream), 4))
         self.send("reader", stream[:cut])
         self.send("reader", stream[cut:])
+
 
 class Reader(Node):
     def __init__(self):
@@ -43,11 +48,16 @@ class Reader(Node):
             self.seen |= flags
             self.body += payload
 
+
 def whole(reader):
     return (Flags.LAST in reader.seen) == (reader.body == b"hello")
+
 
 def both_ends(reader):
     return reader.seen == Flags.FIRST | Flags.LAST
 
+
 def model():
-    return Network({"writer": Writer(), "reader": Reader()}, always=[whole], when_quiescent=[both_ends])
+    return Network(
+        {"writer": Writer(), "reader": Reader()}, always=[whole], when_quiescent=[both_ends]
+    )

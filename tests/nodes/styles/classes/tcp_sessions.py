@@ -1,7 +1,9 @@
 """Sessions over TCP connections that break, with SimpleNamespace and suppress."""
+
 from contextlib import suppress
 from types import SimpleNamespace
 from roamcheck import Network, Node
+
 
 class Client(Node):
     def __init__(self):
@@ -20,6 +22,7 @@ class Client(Node):
         self.welcomed = False
         self.open(other)
 
+
 class Server(Node):
     def __init__(self):
         self.sessions = {}
@@ -32,8 +35,16 @@ class Server(Node):
         with suppress(KeyError):
             del self.sessions[connection]
 
+
 def one_session(server):
     return [session.user for session in server.sessions.values()] == ["client"]
 
+
 def model():
-    return Network({"client": Client(), "server": Server()}, links=[], transport="tcp", disconnects=1, eventually_always=[one_session])
+    return Network(
+        {"client": Client(), "server": Server()},
+        links=[],
+        transport="tcp",
+        disconnects=1,
+        eventually_always=[one_session],
+    )

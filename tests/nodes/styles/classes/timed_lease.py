@@ -1,17 +1,21 @@
 """A lease in timed mode, with timedelta and a configuration object."""
+
 from dataclasses import dataclass
 from datetime import timedelta
 from enum import StrEnum
 from roamcheck import Network, Node
+
 
 @dataclass(frozen=True, kw_only=True)
 class Config:
     lease: timedelta = timedelta(seconds=5)
     margin: timedelta = timedelta(seconds=2)
 
+
 class Op(StrEnum):
     ASK = "ask"
     GRANT = "grant"
+
 
 class Granter(Node):
     def __init__(self, config):
@@ -32,6 +36,7 @@ class Granter(Node):
         if self.waiting:
             self._grant()
 
+
 class Holder(Node):
     def __init__(self, config):
         self.config = config
@@ -47,11 +52,14 @@ class Holder(Node):
     def timeout(self, name):
         self.active = False
 
+
 def exclusive(x: Holder, y: Holder):
     return not (x.active and y.active)
 
+
 def served(x: Holder):
     return x.served
+
 
 def model():
     config = Config()

@@ -1,8 +1,10 @@
 """The alternating bit protocol, with frozen dataclasses that have slots."""
+
 from dataclasses import dataclass, replace
 from roamcheck import ALL, Network
 
 DATA = ("a", "b", "c")
+
 
 @dataclass(frozen=True, slots=True)
 class Sender:
@@ -18,6 +20,7 @@ class Sender:
         if bit == self.index % 2:
             return replace(self, index=self.index + 1)
 
+
 @dataclass(frozen=True, slots=True)
 class Receiver:
     got: tuple[str, ...] = ()
@@ -26,6 +29,7 @@ class Receiver:
         bit, item = message
         got = (*self.got, item) if bit == len(self.got) % 2 else self.got
         return Receiver(got), [(sender, bit)]
+
 
 def model():
     return Network(

@@ -1,4 +1,5 @@
 """Averaging by gossip, with floats, statistics, generics and a callable property."""
+
 import math
 import statistics
 from dataclasses import dataclass, replace
@@ -7,10 +8,12 @@ from roamcheck import Network
 
 T = TypeVar("T")
 
+
 @dataclass(frozen=True)
 class Reading(Generic[T]):
     origin: str
     value: T
+
 
 @dataclass(frozen=True)
 class Sensor:
@@ -22,12 +25,14 @@ class Sensor:
     def timeout(self, name):
         return Sensor(math.inf), [("hub", Reading[float]("field", self.value))]
 
+
 @dataclass(frozen=True)
 class Hub:
     values: tuple[float, ...] = ()
 
     def receive(self, sender, reading):
         return replace(self, values=tuple(sorted(self.values + (reading.value,))))
+
 
 @dataclass
 class MeanWithin:
@@ -37,9 +42,13 @@ class MeanWithin:
     def __call__(self, hub):
         return not hub.values or self.low <= statistics.mean(hub.values) <= self.high
 
+
 def exact(hub):
     return len(hub.values) == 3 and math.isclose(statistics.fmean(hub.values), 0.3)
 
+
 def model():
     sensors = {f"s{i}": Sensor(value) for i, value in enumerate([0.1, 0.2, 0.6])}
-    return Network({"hub": Hub(), **sensors}, always=[MeanWithin(0.1, 0.6)], eventually_always=[exact])
+    return Network(
+        {"hub": Hub(), **sensors}, always=[MeanWithin(0.1, 0.6)], eventually_always=[exact]
+    )

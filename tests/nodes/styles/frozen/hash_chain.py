@@ -1,4 +1,5 @@
 """Replication of a hash chain, with hmac, base64, reduce and __post_init__."""
+
 import base64
 import hmac
 import logging
@@ -8,6 +9,7 @@ from json import dumps
 from roamcheck import Inject, Network
 
 logger = logging.getLogger("chain")
+
 
 @dataclass(frozen=True)
 class Block:
@@ -21,6 +23,7 @@ class Block:
         body = dumps(asdict(self), sort_keys=True).encode()
         return base64.b32encode(hmac.digest(b"key", body, "sha1")).decode()[:8]
 
+
 @dataclass(frozen=True)
 class Ledger:
     blocks: tuple = ()
@@ -33,17 +36,21 @@ class Ledger:
         logger.debug("appending %r", block)
         return replace(self, blocks=self.blocks + (block,))
 
+
 class Primary(Ledger):
     def receive(self, sender, text):
         block = Block(self.head, text)
         return self.extended(block), [("backup", block)]
 
+
 class Backup(Ledger):
     def receive(self, sender, block):
         return self.extended(block) if block.parent == self.head else self
 
+
 def linked(ledger: Ledger):
     return reduce(lambda h, b: b.digest() if b.parent == h else None, ledger.blocks, "") is not None
+
 
 def model():
     return Network(

@@ -1,17 +1,21 @@
 """Election on a ring, with match on messages and several initial states."""
+
 from __future__ import annotations
 import dataclasses as dc
 from itertools import permutations
 from typing import assert_never
 from roamcheck import Network
 
+
 @dc.dataclass(frozen=True)
 class Candidate:
     rank: int
 
+
 @dc.dataclass(frozen=True)
 class Elected:
     rank: int
+
 
 @dc.dataclass(frozen=True)
 class Process:
@@ -36,11 +40,14 @@ class Process:
             case _:
                 assert_never(message)
 
+
 def highest(p: Process):
     return p.leader in (None, 3)
 
+
 def known(p: Process):
     return p.leader is not None
+
 
 def model():
     rings = [

@@ -1,6 +1,8 @@
 """A frozen worker and a class node across a partition that heals, with notes."""
+
 from dataclasses import dataclass, replace
 from roamcheck import Network, Node, Note
+
 
 class Boss(Node):
     def __init__(self, jobs):
@@ -17,10 +19,12 @@ class Boss(Node):
     def receive(self, sender, message):
         self.results.setdefault(*message)
 
+
 @dataclass(frozen=True)
 class Worker:
     def receive(self, sender, job):
         return self, [(sender, (job, job**2)), Note("ghost", job)]
+
 
 @dataclass(frozen=True)
 class Ghost:
@@ -29,13 +33,23 @@ class Ghost:
     def noted(self, job):
         return replace(self, ran=self.ran.union([job]))
 
+
 def really_ran(boss, ghost):
     for job in boss.results:
         assert job in ghost.ran, f"{job} never ran"
 
+
 def finished(boss):
     return boss.results == {2: 4, 3: 9}
 
+
 def model():
     nodes = {"boss": Boss([2, 3]), "worker": Worker(), "ghost": Ghost()}
-    return Network(nodes, [("boss", "worker")], partitions=1, early_timeouts=0, always=[really_ran], eventually_always=[finished])
+    return Network(
+        nodes,
+        [("boss", "worker")],
+        partitions=1,
+        early_timeouts=0,
+        always=[really_ran],
+        eventually_always=[finished],
+    )

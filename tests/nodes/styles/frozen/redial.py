@@ -1,10 +1,13 @@
 """A subscriber that dials again over TCP, with Open, Send and a mixin."""
+
 from dataclasses import dataclass, replace
 from roamcheck import Network, Open, Send
+
 
 class Evolves:
     def but(self, **changes):
         return replace(self, **changes)
+
 
 @dataclass(frozen=True)
 class Subscriber(Evolves):
@@ -24,12 +27,14 @@ class Subscriber(Evolves):
             return self.but(offset=offset + 1)
         return None
 
+
 @dataclass(frozen=True)
 class Feed:
     length: int
 
     def receive(self, sender, offset, *, connection):
         return self, [Send(sender, i, connection=connection) for i in range(offset, self.length)]
+
 
 def model(length=2):
     return Network(

@@ -1,7 +1,9 @@
 """An acceptor whose promise survives a reboot, with ordered NamedTuples."""
+
 from dataclasses import dataclass, replace
 from typing import NamedTuple, Optional
 from roamcheck import Crash, Network, Restart
+
 
 class Ballot(NamedTuple):
     round: int = 0
@@ -9,6 +11,7 @@ class Ballot(NamedTuple):
 
     def next(self, owner):
         return self._replace(round=self.round + 1, owner=owner)
+
 
 @dataclass(frozen=True)
 class Acceptor:
@@ -22,6 +25,7 @@ class Acceptor:
         if ballot <= self.promised:
             return None
         return Acceptor(ballot, sender), [(sender, ballot)]
+
 
 @dataclass(frozen=True)
 class Proposer:
@@ -38,8 +42,10 @@ class Proposer:
     def receive(self, sender, ballot):
         return replace(self, promise=ballot)
 
+
 def remembered(acceptor, proposer: Proposer):
     return proposer.promise <= acceptor.promised
+
 
 def model():
     nodes = {"acceptor": Acceptor(), "x": Proposer("x"), "y": Proposer("y")}

@@ -1,4 +1,5 @@
 """Opening and closing a connection, from a table of transitions between enums."""
+
 from dataclasses import dataclass
 from enum import Enum, IntEnum
 from types import MappingProxyType
@@ -17,6 +18,7 @@ TABLE = MappingProxyType(
     }
 )
 
+
 @dataclass(frozen=True)
 class End:
     peer: str
@@ -26,8 +28,10 @@ class End:
         state, out = TABLE.get((self.state, event), (self.state, []))
         return End(self.peer, state), [(self.peer, e) for e in out]
 
+
 def in_state(state):
     return lambda left, right: left.state == right.state == state
+
 
 def model():
     return Network(

@@ -16,6 +16,8 @@ from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import KW_ONLY, dataclass, fields
 from itertools import chain, product
 from math import inf
+from operator import is_
+from types import FunctionType
 from typing import TYPE_CHECKING, Any, TypeAlias
 
 from roamcheck.nodes.class_node import Blueprint
@@ -209,17 +211,11 @@ class Net:
 Property: TypeAlias = Callable[..., bool | str | None]  # None only if it uses assert
 MoveFunction: TypeAlias = Callable[[Any], Change | str]
 Moves: TypeAlias = Iterable[Move | MoveFunction | Iterable[Move | MoveFunction]]
-NETWORK_LISTS = (
-    "moves",
-    "may",
-    "always",
-    "every_step",
-    "when_quiescent",
-    "eventually_always",
-    "sometimes",
-    "leads_to",
-    "settles",
+PROPERTY_LISTS = (
+    *("always", "every_step", "when_quiescent"),
+    *("eventually_always", "sometimes", "leads_to"),
 )
+NETWORK_LISTS = ("moves", "may", *PROPERTY_LISTS, "settles")
 
 
 # The keywords of releases up to 0.2.0, which still work. JSON and stored files keep them.
@@ -320,6 +316,8 @@ class Network:
     def __post_init__(self) -> None:
         for name in ("nodes", "links", "synchronous", "harmless", "symmetric", *NETWORK_LISTS):
             object.__setattr__(self, name, materialize(getattr(self, name), name, depth=2))
+        for name in (*PROPERTY_LISTS, "constraint"):
+            object.__setattr__(self, name, with_call_methods(getattr(self, name)))
 
     def initial_nodes(self) -> list[Mapping[str, Any]]:
         """Return the nodes of each initial state. Invalid entries are left to validation."""
@@ -335,6 +333,15 @@ class Network:
         """Return the class nodes of all initial states."""
         nodes = (node for nodes in self.initial_nodes() for node in nodes.values())
         return [node for node in nodes if isinstance(node, Blueprint)]
+
+
+def with_call_methods(value: Any) -> Any:
+    """Replace each callable object by its `__call__`, whose code the guards can follow."""
+    if type(value) in (list, tuple):
+        items = [*map(with_call_methods, value)]
+        return value if all(map(is_, items, value)) else type(value)(items)
+    is_object = callable(value) and type(type(value).__call__) is FunctionType
+    return value.__call__ if is_object and not hasattr(value, "__name__") else value
 
 
 def network_runtime(network: Network) -> Runtime:

@@ -10,7 +10,7 @@ from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
 from functools import partial
-from inspect import Parameter, signature, unwrap
+from inspect import Parameter, unwrap
 from itertools import product
 from operator import is_
 from typing import TYPE_CHECKING, Any
@@ -18,6 +18,7 @@ from typing import TYPE_CHECKING, Any
 from roamcheck.model.interface import Predicate, Property, PropertyKind
 from roamcheck.model.network import Network
 from roamcheck.model.text import stable_str
+from roamcheck.nodes.analysis.annotations import KnownByName, resolved_parameters
 from roamcheck.nodes.class_node import NO_EXCEPTION, Node
 from roamcheck.nodes.errors import ModelError
 from roamcheck.nodes.mutation import warn
@@ -164,16 +165,19 @@ def function_label(func: Any) -> str:
         raise ModelError(
             f"{func!r} is not a property: expected a function that returns True, False or a string"
         )
-    return str(function.__name__) + (f"({keywords})" if keywords else "")
+    return str(named_part(function).__name__) + (f"({keywords})" if keywords else "")
+
+
+def named_part(function: Any) -> Any:
+    """Return what gives a property its name and description: for a callable object, its class."""
+    is_object = function.__name__ == "__call__" and hasattr(function, "__self__")
+    return type(function.__self__) if is_object else function
 
 
 def required_parameters(func: PropertyFunction) -> dict[str, type | None]:
     """Return the parameters without a default, each with its annotated class or None."""
     name = function_label(func)
-    try:
-        params = signature(func, eval_str=True).parameters.values()
-    except NameError as error:
-        raise ModelError(f"{name}: cannot resolve an annotation: {error}") from None
+    params = resolved_parameters(func)
     for param in params:
         selects_none = param.kind is param.VAR_KEYWORD and class_of(param.annotation) is None
         if selects_none or param.kind is param.VAR_POSITIONAL:
@@ -224,6 +228,8 @@ def class_parameters(compiler: NetworkCompiler, *funcs: PropertyFunction) -> lis
     params = []
     for func in funcs:
         for name, kind in required_parameters(func).items():
+            if name in compiler.nodes and isinstance(kind, KnownByName):  # it may be a protocol
+                continue
             node = compiler.nodes.get(name)
             if node is not None and kind is not None and name not in nodes_of_class(compiler, kind):
                 problem = f"node {name} is a {node_class(node).__name__}, not a {kind.__name__}"
@@ -482,6 +488,6 @@ def to_violation(
 
 def description(func: Any) -> str:
     """Return the first line of the function's docstring, or else its name."""
-    function = getattr(func, "func", func)
+    function = named_part(getattr(func, "func", func))
     text = function.__doc__ or function.__name__.replace("_", " ")
     return str(text).strip().splitlines()[0]

@@ -15,7 +15,6 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Iterator
 from dataclasses import replace
 from functools import partial
-from inspect import signature
 from operator import itemgetter
 from types import UnionType
 from typing import Any, NamedTuple, Union, get_args, get_origin
@@ -29,6 +28,7 @@ from roamcheck.model.interface import (
     SlotSpec,
     Value,
 )
+from roamcheck.nodes.analysis.annotations import resolved_parameters
 from roamcheck.nodes.errors import ModelError, RebuildModel, RoamcheckError
 from roamcheck.nodes.interface import MarkedState, NodeState, unmarked
 from roamcheck.nodes.snapshot import PropertyCall, is_snapshot, node_class
@@ -63,7 +63,7 @@ class StepFunction:
         self.compiler = compiler
         self.func = func
         self.parameters = step_parameters(func, compiler.nodes)  # for `before`, then for `after`
-        declared = signature(func, eval_str=True).parameters
+        declared = {param.name: param for param in resolved_parameters(func)}
         self.classes = [classes_of(declared[name].annotation) for name in self.parameters]
         named = [kind for kinds in self.classes for kind in kinds if kind is not object]
         if named and not any(nodes_of_class(compiler, kind) for kind in named):

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from dataclasses import replace
-from inspect import signature
 from itertools import islice
 from typing import TYPE_CHECKING
 
@@ -27,9 +26,12 @@ from roamcheck.model.compiler.properties import (
 from roamcheck.model.compiler.validation import combination_errors
 from roamcheck.model.interface import Model
 from roamcheck.model.network import Network
+from roamcheck.nodes.analysis.annotations import resolved_parameters
 from roamcheck.nodes.analysis.field_reads import node_reads
 from roamcheck.nodes.class_node import Node
 from roamcheck.nodes.snapshot import node_class
+
+from .lost_conditions import lost_conditions
 
 if TYPE_CHECKING:
     from roamcheck.model.classes.lowering import Lowering
@@ -54,6 +56,10 @@ def holding_warnings(
     for name, scope in unseen_inputs(compiler):
         if name in holding:
             yield Caveat(f"{name} was {scope}")
+    for name, (_, funcs) in declared_properties(compiler.net):
+        for func in funcs if name in holding else ():
+            for problem in lost_conditions(compiler, func):
+                yield Caveat(f"{name} may hold by mistake: {problem}")
     if model is not None:
         yield from idle_histories(model, compiler, holding)
     if any(event == WAITING_RECONNECT for _, event in compiler.events_seen):
@@ -118,7 +124,7 @@ def unseen_inputs(compiler: NetworkCompiler) -> Iterator[tuple[str, str]]:
     for name, (_, funcs) in declared_properties(compiler.net):
         for func in funcs:
             # Other defaults are the usual way to capture a value, as in `lambda a, b=b: ...`.
-            for param in signature(func, eval_str=True).parameters.values():
+            for param in resolved_parameters(func):
                 is_ranging = any(class_of(param.annotation) in kind.__mro__ for kind in kinds)
                 is_input = is_ranging or param.name in (*compiler.nodes, "net")
                 if param.default is None and is_input:

@@ -1,0 +1,43 @@
+"""An annotation may name a class that its function cannot see.
+
+Under `from __future__ import annotations`, that is so for a class that is local to the function
+that builds the network, or imported only for a type checker. Such a class is known by its name.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from functools import cache, reduce
+from inspect import Parameter, signature, unwrap
+from operator import or_
+from typing import Any
+
+
+class KnownByName(type):
+    """A stand-in for any class of the same name."""
+
+    def __subclasscheck__(cls, other: type) -> bool:
+        return any(base.__name__ == cls.__name__ for base in other.__mro__)
+
+
+@cache
+def stand_in(name: str) -> type:
+    return KnownByName(name, (), {})
+
+
+def resolved_parameters(func: Callable[..., Any]) -> list[Parameter]:
+    function = unwrap(getattr(func, "func", func))
+    namespace = getattr(function, "__globals__", {})
+
+    def resolve(annotation: Any) -> Any:
+        if not isinstance(annotation, str):
+            return annotation
+        try:
+            return eval(annotation, namespace)
+        except NameError:
+            parts = annotation.partition("[")[0].split("|")
+            return reduce(or_, (stand_in(part.rpartition(".")[2].strip()) for part in parts))
+
+    return [
+        p.replace(annotation=resolve(p.annotation)) for p in signature(func).parameters.values()
+    ]

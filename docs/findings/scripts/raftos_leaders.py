@@ -63,7 +63,7 @@ class Cluster:
 
     async def has_rivals(self):
         """Wait until the first candidate stands in a leader's term. Timeouts are random."""
-        for _ in range(300):
+        for _ in range(750):
             await asyncio.sleep(0.002)
             if self.votes and self.first.state in self.having(Candidate):
                 terms = [leader.storage.term for leader in self.having(Leader)]
@@ -92,7 +92,7 @@ async def trial(folder, is_late):
 
 
 async def main(is_late):
-    for _ in range(500):
+    for _ in range(100):
         with tempfile.TemporaryDirectory() as folder:
             if logs := await trial(folder, is_late):
                 print(f"{is_late=}: committed {logs}; leaders: {len(logs)}")

@@ -185,6 +185,8 @@ class Blueprint:
         return f"{self.kind.__name__}({', '.join([*map(repr, self.args), *keywords])})"
 
     def __setattr__(self, name: str, value: object) -> NoReturn:
+        if name == "__orig_class__":  # `Box[str]()` tries to set it, and expects this error
+            raise AttributeError(name)
         raise ModelError(f"{self.kind.__name__} is built by the network; pass {name} to __init__")
 
     def __getattr__(self, name: str) -> NoReturn:

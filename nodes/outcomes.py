@@ -2,13 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
+from collections.abc import Iterable
 from functools import partial
-from inspect import signature
 from itertools import islice
 from typing import Any, Final, TypeAlias
 
-from .class_caches import class_cache
+from .connection_parameter import Passing, connection_passing
 from .errors import ModelError
 from .recording import traced
 from .records import record
@@ -53,27 +52,19 @@ class HandlerCall:
             return handler
         function = getattr(handler, "__func__", handler)
         positional = len(self.arguments) + (function is not handler)  # a method also gets `self`
-        if not takes_connection(function, positional):
+        passing = connection_passing(function, positional, self.event)
+        if passing is None or passing is Passing.BLOCKED:
             return handler
         # The first argument is the sender. A message from Inject or from the node itself uses no
         # link.
         is_local = self.event == "receive" and self.arguments[0] in (None, self.name)
-        return partial(handler, connection=None if is_local else self.connection)
+        connection = None if is_local else self.connection
+        if passing is Passing.POSITION:
+            return lambda *arguments: handler(*arguments, connection)
+        return partial(handler, connection=connection)
 
     def __str__(self) -> str:
         return f"{self.name}.{self.event}({', '.join(map(repr, self.arguments))})"
-
-
-@class_cache
-def takes_connection(function: Callable[..., object], positional: int) -> bool:
-    """Return whether `connection` is a parameter that this many arguments leave unfilled."""
-    parameters = signature(function).parameters
-    parameter = parameters.get("connection")
-    if parameter is None:
-        return False
-    if parameter.kind is parameter.POSITIONAL_OR_KEYWORD:
-        return [*parameters].index("connection") >= positional
-    return parameter.kind is parameter.KEYWORD_ONLY
 
 
 def take_bounded(items: Iterable[Any], where: HandlerCall | str, noun: str) -> list[Any]:

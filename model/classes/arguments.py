@@ -1,25 +1,31 @@
-"""Notice a node that changes a constructor argument which other code holds too.
+"""Notice a node that changes a constructor argument which should outlive its copy.
 
 Each node gets a copy of its arguments, as a process of its own would. In plain Python the change
 would reach every holder of the object. The model may rely on that, or the argument may be mere
-configuration, such as a list of peers. So there is a warning.
+configuration, such as a list of peers. So there is a warning. The same goes for a restart,
+which gets a fresh copy, although the argument may stand for a disk.
+
+A copy has no identity in a snapshot. So each local state remembers the paths to its copies.
 """
 
 from __future__ import annotations
 
+import re
 from collections import Counter
 from collections.abc import Mapping
 from contextlib import suppress
 from functools import cached_property
-from operator import attrgetter
+from operator import attrgetter, is_
+from random import Random
 from typing import Any
 
 from roamcheck.model.compiler.guards import function_moves, property_functions
+from roamcheck.model.compiler.validation import may_restart
 from roamcheck.model.network import Network
 from roamcheck.nodes.class_node import Blueprint, Node
 from roamcheck.nodes.guards.purity import Guards
 from roamcheck.nodes.guards.reachability import Scan
-from roamcheck.nodes.guards.watches import Watch
+from roamcheck.nodes.guards.watches import Watch, touched
 
 from .packets import is_immutable
 
@@ -31,6 +37,12 @@ OWN_COPIES = (
     "{} changes a constructor argument that other nodes received too ({}), but each has its own"
     " copy; to share data send messages, or else pass copies"
 )
+RESET = (
+    "{} changes a constructor argument ({}), but a restart gets the original again; to keep the"
+    " change, list the attribute in `durable` and recover in start(); otherwise copy it in __init__"
+)
+Paths = dict[str, str]  # the warning that a change deserves, by the path to a copy
+Copies = list[tuple[Watch, str]]  # likewise, by its watch
 
 
 class SharedArguments:
@@ -43,7 +55,7 @@ class SharedArguments:
         self.network = network
         self.guards = guards
         self.shared = guards.shared
-        self.warned: set[bool] = set()  # one example each of observed arguments and of others
+        self.warned: set[str] = set()  # one example of each kind is enough
 
     @cached_property
     def observed(self) -> dict[int, Any]:
@@ -68,62 +80,119 @@ class SharedArguments:
         return Counter(address for _, address in pairs)
 
     def of_node(self, blueprint: Blueprint) -> ArgumentGuard | None:
-        """Return the guard for one node, or None if it shares no mutable argument."""
+        """Return the guard for one node, or None if a change to its arguments cannot matter."""
         references = self.shared.references
         assert references is not None
-        is_observed = {}
+        # A program has a disk of its own, and keeps its arguments like those of a command line.
+        is_reset = may_restart(self.network) and not blueprint.kind.__runtime__.has_event_loop
+        paths: Paths = {}
         for watch in argument_watches(blueprint.args, blueprint.kwargs):
             address = id(watch.target)
             if address in references.constants or is_immutable(watch.target):
                 continue
-            if address in self.observed or self.holders[address] > 1:
-                is_observed[watch.path] = address in self.observed
-        return ArgumentGuard(self, is_observed) if is_observed else None
+            if address in self.observed:
+                paths[path_of(watch)] = READS_ORIGINAL
+            elif self.holders[address] > 1:
+                paths[path_of(watch)] = OWN_COPIES
+            elif is_reset and not is_generator(watch.target):
+                paths[path_of(watch)] = RESET
+        return ArgumentGuard(self, blueprint.kind, paths) if paths else None
 
 
 class ArgumentGuard:
-    """Watches one node's copies of shared arguments while a handler runs.
+    """Watches one node's copies of its arguments while a handler runs.
 
-    `arguments` and `attributes` have the paths to such copies, in the constructor's arguments and
-    in the node. Each maps to whether code other than class nodes can reach the original.
+    `arguments` has the paths to such copies in the constructor's arguments. `anywhere` has those
+    that they have had in the node, for a state whose past is unknown, as on a Spark executor.
     """
 
-    def __init__(self, owner: SharedArguments, arguments: dict[str, bool]) -> None:
+    def __init__(self, owner: SharedArguments, kind: type[Node], arguments: Paths) -> None:
         self.owner = owner
+        self.kind = kind
         self.arguments = arguments
-        self.attributes: dict[str, bool] = {}
+        self.anywhere: Paths = {}
+        self.has_restarted = False
+        self.lost_change: str | None = None  # the warning to give if the node ever restarts
 
-    def watch_arguments(self, args: Any, keywords: Any) -> list[tuple[Watch, bool]]:
-        watches = argument_watches(args, dict(keywords))
-        return [(w, self.arguments[w.path]) for w in watches if w.path in self.arguments]
+    def watch_arguments(self, args: Any, keywords: Any) -> Copies:
+        return self.select(argument_watches(args, dict(keywords)), self.arguments)
 
-    def locate(self, node: Node, copies: list[tuple[Watch, bool]]) -> None:
-        """Note where the constructor has stored the copies."""
-        is_observed = {id(watch.target): flag for watch, flag in copies}
-        for watch in data_watches("", node):
-            if id(watch.target) in is_observed:
-                self.attributes[watch.path] = is_observed[id(watch.target)]
-
-    def watch_node(self, node: Node) -> list[tuple[Watch, bool]]:
-        if not self.attributes:
-            return []
-        paths = {p: flag for p, flag in self.attributes.items() if flag not in self.owner.warned}
+    def watch_node(self, node: Node, paths: Paths) -> list[Watch]:
+        """Return watches for the attributes in which the copies are."""
         watches: list[Watch] = []
-        for prefix in dict.fromkeys(path.partition("[")[0] for path in paths):
+        live = (path for path, warning in paths.items() if warning not in self.owner.warned)
+        for prefix in dict.fromkeys(path.partition("[")[0] for path in live):
             with suppress(AttributeError):  # a handler has removed it
                 watches += data_watches(prefix, attrgetter(prefix[1:])(node))
-        return [(watch, paths[watch.path]) for watch in watches if watch.path in paths]
+        return watches
 
-    def verify(self, name: str, copies: list[tuple[Watch, bool]]) -> None:
-        """Leave a warning if node `name` has changed one of the copies."""
-        for watch, is_observed in copies:
-            for path, change in () if watch.is_untouched() else watch.changes():
-                if is_observed in self.owner.warned or self.owner.shared.is_harmless(path):
-                    continue
-                what = f"{name}{path} {change}" if path.startswith(".") else change
-                self.owner.warned.add(is_observed)
-                warning = READS_ORIGINAL if is_observed else OWN_COPIES
-                self.owner.guards.warn(warning.format(name, what))
+    def select(self, watches: list[Watch], paths: Paths) -> Copies:
+        return [(watch, paths[path]) for watch in watches if (path := path_of(watch)) in paths]
+
+    def run(self, name: str, node: Node, paths: Paths | None, arguments: Any, call: Any) -> Any:
+        """Return the result of `call()`, and the paths to the copies after it.
+
+        `paths` are those before it. `arguments` are the constructor's, if that is what runs.
+        """
+        paths = self.anywhere if paths is None else paths
+        self.has_restarted |= arguments is not None and bool(vars(node))
+        holders = {path.partition("[")[0] for path in paths}
+        before = [part_at(node, path) for path in holders]
+        around = self.watch_node(node, paths)
+        copies = self.select(around, paths)
+        if arguments is not None:
+            copies += self.watch_arguments(*arguments)
+        result = call()
+        changed = set(touched(around) if arguments is None else (watch for watch, _ in copies))
+        for watch, warning in copies:
+            # Each restart repeats what `__init__` does to an argument.
+            if watch in changed and (arguments is None or warning is not RESET):
+                self.report(name, watch, warning)
+        if self.has_restarted and self.lost_change:
+            self.warn(RESET, self.lost_change)
+        if arguments is None:
+            after = (part_at(node, path) for path in holders)
+            has_moved = changed or not all(map(is_, before, after))
+            # To scan a program takes too long, and its handlers hold what it was given anyway.
+            if not (has_moved and copies) or self.kind.__runtime__.is_opaque:
+                return result, paths
+        warnings = {id(watch.target): warning for watch, warning in copies}
+        found = (watch for watch in data_watches("", node) if id(watch.target) in warnings)
+        paths = {path_of(watch): warnings[id(watch.target)] for watch in found}
+        self.anywhere = self.anywhere | paths
+        return result, paths
+
+    def report(self, name: str, watch: Watch, warning: str) -> None:
+        """Leave a warning if node `name` has changed this copy."""
+        for path, change in watch.changes():
+            if self.owner.shared.is_harmless(path):
+                continue
+            text = warning.format(name, f"{name}{path} {change}" if path[0] == "." else change)
+            if warning is not RESET:
+                self.warn(warning, text)
+            elif re.split(r"[.[]", path)[1] not in self.kind.durable:
+                self.lost_change = self.lost_change or text
+
+    def warn(self, kind: str, text: str) -> None:
+        if kind not in self.owner.warned:
+            self.owner.warned.add(kind)
+            self.owner.guards.warn(text)
+
+
+def is_generator(value: object) -> bool:
+    """Return whether a value is a random generator, which a real restart would seed again too."""
+    return isinstance(value, Random) or type(value).__module__.startswith("numpy.random")
+
+
+def part_at(node: Node, path: str) -> object:
+    with suppress(AttributeError):
+        return attrgetter(path[1:])(node)
+    return None
+
+
+def path_of(watch: Watch) -> str:
+    """Return a path without the addresses that the text of a key may have."""
+    return re.sub(r"\[<.*?>]", "[]", watch.path) if "[<" in watch.path else watch.path
 
 
 def argument_watches(args: Any, keywords: Mapping[str, Any]) -> list[Watch]:

@@ -40,7 +40,7 @@ from roamcheck.nodes.values.identity import attributes
 from roamcheck.nodes.values.set_order import order_error
 from roamcheck.nodes.values.sets import ScriptedOrders
 
-from .arguments import ArgumentGuard
+from .arguments import ArgumentGuard, Paths
 from .packets import Packer, is_atomic, is_immutable
 
 T = TypeVar("T")
@@ -66,7 +66,7 @@ class NodeDefinition(NamedTuple):
     observes_send_order: bool  # whether the order of sends to different nodes can matter
     surroundings: Surroundings
     precision: Precision
-    argument_guard: ArgumentGuard | None = None  # if other code holds a mutable argument too
+    argument_guard: ArgumentGuard | None = None  # if a change to an argument would be lost
 
     @property
     def references(self) -> References:
@@ -110,6 +110,7 @@ class ScriptedCall(Effects):
     """
 
     overlap_choices: tuple[int, ...] = ()  # the positions of the choices of `pick_overlap`
+    copies: Paths | None = None  # of the constructor's arguments: before the run, and then after it
 
     def __init__(
         self, definition: NodeDefinition, node: Node, timers: Timers, script: Script
@@ -199,18 +200,16 @@ class ScriptedCall(Effects):
                     return run_query(self, self.node, call.event)
                 return run_handler(self, self.node, call.event, arguments, call.connection)
 
-            guard = definition.argument_guard if is_guarded else None
-            if guard is not None:
-                copies = (
-                    guard.watch_arguments(*arguments[0]) if is_new else guard.watch_node(self.node)
-                )
-            with definition.stubs:
-                ordered = partial(orders.run, invoke)
-                result = definition.guards.run(ordered, self.refuse) if is_guarded else ordered()
-            if guard is not None:
-                guard.verify(definition.name, copies)
-                if is_new:
-                    guard.locate(self.node, copies)
+            def execute() -> Any:
+                with definition.stubs:
+                    ordered = partial(orders.run, invoke)
+                    return definition.guards.run(ordered, self.refuse) if is_guarded else ordered()
+
+            if is_guarded and (guard := definition.argument_guard):
+                given = arguments[0] if is_new else None
+                result, self.copies = guard.run(self.name, self.node, self.copies, given, execute)
+            else:
+                result = execute()
             if is_new:
                 # `result` has the initial values that a restart replaced by durable ones.
                 self.require_unshared(result)

@@ -41,6 +41,7 @@ from roamcheck.nodes.values.identity import canonical, distinct, identity
 from roamcheck.nodes.values.set_order import order_error
 from roamcheck.nodes.values.sets import CHOICE_SETS
 
+from .arguments import Paths
 from .calls import NodeDefinition, NodeFailure, Script, ScriptedCall, Timers, all_choices, place_of
 
 MIN_RUNS_PER_COLLECTION = 64
@@ -86,6 +87,10 @@ class LocalState:
     whether another state may differ from this one only in order. `reactions` memoizes the results
     of handler calls.
     """
+
+    # Only with an `ArgumentGuard`: where the node holds its arguments, and the calls that it saw.
+    copies: Paths | None = None
+    watched: tuple[Derivation, ...] = ()
 
     def __init__(
         self,
@@ -221,6 +226,7 @@ class LocalStateTable:
         self.may_restart = may_restart
         self.may_merge = may_merge
         self.states: dict[tuple[Form, str], LocalState] = {}  # by form and context
+        self.unwatched: list[Derivation] = []  # calls to repeat; see `note_copies`
         self.runs = 0  # of handlers, since the last garbage collection
         self.runs_per_collection = MIN_RUNS_PER_COLLECTION
         self.sampled: set[str] = set()  # the places at which set orders were left out
@@ -313,6 +319,12 @@ class LocalStateTable:
         derivation = Derivation(state, call, script)
         first, result = self.run(definition, derivation, is_guarded=True)
         self.after_run(first, call)
+        if state is not None and definition.argument_guard:
+            state.watched += (derivation,)
+        while self.unwatched:
+            earlier = self.unwatched.pop()
+            assert earlier.previous is not None
+            self.run(earlier.previous.definition, earlier, is_guarded=True)
         trial = definition.guards.trial
         if not definition.kind.__runtime__.is_opaque and trial.count_call():
             repeat = partial(self.run, definition, derivation, is_guarded=False)
@@ -364,6 +376,8 @@ class LocalStateTable:
         state, call, script = derivation
         node = allocate(definition.kind) if state is None else state.restore(chooses_set_order=True)
         effects = runner(definition, node, () if state is None else state.timers, script)
+        if is_guarded and state is not None and definition.argument_guard:
+            effects.copies = state.copies
         failure = None
         try:
             is_handled = effects.run(call, is_guarded)
@@ -390,12 +404,22 @@ class LocalStateTable:
         if hashes and len(hashes.twins) != known:  # this copy has a set in the order of addresses
             return self.run(definition, derivation, is_guarded, runner)
         after = self.intern(definition, node, timers, derivation, frozen)
+        if effects.copies is not None:
+            self.note_copies(after, effects.copies)
         if (definition.name, after.kind) not in self.validated:
             self.validate(definition, node)
             self.validated.add((definition.name, after.kind))
         if definition.kind.__runtime__.is_opaque and after.derivation == derivation:
             after.keep_spare(node)
         return effects, Transition(after, sends)
+
+    def note_copies(self, state: LocalState, copies: Paths) -> None:
+        """Record where a state holds arguments. On another way there, it may have held others."""
+        if state.copies is None:
+            state.copies = copies
+        elif not copies.keys() <= state.copies.keys():
+            state.copies = state.copies | copies
+            self.unwatched += state.watched
 
     def collect_garbage(self) -> None:
         """Free the live nodes that have cycles, since the engines disable the collector.

@@ -30,6 +30,13 @@ def parse_duration(value: Any, name: str, is_maximum: bool = False) -> tuple[int
     )
 
 
+def timer_duration(value: Any, name: str) -> tuple[int, int]:
+    """As `parse_duration`. Unlike the latency, of which the tick is a divisor, it may be 0."""
+    parts = value if isinstance(value, tuple | list) else (value, value)
+    is_zero = [*parts] == [0, 0] and not any(isinstance(part, bool) for part in parts)
+    return (0, 0) if is_zero else parse_duration(value, name)
+
+
 def timer_range(name: str, value: Any) -> tuple[float, float]:
     """Return (min, max) in seconds outside timed mode, where 0 and infinity are valid too."""
     with suppress(TypeError, ValueError, OverflowError):

@@ -7,7 +7,7 @@ from dataclasses import replace
 from typing import Any, NamedTuple
 
 from roamcheck.model.compiler.channels import End
-from roamcheck.model.compiler.durations import parse_duration, timer_range
+from roamcheck.model.compiler.durations import timer_duration, timer_range
 from roamcheck.model.compiler.execution import StepExecution
 from roamcheck.model.compiler.faults.dials import TcpExecution
 from roamcheck.model.compiler.layout import ORIGIN, Channel, NodeLayout, RestartOrigin, SlotName
@@ -263,5 +263,5 @@ def timer_ranges(layout: NodeLayout, state: Any) -> dict[str, tuple[float, float
     timers = layout.timers(state)
     if timers and latency_range(layout) is not None:  # timed mode is stricter
         for name, value in timers.items():
-            parse_duration(value, f"timer {name!r}")
+            timer_duration(value, f"timer {name!r}")
     return {name: timer_range(name, value) for name, value in timers.items()}

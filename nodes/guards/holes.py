@@ -5,6 +5,7 @@ from __future__ import annotations
 import ast
 import inspect
 import os
+import sys
 import weakref
 from collections.abc import Container, Iterable, Iterator, Mapping, Sequence
 from dis import get_instructions
@@ -34,6 +35,9 @@ INDIRECT = "a clock, randomness or I/O at {} may be called from C, which is not 
 HASH = (
     "hash() is used at {}; its result for a string differs between processes, and only one is"
     " checked; use zlib.crc32 or hashlib"
+)
+NUMPY_GENERATOR = (
+    "{} is a NumPy generator outside the nodes, whose numbers are not explored; use self.choose"
 )
 ORDER_NAMES = {"set", "frozenset", "hash"}
 EXTERNAL_NAMES = {"environ", "getenv", "putenv", "time", "random", "datetime"}
@@ -72,7 +76,23 @@ def find_holes(
         del places[ENVIRON]
     if all_run_libraries:
         del places[FINALIZE]
+    else:
+        places[NUMPY_GENERATOR] = [*numpy_generators(shared)]
     yield from describe(places, {c: EXTERNAL_NAMES.intersection(c.co_names) for c in unreadable})
+
+
+def numpy_generators(shared: SharedState) -> Iterator[str]:
+    """Yield the names of the shared generators of NumPy. No hook or watch sees their draws."""
+    if (module := sys.modules.get("numpy.random")) is None:
+        return
+    if id(module) in shared.passed:
+        yield "numpy.random"
+    constants = shared.references.constants if shared.references else {}
+    for watch in shared.scan.watches:
+        is_copied = id(watch.target) in shared.passed and id(watch.target) not in constants
+        is_generator = issubclass(type(watch.target), module.Generator)
+        if is_generator and not is_copied and not shared.is_harmless(watch.path):
+            yield "an argument" if id(watch.target) in shared.passed else watch.path
 
 
 def find_order_holes(

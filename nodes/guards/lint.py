@@ -26,6 +26,7 @@ from roamcheck.nodes.analysis.origins import Origin, origin_of
 from roamcheck.nodes.analysis.syntax_trees import parse_functions
 from roamcheck.nodes.class_caches import class_cache
 from roamcheck.nodes.class_node import Node, names_attributes
+from roamcheck.nodes.connection_parameter import Passing, connection_passing
 from roamcheck.nodes.errors import ModelError
 from roamcheck.nodes.handlers import (
     ACTION_PARAMETERS,
@@ -39,11 +40,13 @@ from roamcheck.nodes.handlers import (
     has_method,
     never_called,
 )
+from roamcheck.nodes.outcomes import CONNECTION_EVENTS
 from roamcheck.nodes.values.identity import attributes
 
 from .reachability import Scan
 
 LOOKUPS = frozenset({"getattr", "attrgetter", "methodcaller"})  # they take a name as a string
+ORDINARY_NAMES = ("stats", "state", "notes", "opener")  # near a handler's name, but no typing error
 
 
 class Finding(NamedTuple):
@@ -112,7 +115,7 @@ def similar_names(kind: type, mentions: Mentions) -> Iterator[Finding]:
         if is_reserved or name.startswith("__") or not callable(vars(owner)[name]):
             continue
         # Two kinds of resemblance: a typo (`recieve`), and a prefix (`on_receive`).
-        similar = get_close_matches(name, METHODS, n=1, cutoff=0.8)
+        similar = [] if name in ORDINARY_NAMES else get_close_matches(name, METHODS, 1, 0.8)
         stem = name.lower().removeprefix("on").removeprefix("handle").strip("_")
         spelled = [event for event in METHODS if event.replace("_", "") == stem.replace("_", "")]
         missing = [event for event in (*similar, *spelled) if event not in owners]
@@ -123,7 +126,7 @@ def similar_names(kind: type, mentions: Mentions) -> Iterator[Finding]:
             continue
         event = (missing or inherited)[0]
         fits = fits_method(kind, name, event)
-        is_query = only_answers(vars(owner)[name])
+        is_query = only_answers(vars(owner)[name], is_frozen=not issubclass(kind, Node))
         if is_query and not (event == "timers" and has_method(kind, "timeout")):
             continue
         if not missing and not fits and fits_method(kind, name, "start"):  # it takes only `self`
@@ -161,6 +164,14 @@ def wrong_signatures(kind: type, events: Iterable[str]) -> Iterator[Finding]:
         if not fits_method(kind, event, event):
             header = handler_header(event)
             yield Finding(f"{kind.__name__}.{event}: wrong signature; expected {header}")
+        elif event in CONNECTION_EVENTS:
+            positional = len(HANDLERS[event].split()) + 1
+            if connection_passing(getattr(kind, event), positional, event) is Passing.BLOCKED:
+                yield Finding(
+                    f"the decorator of {kind.__name__}.{event} hides `connection`, which keeps its"
+                    " default; give the wrapper that parameter, and pass it on",
+                    is_error=False,
+                )
 
 
 @class_cache
@@ -289,7 +300,7 @@ def is_call(statement: ast.AST) -> bool:
     return isinstance(statement, ast.Expr) and isinstance(statement.value, ast.Call)
 
 
-def only_answers(method: object) -> bool:
+def only_answers(method: object, is_frozen: bool) -> bool:
     """Return whether all that a method does is to return data, which no handler may do."""
 
     def is_data(value: ast.expr) -> bool:
@@ -299,8 +310,12 @@ def only_answers(method: object) -> bool:
             case ast.IfExp(body=first, orelse=second):
                 return is_data(first) and is_data(second)
             case ast.Call(func=ast.Name(id=name)):
-                return hasattr(builtins, name)
-        operations = ast.Compare, ast.UnaryOp, ast.BinOp, ast.JoinedStr
+                return hasattr(builtins, name) or (name[0].isupper() and not is_frozen)
+            case ast.Tuple():  # a frozen node's handler may return (node, sends)
+                return not is_frozen
+            case ast.Dict() | ast.List() | ast.Set() | ast.DictComp() | ast.ListComp():
+                return True
+        operations = ast.Compare, ast.UnaryOp, ast.BinOp, ast.JoinedStr, ast.SetComp
         return isinstance(value, (*operations, ast.Constant, ast.Attribute, ast.Subscript))
 
     def has_effect(part: ast.AST) -> bool:

@@ -12,6 +12,7 @@ import gc
 import sys
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from functools import partial
+from random import Random
 from types import CodeType, FrameType
 from typing import TYPE_CHECKING, Any, NoReturn, TypeVar
 
@@ -81,6 +82,7 @@ class Guards:
         self.runs = 0  # counted by `should_repeat`
         self.address_use: str | None = None  # where the user's code first called `id`
         self.stale_cache: str | None = None  # see `inspect_cache_key`
+        self.has_drawn = False  # see `note_draw`
         self.trial = Trial()
         self.notes: dict[Doubt, None] = {}  # see `warn`
         self.readings = 0  # of clocks and random numbers that the hook has let pass for the trial
@@ -148,6 +150,8 @@ class Guards:
                     name = external_call(frame, function)
                     if name and (reason := self.objection(frame, name)):
                         refuse(reason)
+                    elif not name and function.__name__ in ("random", "getrandbits"):
+                        self.note_draw(frame, getattr(function, "__self__", None))
                 elif function is id and self.address_use is None and is_protocol_code(frame):
                     self.note_address_use(frame)
             elif cached and event == "return" and id(frame.f_code) in cached:
@@ -162,6 +166,26 @@ class Guards:
         """React to the return of one of the user's cached functions."""
         self.shared.add_result(self.shared.cached[id(frame.f_code)], result)
         self.inspect_cache_key(frame)
+
+    def note_draw(self, frame: FrameType, generator: object) -> None:
+        """Warn of a draw from a generator that was made without a seed, outside the handlers."""
+        if self.has_drawn or not isinstance(generator, Random):
+            return
+        while origin_of(frame.f_globals) is Origin.STANDARD and frame.f_back:
+            frame = frame.f_back
+        if not origin_of(frame.f_globals).is_checked or "random.Random" in self.shared.harmless:
+            return
+        from .seeds import has_seed
+
+        if has_seed(generator) or is_only_printed(frame):
+            return
+        if not self.shared.is_in_harmless_object(generator):
+            self.has_drawn = True
+            place = location(frame.f_code, frame.f_lineno)
+            self.warn(
+                f"a random.Random without a seed is used at {place}, and only one sequence of its"
+                f" numbers is checked; {self.external_advice}"
+            )
 
     def note_address_use(self, frame: FrameType) -> None:
         self.address_use = location(frame.f_code, frame.f_lineno)

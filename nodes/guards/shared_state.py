@@ -60,6 +60,7 @@ class SharedState:
         self.inspected = 0  # how many of the scan's values `find_caches` has seen
         self.registered = 0  # how many of the scan's variables `references` knows
         self.calls = 0  # of handlers, so far
+        self.passed: set[int] = set()  # the addresses of the objects that only the roots reach
         for kind in kinds:
             self.scan.add("", kind)
         if references is not None:
@@ -119,14 +120,14 @@ class SharedState:
         known = set(self.scan.visited)
         for root in roots:
             (properties if callable(root) else self.scan).add("argument", root)
-        passed = self.scan.visited.keys() - known  # addresses of objects that only the roots reach
+        self.passed = self.scan.visited.keys() - known
         spaces = {id(space): space for _, space in self.scan.code.values()}.values()
         named = [(f"{s.get('__name__')}.{key}", value) for s in spaces for key, value in s.items()]
         # An object that compares by address must keep its identity, so it needs a global's name.
         self.scan.variables += [
             (path, value)
             for path, value in (*named, *properties.variables)
-            if id(value) in passed and type(value).__eq__ is object.__eq__
+            if id(value) in self.passed and type(value).__eq__ is object.__eq__
         ]
 
     def add_running(self, code: CodeType, namespace: dict[str, Any]) -> None:

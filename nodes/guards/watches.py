@@ -44,7 +44,10 @@ PROBES = {"_queue": "qsize", "_thread": "locked"} | dict.fromkeys(
 INTERPRETER_CACHES = frozenset(
     {"__slotnames__", "__annotations__", "__warningregistry__", "__builtins__", "_abc_impl"}
     | {"_value2member_map_", "_inverted_", "__annotations_cache__"}
+    | {"__networkx_cache__"}
 )
+# networkx compiles each decorated function on first use, and marks it with `__argmap__`.
+LAZY_DECORATORS = ("networkx.utils.decorators", "networkx.utils.backends")
 
 Change: TypeAlias = tuple[str, str]  # a path, and "old → new"
 
@@ -211,6 +214,9 @@ class AttributeWatch(Watch):
     def differences(self) -> Iterator[tuple[str, object, object]]:
         """Yield the name, old value and new value of each attribute that has changed."""
         before, after = as_dict(self.recorded), dict(self.attributes())
+        owner = self.target if issubclass(type(self.target), type) else type(self.target)
+        if owner.__module__ in LAZY_DECORATORS or "__argmap__" in before:
+            return
         for name in before | after:
             old, new = before.get(name, UNSET), after.get(name, UNSET)
             if name in INTERPRETER_CACHES or is_same(old, new):

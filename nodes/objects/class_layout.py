@@ -7,7 +7,7 @@ import sys
 import types
 from collections.abc import Mapping
 from enum import Enum
-from functools import _lru_cache_wrapper
+from functools import _lru_cache_wrapper, cached_property
 from logging import Logger
 from struct import calcsize
 from typing import Any, NewType, TypeVar
@@ -39,6 +39,7 @@ NATIVE_VALUE_MODULES = ("builtins", "datetime", "decimal", "re", "types", "numpy
 EXCEPTION_FIELDS = ("args", "__cause__", "__context__", "characters_written")
 HEAP_TYPE = 1 << 9  # CPython's Py_TPFLAGS_HEAPTYPE
 POINTER = calcsize("P")
+UNSET_SLOT = property()  # reading it raises AttributeError
 
 
 @record(frozen=True, slots=True)
@@ -55,6 +56,7 @@ class ClassLayout:
     is_frozen: bool = False  # has an identity, which programs rarely depend on
     is_program: bool = False  # instances are code, such as classes, and are held by name
     is_node: bool = False
+    views: frozenset[str] = frozenset()  # attributes that are left out; see `cached_views`
 
 
 def reader_layout(kind: Any, readers: Mapping[type, Reader]) -> ClassLayout | None:
@@ -87,6 +89,9 @@ def class_layout(kind: Any) -> ClassLayout:
         base = base.__base__
     fields = exception_fields(base)
     slots = fields | python_slots(kind)
+    if views := cached_views(kind):
+        # The native traversal leaves an object with both a dict and slots to `Freezer.attributes`.
+        slots[".views"] = UNSET_SLOT
     has_dict = bool(kind.__dictoffset__)
     # An immutable built-in, such as a date, is compared by value, so aliases of it do not matter.
     is_value = has_value_hash(base) and base is not memoryview
@@ -102,6 +107,21 @@ def class_layout(kind: Any) -> ClassLayout:
         is_frozen=is_value or is_frozen_class(kind),
         is_program=is_program,
         is_node=issubclass(kind, Node | Blueprint),
+        views=views,
+    )
+
+
+def cached_views(kind: type) -> frozenset[str]:
+    """Return the attributes in which a networkx graph keeps views of itself, such as `edges`.
+
+    They appear when they are first read, and are never stale, so they are no state.
+    """
+    bases = (base for base in kind.__mro__ if package(base) == "networkx")
+    members = ((name, member) for base in bases for name, member in vars(base).items())
+    return frozenset(
+        name
+        for name, member in members
+        if type(member) is cached_property and getattr(kind, name) is member
     )
 
 
@@ -117,8 +137,10 @@ def known_adapter(kind: type) -> Adapter | None:
     """Return the adapter that was written for a C type, if there is one."""
     if kind in ADAPTERS or kind is object or package(kind) not in sys.stdlib_module_names:
         return ADAPTERS.get(kind)
-    from .library_adapters import LIBRARY_ADAPTERS
+    from .library_adapters import HASH, LIBRARY_ADAPTERS
 
+    if package(kind).startswith("_") and "hexdigest" in vars(kind):  # the C types of `hashlib`
+        return HASH
     return LIBRARY_ADAPTERS.get(kind)
 
 
@@ -135,8 +157,10 @@ def default_adapter(base: type) -> Adapter:
         is_plain = storage(base) <= storage(object) and not base.__itemsize__
     if is_plain:
         return PLAIN
-    from .library_adapters import pickle_adapter
+    from .library_adapters import SEED_SEQUENCE, pickle_adapter
 
+    if (package(base), base.__name__) == ("numpy", "SeedSequence"):
+        return SEED_SEQUENCE
     return pickle_adapter(base, needs_trial=package(base) not in ("datetime", "decimal"))
 
 

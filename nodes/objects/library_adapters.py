@@ -313,6 +313,26 @@ def table_adapters() -> Iterator[tuple[type, Adapter]]:
             yield type(reversed(view)), iterator
 
 
+def read_hash(value: Any) -> tuple[str, bytes]:
+    """Return the algorithm and the digest so far, which stands for all that was hashed."""
+    return value.name, value.digest() if value.digest_size else value.digest(32)  # SHAKE has none
+
+
+def read_seed_sequence(seeds: Any) -> tuple[Any, ...]:
+    """Return the seed of a NumPy generator. Without one, NumPy takes 128 bits from the system."""
+    if isinstance(seeds.entropy, int) and 96 < seeds.entropy.bit_length() <= 128:
+        raise UnsupportedState(
+            "a NumPy generator without a seed (use self.choose, or a short seed)"
+        )
+    return seeds.entropy, seeds.spawn_key, seeds.pool_size, seeds.n_children_spawned
+
+
+def build_seed_sequence(kind: Any, entropy: Any, key: Any, size: int, spawned: int) -> Any:
+    return kind(entropy, spawn_key=key, pool_size=size, n_children_spawned=spawned)
+
+
+HASH = Adapter(OPAQUE, read_hash)
+SEED_SEQUENCE = Adapter(NATIVE, read_seed_sequence, build_seed_sequence)
 BUILTIN_METHOD = Adapter(NATIVE, read_builtin_method, build_builtin_method)
 CODECS = _multibytecodec.MultibyteIncrementalDecoder, _multibytecodec.MultibyteIncrementalEncoder
 LIBRARY_ADAPTERS: dict[type, Adapter] = {

@@ -284,6 +284,8 @@ class Freezer:
                 stored = {OWN_DICT: stored}
             elif not (layout.is_frozen and self.options.unordered):
                 self.instance_dicts.append(id(stored))
+            if layout.views:
+                stored = {key: part for key, part in stored.items() if key not in layout.views}
             # The same attributes could have been set in another order.
             if len(stored) > 1:
                 self.has_order = True

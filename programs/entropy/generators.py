@@ -21,14 +21,13 @@ from typing import Any
 from weakref import WeakValueDictionary
 
 from roamcheck.nodes.guards.reachability import GLOBAL_RANDOM
+from roamcheck.nodes.guards.seeds import WORDS, has_short_seed
 from roamcheck.programs.redirection import Change, class_change, code_change
 from roamcheck.programs.runtime.clock import ABSOLUTE
 
 from .draws import IDENTIFIERS, MAX_OPTIONS, Draws, current_draws
 
 NATIVE: dict[str, Any] = dict(vars(_random.Random))
-WORDS = 624  # in the state of a Mersenne Twister
-MASK = 2**32 - 1
 # As long as the seed that Python takes from the system.
 SYSTEM_SEED = int.from_bytes(shake_128().digest(4 * WORDS))
 MIN_ALPHABET = 10  # characters, from which tokens are made
@@ -45,28 +44,6 @@ UNSEEDED_STATES: set[int] = set()  # as hashes
 
 
 # ---- Which generators have a seed ----------------------------------------------------------------
-
-
-@lru_cache(64)
-def has_short_seed(state: tuple[int, ...]) -> bool:
-    """Return whether a generator that has not been used yet got its seed from code.
-
-    It may have been made before the checker was imported, so only its state can tell. Seeding
-    repeats the seed's words until there are 624, and mixes them in two passes. This undoes both.
-    """
-    first_pass = {
-        i: (state[i] + i ^ (state[i - 1] ^ state[i - 1] >> 30) * 1566083941) & MASK
-        for i in range(3, WORDS)
-    }
-    initial = [19650218]
-    for i in range(1, WORDS):
-        initial.append((1812433253 * (initial[-1] ^ initial[-1] >> 30) + i) & MASK)
-    words = [
-        (first_pass[i] - (initial[i] ^ (first_pass[i - 1] ^ first_pass[i - 1] >> 30) * 1664525))
-        & MASK
-        for i in range(4, WORDS)
-    ]
-    return len(set(words)) < WORDS - 16  # random words hardly ever repeat
 
 
 def is_seeded(generator: Any) -> bool:

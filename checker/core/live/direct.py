@@ -26,8 +26,9 @@ from roamcheck.model.compiler.layout import HALF_OPEN
 from roamcheck.model.compiler.network_compiler import NetworkCompiler
 from roamcheck.model.interface import State, Step
 from roamcheck.nodes.class_node import CURRENT, DEFAULT_SECONDS
+from roamcheck.nodes.connection_parameter import connection_passing
 from roamcheck.nodes.interface import NodeState
-from roamcheck.nodes.outcomes import LATER, HandlerCall, Outcome, takes_connection
+from roamcheck.nodes.outcomes import LATER, HandlerCall, Outcome
 from roamcheck.nodes.sends import ResetTimer
 from roamcheck.nodes.snapshot import is_snapshot
 from roamcheck.nodes.timing import PATIENT_CLOCK
@@ -357,7 +358,7 @@ def outcomes_of(state: LiveState, call: HandlerCall, choose: Chooser) -> list[Ou
     node = state.restore()
     live = state.live
     handler = getattr(node, event, None)
-    is_plain = type(handler) is MethodType and not takes_connection(handler.__func__, 3)
+    is_plain = type(handler) is MethodType and not connection_passing(handler.__func__, 3, event)
     # A mutable action stands for a part of the node, which has to be looked up.
     if not is_plain or live.definition.stubs.patches or (event == "act" and not is_atomic(last)):
         return state.outcomes(call, choose)

@@ -11,7 +11,8 @@ from dataclasses import field, replace
 from typing import TYPE_CHECKING
 
 from roamcheck.model.interface import Model, State
-from roamcheck.nodes.handler_code import handler_code
+from roamcheck.nodes.connection_parameter import connection_passing
+from roamcheck.nodes.handlers import has_method
 from roamcheck.nodes.interface import NodeState
 from roamcheck.nodes.outcomes import CONNECTION_EVENTS
 from roamcheck.nodes.records import record
@@ -88,8 +89,5 @@ def reads_numbers(kind: type) -> bool:
     """Return whether a handler of this class has the parameter `connection`."""
     if runtime_of(kind).uses_sockets:  # only its kernel sees them
         return False
-    codes = filter(None, (handler_code(kind, event) for event in CONNECTION_EVENTS))
-    return any(
-        "connection" in code.co_varnames[: code.co_argcount + code.co_kwonlyargcount]
-        for code in codes
-    )
+    events = (event for event in CONNECTION_EVENTS if has_method(kind, event))
+    return any(connection_passing(getattr(kind, event), 0, event) for event in events)

@@ -14,7 +14,7 @@ from typing import Any, Protocol
 
 from roamcheck.model.compiler.branching import NodeAction
 from roamcheck.model.compiler.channels import Timed
-from roamcheck.model.compiler.durations import parse_duration
+from roamcheck.model.compiler.durations import parse_duration, timer_duration
 from roamcheck.model.compiler.faults.time import has_minimum_delay
 from roamcheck.model.compiler.network_layout import NetworkLayout
 from roamcheck.model.effects import Branch
@@ -150,7 +150,7 @@ class Countdowns:
         name = self.layout.names[slot]
         if timer is not None:
             label = f"timer {timer!r} of {name}"
-            return label, *parse_duration(self.layout.timers(value)[timer], label)
+            return label, *timer_duration(self.layout.timers(value)[timer], label)
         low, high = self.latency
         return "latency", low if has_minimum_delay(self.layout, name) else 0, high
 

@@ -7,7 +7,7 @@ itself, so that its memo tables stay small. Guards make it wait for overdue even
 
 from __future__ import annotations
 
-from collections.abc import Container, Iterable, Iterator
+from collections.abc import Collection, Container, Iterable, Iterator
 from dataclasses import replace
 from enum import Enum
 from functools import cached_property, partial
@@ -15,7 +15,12 @@ from math import gcd
 from typing import Any
 
 from roamcheck.model.compiler.channels import Arrival, Ended, Removal, Timed
-from roamcheck.model.compiler.durations import MICROSECONDS, format_microseconds, parse_duration
+from roamcheck.model.compiler.durations import (
+    MICROSECONDS,
+    format_microseconds,
+    parse_duration,
+    timer_duration,
+)
 from roamcheck.model.compiler.execution import Outcome, StepExecution
 from roamcheck.model.compiler.layout import HALF_OPEN, Channel, SlotName, has_tag
 from roamcheck.model.compiler.network_layout import NetworkLayout
@@ -73,15 +78,15 @@ class Time(Fault):
             raise RebuildWith(Learned(longest_duration=high))
 
     def start_timer(
-        self, node: str, name: str, duration: object, has_fired: bool
+        self, node: str, name: str, duration: object, fired: Collection[str]
     ) -> tuple[str, int, int]:
-        """Return a new clock. `has_fired` says that the timer starts again in its own timeout."""
+        """Return a new clock. `fired` has the node's timers that have fired in this step."""
         if name in (PAUSED, SPINNING) or name.startswith(JOB):
             return name, 0, int(name == SPINNING)
-        low, high = parse_duration(duration, f"timer {name!r} of {node}")
+        low, high = timer_duration(duration, f"timer {name!r} of {node}")
         self.require_scale_for(low, high)
         # With a period of 0 ticks, a heartbeat would fill a channel while no time passes.
-        if has_fired and 0 < low < self.tick:
+        if name in fired and 0 < low < self.tick:
             raise RebuildWith(Learned(tick_bounds=frozenset({low})))
         return name, *self.scale.timer_ticks(low, high)
 
@@ -135,12 +140,27 @@ class Time(Fault):
             for clock in (() if (node, "restart", ()) in events else before.clocks)
             if all((node, event, clock[:1]) not in events for event in ("timeout", "reset_timer"))
         }
-        clocks = tuple(
-            running.get(name)
-            or self.start_timer(node, name, duration, (node, "timeout", (name,)) in events)
-            for name, duration in sorted(self.layout.timers(after).items())
-        )
-        return after.with_clocks(clocks)
+        fired = [name for name, _, _ in before.clocks if (node, "timeout", (name,)) in events]
+        clocks = []
+        for name, duration in sorted(self.layout.timers(after).items()):
+            clock = running.get(name) or self.start_timer(node, name, duration, fired)
+            # An endless chain of zero timers would stop time, and hide all that happens later.
+            if (
+                fired
+                and not clock[2]
+                and name not in running
+                and self.is_chain(node, before, fired)
+            ):
+                clock = name, 0, 1
+            clocks.append(clock)
+        return after.with_clocks(tuple(clocks))
+
+    def is_chain(self, node: str, before: NodeState, fired: Iterable[str]) -> bool:
+        """Return whether a timer of zero seconds has fired. A program's loop has its own rule."""
+        if self.layout.has_handler(node, ELAPSE):
+            return False
+        timers = self.layout.timers(before)
+        return any(timer_duration(timers[name], name) == (0, 0) for name in fired)
 
     def finish(self, execution: StepExecution) -> None:
         """Update each node's clocks, and discard the messages that a failed link has lost.

@@ -9,7 +9,7 @@ from support.commands import roamcheck
 TIMEOUT = "\ndef timeout(self, name): pass"
 MISUSE = {
     "node.x['z'] is a zlib.Compress, whose state": Program("self.x = {'z': zlib.compressobj()}"),
-    "HASH, whose state cannot be read": Program("self.x = hashlib.md5()"),
+    "Compress, whose state cannot be read": Program("import zlib; self.x = zlib.compressobj()"),
     "node.x is a weak": Program("self.x = weakref.ref(self)"),
     "node.x is a lock that is still held": Program(
         "self.x = threading.Lock()", "self.x.acquire(False)"

@@ -5,7 +5,6 @@ import dataclasses
 import datetime
 import enum
 import functools
-import hashlib
 import io
 import ipaddress
 import itertools
@@ -259,7 +258,6 @@ def test_numpy_view_is_not_thawed_as_a_copy():
     ("value", "reason"),
     [
         (zlib.compressobj(), "a zlib.Compress, whose state cannot be read"),
-        (hashlib.sha256(), "cannot be read"),
         (weakref.ref(Box), "cannot be read"),
         (functools.cache(len), "cannot be read"),
         (after(threading.Lock(), lambda lock: lock.acquire()), "still held"),

@@ -16,7 +16,6 @@ from collections.abc import Mapping
 from contextlib import suppress
 from functools import cached_property
 from operator import attrgetter, is_
-from random import Random
 from typing import Any
 
 from roamcheck.model.compiler.guards import function_moves, property_functions
@@ -181,7 +180,8 @@ class ArgumentGuard:
 
 def is_generator(value: object) -> bool:
     """Return whether a value is a random generator, which a real restart would seed again too."""
-    return isinstance(value, Random) or type(value).__module__.startswith("numpy.random")
+    modules = (base.__module__ for base in type(value).__mro__)
+    return any(module == "random" or module.startswith("numpy.random") for module in modules)
 
 
 def part_at(node: Node, path: str) -> object:

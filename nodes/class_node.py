@@ -191,8 +191,8 @@ class Blueprint:
 
     def __getattr__(self, name: str) -> NoReturn:
         raise AttributeError(
-            f"a node has no attribute {name!r} until a network builds it; in a unit test, use"
-            " roamcheck.Harness"
+            f"a node has no attribute {name!r} until a network builds it; in a property, take"
+            " the node or `net` as a parameter; in a unit test, use roamcheck.Harness"
         )
 
 

@@ -205,6 +205,11 @@ class Lowering:
         self.views = Views(
             nodes.packer, shares_copies, has_pools=not learned.properties_read_dict_order
         )
+        if not shares_copies:
+            from .property_writes import PropertyWrites
+
+            is_sampled = not learned.properties_change_arguments
+            self.views.writes = PropertyWrites(nodes.guards.warn, is_sampled)
         self.analysed: object = None  # the progress when these two were found
         self.guard_warnings: list[str] = []
         self.order_warnings: list[str] = []

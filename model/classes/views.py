@@ -16,7 +16,7 @@ from __future__ import annotations
 from collections.abc import Callable, Hashable, Iterable
 from functools import cache, lru_cache, partial
 from itertools import product
-from typing import Any, NamedTuple
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 from roamcheck.nodes.analysis.field_reads import fields_read
 from roamcheck.nodes.errors import RebuildModel, RoamcheckError
@@ -27,6 +27,9 @@ from roamcheck.nodes.values.identity import PLAIN, attributes, encode_tuple, nod
 from .merging import MergedSnapshot, keep_order
 from .packets import Packer
 from .table import LocalState, freeze_node
+
+if TYPE_CHECKING:
+    from .property_writes import PropertyWrites
 
 MAX_RESULTS = 200_000  # memoized per property
 MAX_RESTORED = 4096  # kept for further projections of the same local state
@@ -73,6 +76,7 @@ class Views(ObjectLayer):
     """
 
     def __init__(self, packer: Packer, shares_copies: bool, has_pools: bool = False) -> None:
+        self.writes: PropertyWrites | None = None  # inspects the copies that are not shared
         self.packer = packer
         self.has_pools = has_pools
         self.uncollected = packer.references.uncollected
@@ -214,6 +218,8 @@ class Views(ObjectLayer):
         if not self.lent <= prop.verified:
             self.require_unchanged(self.lent - prop.verified)
             prop.verified |= self.lent
+        if self.writes is not None:
+            self.writes.inspect(prop.function, self.copies)
         return result
 
     def verify(self) -> None:
@@ -238,6 +244,7 @@ class ObjectProperty:
 
     def __init__(self, views: Views, function: Callable[..., Any], call: PropertyCall) -> None:
         self.views = views
+        self.function = function
         self.call = call
         self.verified = views.verified.setdefault(id(function), set())
         self.fields = cache(partial(fields_read, function))

@@ -4,12 +4,19 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from functools import cached_property
+from types import CellType, ModuleType
+from typing import TYPE_CHECKING
 
-from roamcheck.model.network import Move, Network
+from roamcheck.model.network import Move, Network, network_runtime
 from roamcheck.nodes.class_node import Blueprint
 from roamcheck.nodes.guards.functions import FunctionGuards
 from roamcheck.nodes.guards.purity import Guards
 from roamcheck.nodes.snapshot import is_snapshot, node_class
+
+if TYPE_CHECKING:
+    from roamcheck.nodes.guards.outside_reads import OutsideReads
+
+NOT_DATA = (tuple, frozenset, CellType, ModuleType, property, staticmethod, classmethod)
 
 
 class NetworkGuards:
@@ -18,6 +25,8 @@ class NetworkGuards:
     def __init__(self, network: Network) -> None:
         self.network = network
         self.notes: dict[str, None] = {}  # the warnings of earlier searches and other processes
+        self.texts: dict[str, str] = {}  # by trigger, goal or constraint, a text that it returned
+        self.outside: OutsideReads | None = None
 
     @cached_property
     def steps(self) -> FunctionGuards:
@@ -36,6 +45,14 @@ class NetworkGuards:
             for node in nodes.values():
                 kind = node.kind if isinstance(node, Blueprint) else node_class(node)
                 guards.shared.add_named_members(kind)
+        # The guards overlook what is `harmless`, and what the logging module collects.
+        reached = guards.shared.scan.visited.values()
+        has_data = any(not callable(value) and type(value) not in NOT_DATA for value in reached)
+        # The globals of a program are part of its state.
+        if (network.harmless or has_data) and not network_runtime(network).has_event_loop:
+            from roamcheck.nodes.guards.outside_reads import OutsideReads
+
+            self.outside = OutsideReads(guards)
         return guards
 
     def in_use(self) -> list[FunctionGuards]:
@@ -48,13 +65,15 @@ class NetworkGuards:
             guards.verify(everyone)
 
     def warnings(self) -> list[str]:
-        found = (text for guards in self.in_use() for text in guards.warnings())
+        found = [text for guards in self.in_use() for text in guards.warnings()]
+        found += self.outside.warnings() if self.outside else ()
         return [*self.notes | dict.fromkeys(found)]
 
     def renewed(self) -> NetworkGuards:
         """Return guards that accept the shared state as it is now, and keep the warnings."""
         guards = NetworkGuards(self.network)
         guards.notes = dict.fromkeys(self.warnings())
+        guards.texts = self.texts
         return guards
 
 

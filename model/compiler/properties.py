@@ -9,11 +9,12 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
-from functools import partial
+from functools import cached_property, partial, reduce
 from inspect import Parameter, unwrap
 from itertools import product
-from operator import is_
-from typing import TYPE_CHECKING, Any
+from operator import is_, or_
+from types import UnionType
+from typing import TYPE_CHECKING, Any, Union, get_args, get_origin
 
 from roamcheck.model.interface import Predicate, Property, PropertyKind
 from roamcheck.model.network import Network
@@ -21,8 +22,10 @@ from roamcheck.model.text import stable_str
 from roamcheck.nodes.analysis.annotations import KnownByName, resolved_parameters
 from roamcheck.nodes.class_node import NO_EXCEPTION, Node
 from roamcheck.nodes.errors import ModelError
+from roamcheck.nodes.guards.reachability import Scan
 from roamcheck.nodes.mutation import warn
 from roamcheck.nodes.snapshot import PropertyCall, Snapshot, node_class
+from roamcheck.nodes.values.identity import MUTABLE, node_identity
 from roamcheck.nodes.values.set_order import decisive_result, property_view
 from roamcheck.nodes.violation import Violation
 
@@ -32,10 +35,11 @@ from .network_layout import Pairing, is_history
 from .projections import PropertyReads
 
 if TYPE_CHECKING:
+    from roamcheck.nodes.analysis.none_results import Assertions
+
     from .node_copies import NodeIdentity, Show
 
 PropertyFunction = Callable[..., bool | str | None]
-RESULT_TYPES = (bool, str)
 OTHER_CLASS = Violation("the nodes have other classes in this execution")
 # Parameter names that mean one node at two moments.
 STEP_PARAMETERS = ({"before", "after"}, {"old", "new"})
@@ -187,14 +191,34 @@ def required_parameters(func: PropertyFunction) -> dict[str, type | None]:
     return {p.name: class_of(p.annotation) for p in params if p.default is p.empty}
 
 
-def class_of(annotation: Any) -> type | None:
-    """Return the class by which an annotation selects nodes, or None if it selects none."""
+def class_of(annotation: Any) -> Any:
+    """Return the class or union by which an annotation selects nodes; None if it selects none."""
+    if get_origin(annotation) in (Union, UnionType):
+        parts = [*map(class_of, get_args(annotation))]
+        return None if None in parts else reduce(or_, parts)
     protocol = getattr(annotation, "_is_protocol", False)  # cannot be used with isinstance
     matches_any = protocol or annotation in (Parameter.empty, Any, object)
     return annotation if isinstance(annotation, type) and not matches_any else None
 
 
-def nodes_of_class(compiler: NetworkCompiler, kind: type) -> list[str]:
+def class_name(kind: Any) -> str:
+    return " or ".join(part.__name__ for part in get_args(kind) or [kind])
+
+
+def initial_classes(compiler: NetworkCompiler) -> list[type]:
+    return [*{node_class(node): 0 for nodes in compiler.initial_nodes for node in nodes.values()}]
+
+
+def may_have_class(compiler: NetworkCompiler, kind: Any) -> bool:
+    """Return whether a node has this class at first, or a handler may assign it."""
+    if nodes_of_class(compiler, kind):
+        return True
+    scan = Scan(is_harmless=lambda path: False)
+    scan.add("", tuple(each for each in initial_classes(compiler) if issubclass(each, Node)))
+    return any("__class__" in (*code.co_names, *code.co_consts) for code, _ in scan.code.values())
+
+
+def nodes_of_class(compiler: NetworkCompiler, kind: Any) -> list[str]:
     """Return the nodes that have this class in at least one initial state."""
     return [
         v
@@ -231,8 +255,9 @@ def class_parameters(compiler: NetworkCompiler, *funcs: PropertyFunction) -> lis
             if name in compiler.nodes and isinstance(kind, KnownByName):  # it may be a protocol
                 continue
             node = compiler.nodes.get(name)
-            if node is not None and kind is not None and name not in nodes_of_class(compiler, kind):
-                problem = f"node {name} is a {node_class(node).__name__}, not a {kind.__name__}"
+            is_class = isinstance(kind, type)
+            if node is not None and is_class and name not in nodes_of_class(compiler, kind):
+                problem = f"node {name} is a {node_class(node).__name__}, not a {class_name(kind)}"
                 raise ModelError(f"{function_label(func)}: {problem}; rename the parameter")
             if name == "net" or node is not None:  # bound by its name, not by its class
                 continue
@@ -241,8 +266,8 @@ def class_parameters(compiler: NetworkCompiler, *funcs: PropertyFunction) -> lis
                 raise ModelError(
                     f"{function_label(func)}: there is no node {name!r}, only {choices} and `net`"
                 )
-            if not nodes_of_class(compiler, kind):
-                raise ModelError(f"{function_label(func)}: no node is a {kind.__name__}")
+            if not may_have_class(compiler, kind):
+                raise ModelError(f"{function_label(func)}: no node is a {class_name(kind)}")
             params.append((name, kind))
     return params
 
@@ -381,13 +406,25 @@ def guarded_call(
 ) -> PropertyCall:
     """Return a function that evaluates a property on stored nodes, under the guards."""
     func = reads.func
-    call = compiler.objects.with_globals(func, partial(call_property, func, property_kind))
+    call = compiler.objects.with_globals(func, PropertyCaller(compiler, func, property_kind))
+    if may_change_frozen_nodes(compiler):
+        from roamcheck.nodes.guards.frozen_writes import FrozenWrites
+
+        of_net = reads.by_parameter.get("net")
+        reads_nodes = "net" in bindings and (not of_net or "nodes" in of_net.reads.net_attributes)
+        call = FrozenWrites(function_label(func), call, reads_nodes)
     if reads.identity is not None:
         call = partial(call_on_copies, call, reads.identity, bindings)
     call = partial(call_in_any_order, call, SEEKS_TRUE.get(property_kind, False), bindings)
     call = partial(compiler.guards.properties.call, function_label(func), partial(is_, True), call)
     # Takes the arguments by name, and gives the function live copies of mutable nodes.
     return compiler.objects.adapt_property(func, call)
+
+
+def may_change_frozen_nodes(compiler: NetworkCompiler) -> bool:
+    can_unfreeze = compiler.guards.properties.can_unfreeze
+    frozen = (node for node in compiler.nodes.values() if not isinstance(node, Snapshot))
+    return any(can_unfreeze or MUTABLE in node_identity(node) for node in frozen)
 
 
 def call_in_any_order(
@@ -424,39 +461,65 @@ def call_on_copies(
     return identity.evaluate(call_showing)
 
 
-def call_property(
-    func: PropertyFunction, property_kind: PropertyKind | None, arguments: dict[str, Any]
-) -> bool | str:
-    """Return True, False, or the text of a violation. Raises ModelError for any other result."""
-    try:
-        result = func(**arguments)
-    except AssertionError as error:
-        if property_kind is None:  # a failed assertion in a constraint must not prune silently
-            raise
-        result = str(error).strip().partition("\n")[0]
-    finally:
-        # The function may have caught an exception that was meant for the checker.
-        net = arguments.get("net")
-        if net is not None and net.interruption is not None:
-            raise net.interruption
-    if not isinstance(result, RESULT_TYPES):
-        from roamcheck.nodes.analysis.none_results import none_is_success, uses_assert
+class PropertyCaller:
+    """Calls a property on live nodes. A `kind` of None marks a state constraint."""
 
+    def __init__(
+        self, compiler: NetworkCompiler, func: PropertyFunction, kind: PropertyKind | None
+    ) -> None:
+        self.compiler = compiler
+        self.func = func
+        self.kind = kind
+        is_trigger = kind is PropertyKind.LEADS_TO and any(
+            func is trigger for trigger, _ in compiler.net.leads_to
+        )
+        # A condition has no violation to describe, so its text may be meant as true.
+        self.is_condition = is_trigger or kind in (None, PropertyKind.REACHABILITY)
+
+    def __call__(self, arguments: dict[str, Any]) -> bool | str:
+        """Return True, False, or the text of a violation. Raises ModelError for other results."""
+        try:
+            result = self.func(**arguments)
+        except AssertionError as error:
+            if self.kind is None:  # a failed assertion in a constraint must not prune silently
+                raise
+            return str(error).strip().partition("\n")[0]
+        finally:
+            # The function may have caught an exception that was meant for the checker.
+            net = arguments.get("net")
+            if net is not None and net.interruption is not None:
+                raise net.interruption
+        if result is True or result is False:
+            return result
+        if isinstance(result, str):
+            if result and self.is_condition:
+                self.compiler.guards.texts.setdefault(function_label(self.func), result)
+            return result
+        if is_numpy_bool(result):
+            return bool(result)
+        label = function_label(self.func)
         # A property passes by returning None if its assertions have the last word.
-        function = getattr(func, "func", func)
-        may_pass = result is None and property_kind is not None
-        if not (may_pass and uses_assert(function)):
+        if result is not None or self.kind is None or not self.assertions.exist:
             raise ModelError(
-                f"{function_label(func)} returned {result!r}; a property must return True, False"
+                f"{label} returned {result!r}; a property must return True, False"
                 " or a text that describes the violation, or end with an assert"
             )
-        if not none_is_success(function, partial(func, **arguments)):
+        if not self.assertions.none_is_success(partial(self.func, **arguments)):
             warn(
-                f"{function_label(func)} returned None, which counted as True, although it may lack"
+                f"{label} returned None, which counted as True, although it may lack"
                 " a `return False`; end it with `return True` or `return False`"
             )
-        result = True
-    return result
+        return True
+
+    @cached_property
+    def assertions(self) -> Assertions:
+        from roamcheck.nodes.analysis.none_results import Assertions
+
+        return Assertions(self.func, initial_classes(self.compiler))
+
+
+def is_numpy_bool(value: object) -> bool:
+    return type(value).__module__ == "numpy" and type(value).__name__ in ("bool", "bool_")
 
 
 def to_violation(

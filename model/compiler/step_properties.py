@@ -12,6 +12,7 @@ do that too, but would double all the states that follow.
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable, Collection, Iterator
 from dataclasses import replace
 from functools import partial
@@ -44,13 +45,16 @@ from .properties import (
     declared_properties,
     function_label,
     guarded_call,
-    nodes_of_class,
+    may_have_class,
     required_parameters,
     to_violation,
 )
 from .steps import Act, SlotValues
 
 MOMENTS = ("before", "after")
+# In a parameter's name, these say which of the two it is.
+EARLIER_WORDS = {"before", "old", "older", "prev", "previous", "prior", "pre", "earlier", "was"}
+LATER_WORDS = {"after", "new", "newer", "next", "nxt", "post", "later"}
 MAX_RESULTS = 100_000  # memoized changes
 NO_MATCH = "no node ever has these classes before and after a step"
 Classes = tuple[type, ...]  # any of these
@@ -66,7 +70,7 @@ class StepFunction:
         declared = {param.name: param for param in resolved_parameters(func)}
         self.classes = [classes_of(declared[name].annotation) for name in self.parameters]
         named = [kind for kinds in self.classes for kind in kinds if kind is not object]
-        if named and not any(nodes_of_class(compiler, kind) for kind in named):
+        if named and not any(may_have_class(compiler, kind) for kind in named):
             raise ModelError(f"{function_label(func)}: no node is a {named[0].__name__}")
         # Two different annotations select the steps that lead from one class to the other.
         before, after = map(set, self.classes)
@@ -114,7 +118,13 @@ def step_parameters(func: PropertyFunction, nodes: Collection[str]) -> list[str]
             f"{label}({', '.join(names)}): every_step passes one node before and after a step;"
             f" write {label}(before, after)"
         )
-    return names[::-1] if names[0] == "after" or names[1] == "before" else names
+    return sorted(names, key=lateness)
+
+
+def lateness(parameter: str) -> int:
+    """Return -1 for a name such as `old_node`, 1 for one such as `new`, and otherwise 0."""
+    words = {word.lower() for word in re.findall("[A-Z]?[a-z]+", parameter)}
+    return bool(words & LATER_WORDS) - bool(words & EARLIER_WORDS)
 
 
 def classes_of(annotation: Any) -> Classes:

@@ -11,21 +11,25 @@ assertion ahead, which decides. `answered` has none, so its None may well mean F
 
 from __future__ import annotations
 
-import sys
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from contextlib import suppress
 from dis import Bytecode, Instruction, hasjrel
-from functools import lru_cache
-from inspect import unwrap
-from types import CodeType, FrameType
+from functools import lru_cache, partial
+from inspect import CO_ASYNC_GENERATOR, CO_COROUTINE, CO_GENERATOR, getattr_static, unwrap
+from types import CodeType, FunctionType, MethodType
 from typing import Any, NamedTuple
 
 from .bytecode import CONSTANT_LOADS
 from .node_flow import ENDS_BLOCK
+from .origins import is_user_path
+from .tracing import started_frames
 
 RETURNS = ("RETURN_VALUE", "RETURN_CONST")
 # Between a result and its `return`, these leave loops and conditional expressions.
 KEEPS_RESULT = ("SWAP", "POP_TOP", "POP_ITER", "NOP", "EXTENDED_ARG", "JUMP_FORWARD")
 MAKES_TEXT = ("BUILD_STRING", "FORMAT_VALUE", "FORMAT_SIMPLE", "FORMAT_WITH_SPEC")
+DEFERS_BODY = CO_GENERATOR | CO_COROUTINE | CO_ASYNC_GENERATOR
+MAX_DEPTH = 4  # of helpers that call helpers
 
 
 class Exits(NamedTuple):
@@ -36,54 +40,90 @@ class Exits(NamedTuple):
     others: frozenset[int]  # never None
 
 
-def uses_assert(function: Any) -> bool:
-    """Return whether a function can itself raise AssertionError. `python -O` removes asserts."""
-    code = getattr(unwrap(function), "__code__", None)
-    return code is not None and any(exits(code))
+NO_EXITS = Exits(frozenset(), frozenset(), frozenset())
 
 
-def none_is_success(function: Any, repeat: Callable[[], Any]) -> bool:
-    """Return whether a function that `uses_assert` passed by returning None.
+class Assertions:
+    """The assertions of a property: its own, and its calls of functions that only assert.
 
-    `repeat` makes the call again.
+    `classes` are those of the nodes, whose methods it may call. `python -O` removes asserts.
     """
-    inner = unwrap(function)
-    code = inner.__code__
-    passing, doubtful, others = exits(code)
-    # A decorator may have dropped the function's result.
-    may_be_dropped = inner is not function and others
-    if not passing or not (doubtful or may_be_dropped):
-        return bool(passing)
-    frames: list[FrameType] = []
 
-    def keep_frame(frame: FrameType, event: str, argument: Any) -> None:
-        if frame.f_code is code:
-            frames.append(frame)
+    def __init__(self, function: Any, classes: Sequence[type]) -> None:
+        self.function = plain_function(function)
+        inner = unwrap(self.function)
+        self.code = getattr(inner, "__code__", None)
+        self.exits = NO_EXITS
+        if self.code is not None:
+            self.exits = exits(self.code, asserting_names(inner, classes, callers=()))
+        self.exist = any(self.exits)
 
-    previous = sys.gettrace()
-    sys.settrace(keep_frame)
-    try:
-        result = repeat()
-    finally:
-        sys.settrace(previous)
-    if not frames:  # a decorator has answered in its place
-        return not doubtful
-    # A finished frame still knows its last instruction.
-    return result is None and frames[0].f_lasti in passing
+    def none_is_success(self, repeat: Callable[[], Any]) -> bool:
+        """Return whether the property passed by returning None. `repeat` makes the call again."""
+        passing, doubtful, others = self.exits
+        # A decorator may have dropped the function's result.
+        may_be_dropped = hasattr(self.function, "__wrapped__") and others
+        if not passing or not (doubtful or may_be_dropped):
+            return bool(passing)
+        with started_frames() as started:
+            result = repeat()
+        frames = [frame for frame in started if frame.f_code is self.code]
+        if not frames:  # a decorator has answered in its place
+            return not doubtful
+        # A finished frame still knows its last instruction.
+        return result is None and frames[0].f_lasti in passing
+
+
+def plain_function(value: Any) -> Any:
+    """Return the function behind a `partial` or a method."""
+    if isinstance(value, partial):
+        return plain_function(value.func)
+    return value.__func__ if isinstance(value, MethodType | staticmethod | classmethod) else value
+
+
+def asserting_names(
+    function: Any, classes: Sequence[type], callers: tuple[Any, ...]
+) -> frozenset[str]:
+    """Return the names by which a function may call others that assert and return nothing."""
+    code = function.__code__
+    variables = {n: function.__globals__[n] for n in code.co_names if n in function.__globals__}
+    for name, cell in zip(code.co_freevars, function.__closure__ or (), strict=True):
+        with suppress(ValueError):  # the variable has no value yet
+            variables[name] = cell.cell_contents
+    owners = [*variables.values(), *classes]
+    names = set()
+    for name in (*code.co_names, *code.co_freevars):
+        members = (getattr_static(owner, name, None) for owner in owners)
+        values = map(plain_function, (variables.get(name), *members))
+        callees = [unwrap(value) for value in values if type(value) is FunctionType]
+        own = [callee for callee in callees if is_user_path(callee.__code__.co_filename)]
+        if own:
+            is_asserting = all(only_asserts(f, classes, (*callers, function)) for f in own)
+        else:  # as in `numpy.testing` and `unittest`
+            is_asserting = name.startswith("assert")
+        if is_asserting:
+            names.add(name)
+    return frozenset(names)
+
+
+def only_asserts(function: Any, classes: Sequence[type], callers: tuple[Any, ...]) -> bool:
+    """Return whether a function asserts, and has no result that its caller may have dropped."""
+    code = function.__code__
+    if function in callers or len(callers) > MAX_DEPTH or code.co_flags & DEFERS_BODY:
+        return False
+    flow = ControlFlow(code, asserting_names(function, classes, callers))
+    return bool(flow.asserts) and all(kinds <= {"None"} for kinds in flow.returns().values())
 
 
 @lru_cache(256)
-def exits(code: CodeType) -> Exits:
+def exits(code: CodeType, helpers: frozenset[str]) -> Exits:
     """Sort the places where a function may return None by what that means."""
-    flow = ControlFlow(code)
-    asserts = [offset for offset, op in flow.ops.items() if names_assertion_error(op)]
-    if not asserts:
-        return Exits(frozenset(), frozenset(), frozenset())
-    results = {
-        offset: set(flow.results(offset)) for offset, op in flow.ops.items() if op.opname in RETURNS
-    }
+    flow = ControlFlow(code, helpers)
+    if not flow.asserts:
+        return NO_EXITS
+    results = flow.returns()
     may_succeed = closure((at for at in results if results[at] & {"True", "any"}), flow.before)
-    may_assert = closure(asserts, flow.before)
+    may_assert = closure(flow.asserts, flow.before)
     # The instructions at which a path has just lost its last chance of True, with no assert ahead.
     given_up = {after for at in may_succeed for after in flow.after[at]} - may_succeed - may_assert
     undecided = may_succeed | closure(given_up, flow.after)
@@ -96,9 +136,12 @@ def exits(code: CodeType) -> Exits:
 
 
 class ControlFlow:
-    """A function's instructions by offset, with those that may run just before and after each."""
+    """A function's instructions by offset, with those that may run just before and after each.
 
-    def __init__(self, code: CodeType) -> None:
+    `helpers` are the names of functions that only assert.
+    """
+
+    def __init__(self, code: CodeType, helpers: frozenset[str]) -> None:
         bytecode: Any = Bytecode(code)
         self.ops: dict[int, Instruction] = {op.offset: op for op in bytecode}
         self.after: dict[int, list[int]] = {offset: [] for offset in self.ops}
@@ -112,6 +155,14 @@ class ControlFlow:
             for target in targets:
                 self.after[op.offset].append(target)
                 self.before[target].append(op.offset)
+        loads = [op for op in self.ops.values() if loaded_name(op) in helpers]
+        self.asserts = [op.offset for op in loads]
+        self.asserts += [at for at, op in self.ops.items() if names_assertion_error(op)]
+        # A call begins in the source where the name of its function does.
+        self.helper_calls = {*map(source_start, loads)} - {None}
+
+    def returns(self) -> dict[int, set[str]]:
+        return {at: set(self.results(at)) for at, op in self.ops.items() if op.opname in RETURNS}
 
     def results(self, offset: int) -> Iterator[str]:
         """Yield what a `return` may give: "None", "True", "failure" (False or a text), or "any"."""
@@ -121,8 +172,20 @@ class ControlFlow:
                 yield from self.results(earlier)
         elif op.opname in (*CONSTANT_LOADS, "RETURN_CONST"):
             yield op.argrepr if op.argrepr in ("None", "True") else "failure"
+        elif op.opname.startswith("CALL") and source_start(op) in self.helper_calls:
+            yield "None"
         else:
             yield "failure" if op.opname in MAKES_TEXT else "any"
+
+
+def loaded_name(op: Instruction) -> str | None:
+    is_load = op.opname in ("LOAD_GLOBAL", "LOAD_DEREF", "LOAD_ATTR", "LOAD_METHOD")
+    return op.argval if is_load else None
+
+
+def source_start(op: Instruction) -> tuple[int | None, int] | None:
+    where = op.positions
+    return None if where is None or where.col_offset is None else (where.lineno, where.col_offset)
 
 
 def names_assertion_error(op: Instruction) -> bool:

@@ -13,9 +13,9 @@ from roamcheck.model.compiler.network_compiler import NetworkCompiler
 from roamcheck.model.compiler.node_copies import NodeIdentity
 from roamcheck.model.compiler.projections import PropertyReads
 from roamcheck.model.compiler.properties import (
+    PropertyCaller,
     PropertyFunction,
     call_on_copies,
-    call_property,
     function_label,
     has_repeats,
     required_parameters,
@@ -40,7 +40,7 @@ class Function(NamedTuple):
     ) -> Function:
         parameters = required_parameters(func)
         identity = PropertyReads(layout, func, parameters, function_label(func)).identity
-        call = layout.objects.with_globals(func, partial(call_property, func, kind))
+        call = layout.objects.with_globals(func, PropertyCaller(layout, func, kind))
         return cls(call, parameters, identity)
 
 
@@ -165,6 +165,7 @@ class DirectStepProperty:
     def __init__(self, layout: NetworkCompiler, func: PropertyFunction) -> None:
         self.layout = layout
         self.function = StepFunction(layout, func)
+        self.caller = PropertyCaller(layout, func, PropertyKind.EVERY_STEP)
 
     def is_violated(self, source: Sequence[Any], target: Sequence[Any]) -> bool:
         """Return whether the step between two states violates it for some node."""
@@ -190,8 +191,7 @@ class DirectStepProperty:
         is_large = runtime_of(node_class(before)).is_opaque  # then it is compared only if need be
         if not is_large and not has_changed():
             return False
-        call: PropertyCall = partial(call_property, function.func, PropertyKind.EVERY_STEP)
-        call = objects.with_globals(function.func, call)
+        call = objects.with_globals(function.func, self.caller)
         if function.reads.identity is not None:
             call = partial(call_on_copies, call, function.reads.identity, function.bindings(name))
         return call(function.arguments(old, new)) is not True and (not is_large or has_changed())

@@ -305,6 +305,7 @@ class NetworkBuilder(ModelBuilder):
         assert isinstance(executor, NetworkExecutor)
         # A run on live objects may be the only one that drops a dial.
         executor.layout.dials_dropped_here = self.compiler.dials_dropped_here
+        executor.layout.guards.texts = self.guards.texts
         return executor
 
     def library_hashes(self) -> dict[str, str]:

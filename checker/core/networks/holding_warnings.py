@@ -106,7 +106,7 @@ def partially_applied_properties(compiler: NetworkCompiler) -> Iterator[tuple[st
         named = {
             name: kind for name, kind in required_parameters(func).items() if name in compiler.nodes
         }
-        for kind in dict.fromkeys(kind for kind in named.values() if kind is not None):
+        for kind in dict.fromkeys(kind for kind in named.values() if isinstance(kind, type)):
             instances = set(nodes_of_class(compiler, kind))
             if instances - named.keys():
                 checked = " and ".join(name for name in named if name in instances)

@@ -33,6 +33,7 @@ class Observations:
             return []
         result: list[Observation] = [("event", *seen) for seen in sorted(self.compiler.events_seen)]
         result += [("timer", *timer) for timer in self.compiler.deferred_timers.items()]
+        result += [("text", *entry) for entry in self.builder.guards.texts.items()]
         for name, places in self.model.exceeded_bounds.items():
             result += [("bound", name, place) for place in sorted(places)]
         recorder = self.builder.recorder
@@ -66,6 +67,8 @@ class Observations:
                     compiler.events_seen.add((node, event))
                 case "timer", node, peer:
                     compiler.deferred_timers.setdefault(node, peer)
+                case "text", function, text:
+                    builder.guards.texts.setdefault(function, text)
                 case "bound", name, place:
                     self.model.exceeded_bounds.setdefault(name, set()).add(place)
                 case "doubt", _, text:

@@ -10,13 +10,17 @@ from roamcheck.checker.core.support.text import plural
 from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
 from roamcheck.checker.core.verdicts.unreached import Caveat, CaveatForGoals, DroppedDial
 from roamcheck.checker.core.verdicts.verdict import Exploration, Holds, path_of
+from roamcheck.model.compiler.guards import property_functions
 from roamcheck.model.compiler.layout import Channel
 from roamcheck.model.compiler.network_compiler import NetworkCompiler
 from roamcheck.model.compiler.properties import (
     misplaced_step_properties,
+    nodes_of_class,
+    required_parameters,
 )
 from roamcheck.model.interface import Model, StepKind
 from roamcheck.model.network import Network
+from roamcheck.nodes.analysis.field_reads import node_reads
 from roamcheck.nodes.guards.trial import Doubt
 
 if TYPE_CHECKING:
@@ -41,6 +45,14 @@ def network_warnings(
     holding = {name for name, verdict in verdicts.items() if isinstance(verdict, Holds)}
     if model is not None and exploration is not None and exploration.complete:
         yield from coverage_warnings(model, exploration)
+    if model is not None and compiler is not None and may_be_idle(compiler):
+        from .idle_properties import idle_properties
+
+        yield from idle_properties(model, verdicts, compiler, lowering)
+    if model is not None and compiler is not None and reaches_initial_nodes(compiler):
+        from .initial_reads import initial_reads
+
+        yield from initial_reads(compiler)
     if compiler is not None:
         yield from map(Caveat, compiler.handler_warnings())
         if dropped := compiler.dropped_dials():
@@ -66,6 +78,25 @@ def network_warnings(
         from .holding_warnings import holding_warnings
 
         yield from holding_warnings(model, compiler, holding)
+
+
+def may_be_idle(compiler: NetworkCompiler) -> bool:
+    """Return false if all properties plainly test the state, which saves a closer look."""
+    if compiler.guards.texts:
+        return True
+    for func in filter(None, property_functions(compiler.net)):
+        parameters = required_parameters(func)
+        if not all(nodes_of_class(compiler, kind) for kind in parameters.values() if kind):
+            return True
+        reads = node_reads(func, parameters)
+        if reads is None or not (reads.attributes or reads.net_attributes - {"nodes"}):
+            return True
+    return False
+
+
+def reaches_initial_nodes(compiler: NetworkCompiler) -> bool:
+    reached = compiler.guards.properties.shared.scan.visited
+    return any(id(node) in reached for nodes in compiler.initial_nodes for node in nodes.values())
 
 
 def as_caveat(warning: str) -> Caveat:

@@ -1,0 +1,141 @@
+"""A property may pass without testing anything: it ignores the state, or no node has its class.
+
+The usual mistake is to read the nodes that were passed to `Network`, which never change. To find
+it, a property is called on *tripwires*, which note any use. Properties are deterministic, so one
+that returns without touching them has the same result in every state.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import suppress
+from dis import get_instructions
+from itertools import pairwise
+from types import CodeType
+from typing import TYPE_CHECKING, Any, NoReturn
+
+from roamcheck.checker.core.verdicts.unreached import Caveat, CaveatForGoals
+from roamcheck.checker.core.verdicts.verdict import Holds, Verdict, path_of
+from roamcheck.model.compiler.network_compiler import NetworkCompiler
+from roamcheck.model.compiler.properties import (
+    PropertyFunction,
+    class_name,
+    declared_properties,
+    function_label,
+    initial_classes,
+    is_numpy_bool,
+    required_parameters,
+)
+from roamcheck.model.interface import Model, PropertyKind
+from roamcheck.model.network import network_runtime
+from roamcheck.nodes.analysis.bytecode import CONSTANT_LOADS
+from roamcheck.nodes.analysis.origins import origin_of
+from roamcheck.nodes.analysis.tracing import started_frames
+
+if TYPE_CHECKING:
+    from roamcheck.model.classes.lowering import Lowering
+
+NO_STATE = (
+    "reads nothing of the state; take a node or `net` as a parameter and read that, since the"
+    " objects passed to Network and other variables do not follow the state"
+)
+# Python looks these up without `__getattribute__`. Other operators raise TypeError.
+IMPLICIT_METHODS = ("__eq__", "__ne__", "__hash__", "__bool__", "__repr__", "__format__", "__dir__")
+UNSEEN_USES = {"type", "id", "is_", "is_not", "callable"}  # no object notices them
+
+
+def idle_properties(
+    model: Model,
+    verdicts: Mapping[str, Verdict],
+    compiler: NetworkCompiler,
+    lowering: Lowering | None,
+) -> Iterator[str]:
+    """Yield a warning for each property that may have passed for the wrong reason."""
+    if compiler.net.constraint is not None:
+        yield from ignored_text(compiler, compiler.net.constraint)
+    classes = [*initial_classes(compiler), *(lowering.nodes.handler_warnings if lowering else ())]
+    # The globals of a program are part of its state.
+    has_programs = lowering is not None and network_runtime(lowering.nodes.network).has_event_loop
+    checked = {prop.name: prop for prop in model.properties}
+    for name, (kind, funcs) in declared_properties(compiler.net):
+        if name not in checked or not funcs or not checked[name].predicates:
+            continue
+        verdict = verdicts.get(name)
+        has_trace = verdict is not None and path_of(verdict) is not None
+        is_goal = kind is PropertyKind.REACHABILITY
+        if (is_goal or kind is PropertyKind.LEADS_TO) and not has_trace:
+            yield from ignored_text(compiler, funcs[0])
+        selectors = [
+            selector
+            for func in funcs
+            for parameter, selector in required_parameters(func).items()
+            if selector and parameter not in (*compiler.nodes, "net")
+        ]
+        absent = [s for s in selectors if not any(issubclass(each, s) for each in classes)]
+        if absent and isinstance(verdict, Holds):
+            yield Caveat(f"{name} holds vacuously: no node ever is a {class_name(absent[0])}")
+        if has_programs or absent:
+            continue
+        # To have a class is a condition on the state too.
+        tests_class = bool(selectors and compiler.changing_nodes)
+        if is_goal:
+            if not tests_class and constant_result(compiler, funcs[0]) is not None:
+                yield CaveatForGoals(f"{name} {NO_STATE}")
+        elif kind is PropertyKind.LEADS_TO:
+            # A trigger that is always true is the way to say "eventually".
+            trigger, response = funcs
+            if constant_result(compiler, trigger) is False:
+                yield Caveat(f"{function_label(trigger)} {NO_STATE}")
+            elif not tests_class and constant_result(compiler, response):
+                yield Caveat(f"{function_label(response)} {NO_STATE}")
+        elif constant_result(compiler, funcs[0]):
+            yield Caveat(f"{name} {NO_STATE}")
+
+
+def ignored_text(compiler: NetworkCompiler, func: PropertyFunction) -> Iterator[Caveat]:
+    label = function_label(func)
+    if (text := compiler.guards.texts.get(label)) is not None:
+        yield CaveatForGoals(
+            f"{label} returned the text {text!r}, which counted as False; in a trigger, a goal or"
+            " a constraint, return True or False, as with bool(...)"
+        )
+
+
+def constant_result(compiler: NetworkCompiler, func: PropertyFunction) -> bool | None:
+    """Return whether a function is true in every state or in none; None if it may depend on it."""
+    uses: list[object] = []
+
+    def trip(*arguments: object) -> NoReturn:
+        uses.append(arguments)  # the property may catch the exception
+        raise LookupError
+
+    def read_net(_: object, name: str) -> dict[str, object]:
+        # The names of the nodes are the same in every state.
+        return (
+            {node: tripwire(trip, trip) for node in compiler.nodes} if name == "nodes" else trip()
+        )
+
+    arguments = {
+        name: tripwire(trip, read_net if name == "net" else trip)
+        for name in required_parameters(func)
+    }
+    with suppress(Exception):
+        with started_frames() as frames:
+            result = func(**arguments)
+        codes = {frame.f_code for frame in frames if origin_of(frame.f_globals).is_checked}
+        if not uses and not (arguments and any(map(may_use_unseen, codes))):
+            return result is None or result is True or (is_numpy_bool(result) and bool(result))
+    return None
+
+
+def tripwire(trip: Callable[..., Any], read: Callable[..., Any]) -> object:
+    methods = dict.fromkeys(IMPLICIT_METHODS, trip) | {"__getattribute__": read}
+    return type("Tripwire", (), methods)()
+
+
+def may_use_unseen(code: CodeType) -> bool:
+    """Return whether code may ask for a node's type or identity. `is None` does not count."""
+    return not UNSEEN_USES.isdisjoint(code.co_names) or any(
+        op.opname == "IS_OP" and previous.opname not in CONSTANT_LOADS
+        for previous, op in pairwise(get_instructions(code))
+    )

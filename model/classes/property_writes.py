@@ -1,0 +1,78 @@
+"""A property gets a copy of a node, so a history that it keeps there is lost, and it may not fail.
+
+Some reads also change an object: a `defaultdict` gains a key, and a `cached_property` a value. They
+are repeated on a fresh copy, and only a difference that remains counts as a write.
+"""
+
+from __future__ import annotations
+
+from collections import defaultdict, deque
+from collections.abc import Callable, Mapping
+from contextlib import suppress
+from functools import cached_property
+from typing import Any
+
+from roamcheck.nodes.guards.functions import HISTORY_ADVICE
+
+from .table import LocalState, freeze_node
+
+FIRST_SAMPLES = 256  # calls
+SAMPLE_INTERVAL = 64
+
+
+class PropertyWrites:
+    """Warns of each property that changes its copy of a node.
+
+    With `is_sampled`, no property is known to change anything, and most calls are passed over.
+    """
+
+    def __init__(self, warn: Callable[[str], None], is_sampled: bool) -> None:
+        self.warn = warn
+        self.is_sampled = is_sampled
+        self.calls = 0
+        self.writers: set[int] = set()  # by address
+
+    def inspect(self, function: Any, copies: Mapping[LocalState, Any]) -> None:
+        """Compare the copies that a call of `function` has received with their states."""
+        self.calls += 1
+        is_skipped = self.is_sampled and self.calls > FIRST_SAMPLES and self.calls % SAMPLE_INTERVAL
+        if is_skipped or id(function) in self.writers:
+            return
+        for state, node in copies.items():
+            if not state.kind.__runtime__.is_opaque and is_written(state, node):
+                self.writers.add(id(function))
+                self.warn(
+                    f"{getattr(function, 'func', function).__name__} changes its argument"
+                    f" ({state.describe_change(node)}), but that is a copy and the change is"
+                    f" lost; {HISTORY_ADVICE}"
+                )
+                return
+
+
+def is_written(state: LocalState, node: Any) -> bool:
+    form = freeze_node(state.definition, node).form
+    if form == state.form:
+        return False
+    fresh = state.restore(chooses_set_order=True)
+    with suppress(Exception):  # the user's code may fail, and the forms then differ
+        repeat_reads(fresh, node, seen=set())
+    return bool(freeze_node(state.definition, fresh).form != form)
+
+
+def repeat_reads(fresh: Any, used: Any, seen: set[int]) -> None:
+    """Make the reads on `fresh` that have left a mark on its counterpart `used`."""
+    if fresh is used or type(fresh) is not type(used) or id(used) in seen:
+        return
+    seen.add(id(used))
+    if isinstance(used, defaultdict):
+        for key in [*used][len(fresh) :]:
+            fresh[key]
+    if isinstance(used, dict):
+        for pair in zip(fresh.values(), used.values(), strict=False):
+            repeat_reads(*pair, seen)
+    elif isinstance(used, list | tuple | deque):
+        for pair in zip(fresh, used, strict=False):
+            repeat_reads(*pair, seen)
+    for name, value in getattr(used, "__dict__", {}).items():
+        if name in vars(fresh) or isinstance(getattr(type(used), name, None), cached_property):
+            repeat_reads(getattr(fresh, name), value, seen)

@@ -1,0 +1,20 @@
+"""Names overstate what a call runs. Watch the call to find out."""
+
+from __future__ import annotations
+
+import sys
+from collections.abc import Iterator
+from contextlib import contextmanager
+from types import FrameType
+
+
+@contextmanager
+def started_frames() -> Iterator[list[FrameType]]:
+    """Yield a list that receives the frame of each Python call within the block."""
+    frames: list[FrameType] = []
+    previous = sys.gettrace()
+    sys.settrace(lambda frame, event, argument: frames.append(frame))
+    try:
+        yield frames
+    finally:
+        sys.settrace(previous)

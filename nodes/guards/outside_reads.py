@@ -1,0 +1,173 @@
+"""Handlers may change a log, a mock or a `harmless` global, but a property must not read it.
+
+Such an object is no part of the state. It holds what the search has happened to run, in any
+execution, and a memoized property does not even see it change. A log stays empty, since a check
+hides the handlers' output. A property may share a cache with the handlers, though. So an object
+that the property fills too only gets a trial (`trial.py`).
+"""
+
+from __future__ import annotations
+
+import logging
+from collections import Counter, defaultdict, deque
+from collections.abc import Collection, Iterator, Sequence
+from io import StringIO
+from queue import Queue
+from types import CellType, ModuleType
+
+from roamcheck.nodes.analysis.origins import module_origin, origin_of
+from roamcheck.nodes.analysis.tracing import started_frames
+
+from .functions import FunctionGuards
+from .reachability import Scan
+from .trial import Doubt, Record, Trial
+from .watches import AttributeWatch, GlobalsWatch, Watch, is_same
+
+MAX_REPEATED = 200  # calls of each property
+NAMESPACES = (type, ModuleType, CellType)  # their changes are assignments to variables
+
+
+class FullScan(Scan):
+    """A scan that exempts nothing, and enters the objects that collect log records.
+
+    With `names`, it finds the data to which code that uses only these names has access.
+    """
+
+    def __init__(self, names: Collection[str] | None = None) -> None:
+        super().__init__(lambda path: False, follows_code=names is None)
+        self.names = names
+
+    def is_named(self, name: str) -> bool:
+        return self.names is None or name in self.names
+
+    def visit_data(self, path: str, value: object) -> None:
+        kind = type(value)
+        if issubclass(kind, logging.Handler | logging.Filter):
+            watch = AttributeWatch(path, value, vars)
+            self.watches.append(watch)
+            self.queue.extend(watch.members())
+        elif issubclass(kind, logging.Logger):
+            if self.is_named("handlers"):
+                self.queue.extend((path, handler) for handler in vars(value)["handlers"])
+        elif kind.__name__ == "LogCaptureFixture":  # pytest's `caplog`
+            self.queue.append((path, getattr(value, "handler", None)))
+        elif self.names is not None and is_plain_object(value):
+            watch = AttributeWatch(path, value, vars)
+            self.watches.append(watch)
+            self.queue.extend(part for part in watch.members() if self.is_named(last_name(part[0])))
+        else:
+            super().visit_data(path, value)
+
+
+def is_plain_object(value: object) -> bool:
+    """Return whether a value's data is in attributes, which only code under test reads."""
+    kinds = type(value).__mro__[:-1]
+    is_own = all(module_origin(kind.__module__).is_checked for kind in kinds)
+    return is_own and type(value).__dictoffset__ != 0
+
+
+def log_sinks() -> Iterator[object]:
+    """Yield the objects in which the installed logging handlers would collect records."""
+    for logger in (logging.root, *logging.root.manager.loggerDict.values()):
+        for handler in getattr(logger, "handlers", ()):
+            yield handler
+            scan = FullScan()
+            scan.add("", (handler, type(handler)))
+            for value in scan.visited.values():
+                # The code of a handler may also lead to constants, which are seldom empty.
+                is_container = type(value) in (list, dict, set, deque, defaultdict, Counter)
+                if isinstance(value, StringIO | Queue) or (is_container and not value):
+                    yield value
+
+
+class OutsideReads:
+    """Watches all that the properties under `guards` can reach, from before the search."""
+
+    def __init__(self, guards: FunctionGuards) -> None:
+        self.guards = guards
+        self.scan = FullScan()
+        for function in guards.kinds:
+            self.scan.add("", function)
+        # The guards also know the members of the nodes' classes that the properties name.
+        for watch in guards.shared.scan.watches:
+            if id(watch.target) not in self.scan.visited and not isinstance(watch, GlobalsWatch):
+                self.scan.add_variable(watch.path, watch.target)
+                self.scan.finish()
+        self.sinks = {id(sink) for sink in log_sinks()}
+        self.found: dict[object, Doubt] = {}  # by property
+
+    def warnings(self) -> list[Doubt]:
+        changed = [w for w in self.scan.watches if id(w.target) in self.sinks or any(w.changes())]
+        calls: dict[object, list[Record]] = {}
+        for record in self.guards.trial.records if changed else ():
+            calls.setdefault(record.where, []).append(record)
+        for label in [label for label in calls if label not in self.found]:
+            records = calls[label][:: 1 + len(calls[label]) // MAX_REPEATED]
+            if (name := self.dependency(records, changed)) is not None:
+                self.found[label] = Doubt(
+                    f"{label} reads {short_name(name)}, which handlers may write to but is no part"
+                    " of the state, so its verdict cannot be trusted; record that in a node or a"
+                    " monitor"
+                )
+        return [*self.found.values()]
+
+    def dependency(self, records: list[Record], changed: Sequence[Watch]) -> str | None:
+        """Return the name of a changed object on which these calls may depend."""
+        with started_frames() as frames:
+            for record in records:
+                record.is_repeatable()
+        codes = {frame.f_code for frame in frames if origin_of(frame.f_globals).is_checked}
+        names = {n for c in codes for n in (*c.co_names, *c.co_freevars, *c.co_varnames)}
+        used = dict(self.used(changed, names))
+        if not used:
+            return None
+        trial = Trial()
+        trial.records = records
+        trial.changed = [*used]
+        if trial.first_failure([trial]) is not None:
+            return next(iter(used.values()))
+        filled = written_by(records, [*used])
+        return next((name for watch, name in used.items() if watch not in filled), None)
+
+    def used(self, changed: Sequence[Watch], names: set[str]) -> Iterator[tuple[Watch, str]]:
+        """Yield the watches to which code with these names has access, each with its variable."""
+        for watch in changed:
+            if isinstance(watch, GlobalsWatch) or isinstance(watch.target, NAMESPACES):
+                yield from ((watch, path) for path in named_changes(watch, names))
+        for path, value in self.scan.variables:
+            if last_name(path) in names:
+                parts = FullScan(names)
+                parts.add(path, value)
+                addresses = {id(part.target) for part in parts.watches}
+                for watch in changed:
+                    is_unread = is_plain_object(watch.target) and not named_changes(watch, names)
+                    if id(watch.target) in addresses and not is_unread:
+                        yield watch, path
+
+
+def named_changes(watch: Watch, names: set[str]) -> list[str]:
+    return [path for path, _ in watch.changes() if last_name(path) in names]
+
+
+def short_name(path: str) -> str:
+    """Leave out the function that a closure variable belongs to."""
+    return last_name(path) if "<" in path else path
+
+
+def last_name(path: str) -> str:
+    return path.rpartition(".")[2]
+
+
+def written_by(records: Sequence[Record], watches: Sequence[Watch]) -> list[Watch]:
+    """Return the watches whose objects these calls change, starting from their first contents."""
+    latest = [watch.contents() for watch in watches]
+    try:
+        for watch in watches:
+            watch.restore(watch.recorded)
+        before = [watch.contents() for watch in watches]  # not every object can be restored
+        for record in records:
+            record.is_repeatable()
+        return [w for w, old in zip(watches, before, strict=True) if not is_same(old, w.contents())]
+    finally:
+        for watch, contents in zip(watches, latest, strict=True):
+            watch.restore(contents)

@@ -69,7 +69,7 @@ def is_plain_object(value: object) -> bool:
 def log_sinks() -> Iterator[object]:
     """Yield the objects in which the installed logging handlers would collect records."""
     for logger in (logging.root, *logging.root.manager.loggerDict.values()):
-        for handler in getattr(logger, "handlers", ()):
+        for handler in (*getattr(logger, "handlers", ()), *getattr(logger, "filters", ())):
             yield handler
             scan = FullScan()
             scan.add("", (handler, type(handler)))
@@ -97,7 +97,7 @@ class OutsideReads:
         self.found: dict[object, Doubt] = {}  # by property
 
     def warnings(self) -> list[Doubt]:
-        changed = [w for w in self.scan.watches if id(w.target) in self.sinks or any(w.changes())]
+        changed = [w for w in self.scan.watches if self.is_written(w)]
         calls: dict[object, list[Record]] = {}
         for record in self.guards.trial.records if changed else ():
             calls.setdefault(record.where, []).append(record)
@@ -110,6 +110,16 @@ class OutsideReads:
                     " monitor"
                 )
         return [*self.found.values()]
+
+    def is_written(self, watch: Watch) -> bool:
+        """Return whether a watch covers a log or a `harmless` change. The guards see to others."""
+        if id(watch.target) in self.sinks:
+            return True
+        shared = self.guards.shared
+        return any(
+            shared.is_harmless(path) or shared.is_in_harmless_object(watch.target)
+            for path, _ in (watch.changes() if shared.harmless else ())
+        )
 
     def dependency(self, records: list[Record], changed: Sequence[Watch]) -> str | None:
         """Return the name of a changed object on which these calls may depend."""

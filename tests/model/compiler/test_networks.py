@@ -282,7 +282,7 @@ TICKS = iter(range(1000))
 
 
 def lit(p: Lamp) -> bool:
-    return True
+    return isinstance(p, Lamp)
 
 
 @pytest.mark.parametrize(

@@ -14,7 +14,7 @@ from collections.abc import Callable, Collection, Iterator, Sequence
 from functools import cached_property, partial
 from os.path import basename
 from traceback import clear_frames, walk_tb
-from typing import Any, NamedTuple, TypeVar
+from typing import TYPE_CHECKING, Any, NamedTuple, TypeVar
 
 from roamcheck.nodes.analysis.origins import OWN_PROGRAMS
 from roamcheck.nodes.analysis.usage import Usage
@@ -40,8 +40,10 @@ from roamcheck.nodes.values.identity import attributes
 from roamcheck.nodes.values.set_order import order_error
 from roamcheck.nodes.values.sets import ScriptedOrders
 
-from .arguments import ArgumentGuard, Paths
 from .packets import Packer, is_atomic, is_immutable
+
+if TYPE_CHECKING:
+    from .arguments import ArgumentGuard, Paths
 
 T = TypeVar("T")
 Script = tuple[int, ...]  # the option to take at each choice; later choices take the first

@@ -11,7 +11,7 @@ from collections import Counter
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from dataclasses import replace
 from functools import cached_property
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from roamcheck.model.compiler.faults.ticks import exact_scale
 from roamcheck.model.compiler.guards import observes_send_order, property_functions
@@ -32,12 +32,14 @@ from roamcheck.nodes.snapshot import ObjectLayer
 from roamcheck.nodes.timing import Precision
 from roamcheck.nodes.values.set_order import sample_warning
 
-from .arguments import SharedArguments
 from .calls import NodeDefinition
 from .merging import Merger
-from .packets import Packer
+from .packets import Packer, is_atomic
 from .table import LocalState, LocalStateTable
 from .views import Views
+
+if TYPE_CHECKING:
+    from .arguments import ArgumentGuard, SharedArguments
 
 # A node gets a hint about dict order if it has more local states than both of these.
 MANY_STATES = 1_000
@@ -96,7 +98,6 @@ class ClassNodes:
         self.guards = self.guards_class(
             kinds, [*network.harmless], self.references, guard_roots(network)
         )
-        self.shared_arguments = SharedArguments(network, self.guards)
         self.packer = Packer(self.references)  # makes immutable copies of messages
         # By class, the functions that are replaced while its handlers run.
         self.stubs = {kind: Stubs(kind, self.references) for kind in kinds}
@@ -168,6 +169,17 @@ class ClassNodes:
         """Return a warning for each setting of a node that has had no effect so far."""
         return ()
 
+    @cached_property
+    def shared_arguments(self) -> SharedArguments:
+        from .arguments import SharedArguments  # many models have no mutable argument
+
+        return SharedArguments(self.network, self.guards)
+
+    def argument_guard(self, blueprint: Blueprint) -> ArgumentGuard | None:
+        if is_atomic((*blueprint.args, *blueprint.kwargs.values())):
+            return None
+        return self.shared_arguments.of_node(blueprint)
+
     def define(self, name: str, blueprint: Blueprint) -> NodeDefinition:
         """Return the definition of one node, with its constructor arguments packed."""
         kind = blueprint.kind
@@ -183,7 +195,7 @@ class ClassNodes:
             observes_send_order=self.observes_send_order,
             surroundings=self.surroundings,
             precision=self.precision,
-            argument_guard=self.shared_arguments.of_node(blueprint),
+            argument_guard=self.argument_guard(blueprint),
         )
 
 

@@ -22,7 +22,7 @@ import weakref
 from collections.abc import Callable, Iterable
 from functools import cached_property, partial
 from os.path import commonprefix
-from typing import Any, NamedTuple
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 from roamcheck.model.compiler.channels import sort_key
 from roamcheck.nodes.analysis.usage import Usage
@@ -41,8 +41,10 @@ from roamcheck.nodes.values.identity import canonical, distinct, identity
 from roamcheck.nodes.values.set_order import order_error
 from roamcheck.nodes.values.sets import CHOICE_SETS
 
-from .arguments import Paths
 from .calls import NodeDefinition, NodeFailure, Script, ScriptedCall, Timers, all_choices, place_of
+
+if TYPE_CHECKING:
+    from .arguments import Paths
 
 MIN_RUNS_PER_COLLECTION = 64
 MAX_RUNS_PER_COLLECTION = 32_768

@@ -233,6 +233,7 @@ def simulate_system(
         raise UsageError(f"timing must be a roamcheck.Timing, got {timing!r}")
     # The model says in which order a program's timers fire, but not after how many seconds.
     system.refuse_opaque_nodes("`simulate`", "use `search` to sample its executions")
+    system.refuse_cut_handlers("`simulate`")
     # A single run needs no limit on queue lengths, which only keeps a search finite.
     builder = system.without_capacity().builder()
 

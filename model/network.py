@@ -257,10 +257,10 @@ class Network:
     * What must hold: `always`, `eventually_always`, `when_quiescent`, `leads_to`, `sometimes`,
       `terminates`.
     * What may fail: `losses`, `crashes`, `duplicates`, `order`, `partitions`, `disconnects`,
-      `early_timeouts`, and `may` with `at_most`.
+      `early_timeouts`, `atomic_handlers`, and `may` with `at_most`.
     * What keeps the model small: `constraint`, `capacity`, `symmetric`.
     * How links behave: `transport`, `connections`, `latency`, `world`, `synchronous`,
-      `return_lost`.
+      `return_lost`, `late_accepts`.
     * Rarely needed: `environment`, `settles`, `describe`, `harmless`.
 
     A property's parameters name the nodes that it reads, as a pytest test names its fixtures; `net`
@@ -301,6 +301,8 @@ class Network:
     every_step: Iterable[Property] = ()  # of (before, after), for each step that changes a node
     # Over TCP: the live connections that a node may have dialled to a peer.
     connections: float = DEFAULT_CONNECTIONS
+    atomic_handlers: bool = True  # False: one of the `crashes` may cut a handler short at a send
+    late_accepts: bool = False  # over TCP, each end learns of a new connection in its own step
 
     if TYPE_CHECKING:  # FORMER_KEYWORDS. New fields go above, last: their order is public.
         _: KW_ONLY

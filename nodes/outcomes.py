@@ -11,11 +11,11 @@ from .connection_parameter import Passing, connection_passing
 from .errors import ModelError
 from .recording import traced
 from .records import record
-from .sends import Close, Note, Open, Raised, ResetTimer
+from .sends import Close, Cut, Note, Open, Raised, ResetTimer
 
 Outcome: TypeAlias = tuple[Any, tuple[Any, ...]]  # the next node, and its sends
 
-REQUESTS: Final = (Note, Open, Close, ResetTimer, Raised)  # the sends that are not messages
+REQUESTS: Final = (Note, Open, Close, ResetTimer, Raised, Cut)  # the sends that are not messages
 CONNECTION_EVENTS: Final = ("receive", "link_up", "link_down", "opened")
 MAX_YIELDS: Final = 10_000  # outcomes or sends that one call may generate
 
@@ -45,6 +45,7 @@ class HandlerCall:
     event: str
     arguments: tuple[Any, ...] = ()
     connection: int = 0
+    cut: int | None = None  # a crash stops it before (2k) or after (2k + 1) its message k, from 0
 
     def bind(self, handler: Any) -> Any:
         """Return the bound handler with `connection` filled in, if it has that extra parameter."""

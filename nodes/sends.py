@@ -70,6 +70,11 @@ class Raised:
     error: Exception
 
 
+@dataclass(frozen=True, slots=True)
+class Cut:
+    """Internal: the last send of a handler that a crash has cut short."""
+
+
 def as_pair(send: Any) -> Any:
     """Return a `Send` as (receiver, message), and any other send as it is."""
     return (send.to, send.message) if isinstance(send, Send) else send

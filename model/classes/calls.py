@@ -200,7 +200,7 @@ class ScriptedCall(Effects):
                     return initialize(self, self.node, args, dict(keywords))
                 if call.event in QUERIES:
                     return run_query(self, self.node, call.event)
-                return run_handler(self, self.node, call.event, arguments, call.connection)
+                return run_call(self, self.node, call, arguments)
 
             def execute() -> Any:
                 with definition.stubs:
@@ -253,6 +253,21 @@ class ScriptedCall(Effects):
         for position in range(len(self.script), len(self.widths)):
             for option in range(1, self.widths[position]):
                 yield (*taken[:position], option)
+
+
+def run_call(effects: Effects, node: Node, call: HandlerCall, arguments: list[Any]) -> bool:
+    """As `run_handler`, for a call that a crash may cut short."""
+    if call.cut is None:
+        return run_handler(effects, node, call.event, arguments, call.connection)
+    handle = partial(run_handler, effects, node, call.event, arguments, call.connection)
+    return effects.unguarded(cut_calls).run_until_cut(effects, node, call.cut, handle)  # type: ignore[no-any-return]
+
+
+def cut_calls() -> Any:
+    """Return a module that few checks need. The guards must not take its import for a handler's."""
+    from . import cut_calls as module
+
+    return module
 
 
 def is_mutable(value: object) -> bool:

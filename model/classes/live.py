@@ -17,7 +17,6 @@ from roamcheck.nodes.class_node import (
     Node,
     allocate,
     initialize,
-    run_handler,
     run_query,
 )
 from roamcheck.nodes.errors import HandlerError, ModelError, RebuildModel, pass_interruption
@@ -25,7 +24,7 @@ from roamcheck.nodes.handlers import QUERIES
 from roamcheck.nodes.objects.freezing import Form, freeze
 from roamcheck.nodes.outcomes import HandlerCall
 
-from .calls import NodeDefinition, Script
+from .calls import NodeDefinition, Script, run_call
 from .savepoint import Savepoint
 
 T = TypeVar("T")
@@ -170,7 +169,7 @@ class LiveNode:
             initialize(effects, self.node, args, dict(keywords))
             return True
         arguments = [packer.for_handler(value, sets={}) for value in call.arguments]
-        return run_handler(effects, self.node, call.event, arguments, call.connection)
+        return run_call(effects, self.node, call, arguments)
 
     def form(self) -> Form:
         """Return the frozen form of as much of the state as can be read."""

@@ -558,7 +558,7 @@ def node_paths(
 
 def call_key(call: HandlerCall) -> str:
     """Return the key under which the reaction to a call is memoized."""
-    return f"{call.event}{identity(call.arguments)}{call.connection}"
+    return f"{call.event}{identity(call.arguments)}{call.connection}{call.cut}"
 
 
 def result_key(result: Transition | NodeFailure | None) -> object:

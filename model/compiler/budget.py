@@ -113,6 +113,11 @@ def depends_on_fairness(net: Network) -> bool:
     return has_liveness or is_random(net.losses)
 
 
+def cuts_handlers(net: Network) -> bool:
+    """Return whether a crash may fall within a handler."""
+    return not net.atomic_handlers and bool(FaultBudget(net, "crashes"))
+
+
 def charged(remaining: Any, accounts: Sequence[int]) -> float | Counters | None:
     """Return a number, or `Counters`, after one fault; None if an account is used up."""
     if not isinstance(remaining, tuple):

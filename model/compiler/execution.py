@@ -27,6 +27,7 @@ from .layout import HALF_OPEN, ORIGIN, Channel, NodeLayout, SlotName
 from .validation import require_node
 
 DIALS = (Open, Close)
+CUT = "cut short"  # the event of a crash within a handler; it has (handler, `HandlerCall.cut`)
 Event = tuple[str, str, tuple[Any, ...]]  # a handler call: node, handler, arguments
 
 

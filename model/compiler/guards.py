@@ -7,6 +7,7 @@ from functools import cached_property
 from types import CellType, ModuleType
 from typing import TYPE_CHECKING
 
+from roamcheck.model.compiler.budget import cuts_handlers
 from roamcheck.model.network import Move, Network, network_runtime
 from roamcheck.nodes.class_node import Blueprint
 from roamcheck.nodes.guards.functions import FunctionGuards
@@ -96,13 +97,14 @@ def observes_send_order(network: Network) -> bool:
     """Return whether anything can see the order of one handler's sends to different nodes.
 
     A `sent` or `returned` handler can, since it is called for one send after another. So can a
-    network with `synchronous` deliveries, which happen within the sender's step.
+    network with `synchronous` deliveries, which happen within the sender's step, and a crash that
+    cuts a handler short.
     """
     kinds = {
         node.kind if isinstance(node, Blueprint) else type(node)
         for nodes in network.initial_nodes()
         for node in nodes.values()
     }
-    return bool(network.synchronous) or any(
+    return bool(network.synchronous or cuts_handlers(network)) or any(
         callable(getattr(kind, event, None)) for kind in kinds for event in ("sent", "returned")
     )

@@ -76,9 +76,11 @@ class NodeLayout(ABC):
     learned = NOTHING_LEARNED
     faults: Sequence[Any] = ()  # see `faults/base.py`
     step_checks: Any = None  # a `StepChecks`, if the model has step properties
+    cuts: Any = None  # a `Cuts`, if a crash may fall within a handler
     lanes = 1  # the live TCP connections that two nodes can have; see `faults/tcp.py`
     programs: frozenset[str] = frozenset()  # the nodes whose TCP connections are sockets
     connections: float = 1  # as in `Network`
+    late_accepts = False  # likewise
     calls_start = True  # on a node that a change has reset
     # Only an exhaustive check of a network sets these two, to report what it never reached.
     recorder: Recorder | None = None

@@ -42,7 +42,7 @@ from .branching import EffectCache
 from .budget import BudgetCost, depends_on_fairness
 from .execution import Outcome, StepExecution
 from .faults.base import Fault
-from .faults.registry import used_faults
+from .faults.registry import idle_options, used_faults
 from .layout import BUDGET, Accesses, SlotName, without_origin
 from .moves import action_steps, apply_move, move_accesses, move_label, move_outcomes
 from .network_layout import NetworkLayout
@@ -363,6 +363,10 @@ class NetworkCompiler(NetworkLayout):
                     yield state
         yield from repeats
         yield from reordered
+        for slots in self.states_before_start() if self.cuts else ():
+            outcomes, is_sampled = self.cuts.starts(slots)
+            self.has_sampled_starts |= is_sampled
+            yield from map(self.state_after, outcomes)
 
     def reordered_starts(self, slots: Mapping[SlotName, Any]) -> Iterator[StepExecution]:
         """Yield a branch for each result of starting the nodes that the listed order lacks."""
@@ -375,7 +379,10 @@ class NetworkCompiler(NetworkLayout):
 
     def started_state(self, branch: StepExecution) -> tuple[Value, ...]:
         """Return the state after a branch in which all nodes have started."""
-        outcome = branch.outcome()
+        return self.state_after(branch.outcome())
+
+    def state_after(self, outcome: Outcome) -> tuple[Value, ...]:
+        """Return the state after an outcome that has read all slots."""
         if outcome.error is not None:
             raise outcome.error
         # No engine is involved yet, so apply the appends, such as sent messages, here.
@@ -388,6 +395,7 @@ class NetworkCompiler(NetworkLayout):
 
     def handler_warnings(self) -> Iterator[str]:
         yield from super().handler_warnings()
+        yield from idle_options(self.net, self.learned)
         if self.has_sampled_starts:
             yield SkippedOrders(
                 "only some of the orders in which the nodes can start were tried, and a monitor or"

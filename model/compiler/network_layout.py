@@ -94,6 +94,7 @@ class NetworkLayout(NodeLayout):
         self.guards = NetworkGuards(net)
         self.initial_nodes = validate_network(net)
         self.connections = net.connections
+        self.late_accepts = net.late_accepts
         self.losses = FaultBudget(net, "losses")
         self.duplicates = FaultBudget(net, "duplicates")
         self.disconnects = FaultBudget(net, "disconnects")
@@ -355,9 +356,9 @@ class NetworkLayout(NodeLayout):
         """By node, what the network can observe of the order of its sends.
 
         The order per receiver matters on FIFO channels. The order between receivers matters for
-        those on synchronous links, and for all if a monitor sees the sends.
+        those on synchronous links, and for all if a monitor sees the sends or a crash cuts them.
         """
-        is_monitored = any(self.has_handler(name, "sent") for name in self.nodes)
+        is_monitored = self.cuts or any(self.has_handler(name, "sent") for name in self.nodes)
         return {
             u: SendOrder(
                 self.policy.is_fifo,

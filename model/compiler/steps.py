@@ -44,6 +44,7 @@ from .layout import (
 )
 
 SELECTION_CACHE_SIZE = 1_000  # values of one channel
+CUTTING = ("cut", "crash")  # the argument of a step in which a node crashes; see `faults/cuts.py`
 Arguments = tuple[tuple[str, str], ...]
 Cost = Callable[[Any], Value | Disabled]  # maps a budget to what remains of it
 DynamicFootprint = Callable[[Any], Footprint | Disabled]
@@ -125,13 +126,17 @@ class StepFactory:
         footprint = self.footprint(accesses, takes)
         if emptiness_only:
             footprint = replace(footprint, emptiness_only=emptiness_only)
+        cuts = self.layout.cuts
+        is_twin = CUTTING in arguments
+        if is_twin:
+            footprint = cuts.widened(footprint)
         # Several actions can have the same label, so a counter makes the cache key unique.
         self.labels[action, arguments] += 1
         key = f"{action}{arguments}{self.labels[action, arguments]}"
         keys = key, narrowed_key or key
         branching = NodeAction(self.layout, action, act, footprint, limit, keys, self.effect_cache)
         ends = tuple(value for _, value in arguments[:2])  # the channel of a loss or delivery
-        is_fair_loss = action == "lose" and ends in self.policy.unlimited_losses
+        is_fair_loss = action == "lose" and ends in self.policy.unlimited_losses and not is_twin
         # A message's class does not depend on its position in an unordered channel.
         subject = tuple(pair for pair in arguments if pair[0] != "which")
 
@@ -158,6 +163,19 @@ class StepFactory:
                 fairness_class=partial(fairness_class, choice),
                 is_fair_loss=is_fair_loss,
                 needs_effect=action == "deliver" and self.keeps_messages(ends),
+            )
+        if cuts is not None and not is_twin and cuts.has_twin(action, footprint):
+            yield from self.make_steps(
+                action,
+                (*arguments, CUTTING),
+                StepKind.MAY,
+                cuts.twin(act),
+                accesses=accesses,
+                takes=takes,
+                serves=serves,
+                cost=cost,
+                narrowed_key=narrowed_key and (narrowed_key, CUTTING),
+                emptiness_only=emptiness_only,
             )
 
     def keeps_messages(self, channel: tuple[str, ...]) -> bool:
@@ -188,10 +206,14 @@ class StepFactory:
 
         `select` computes that from the value of the slot `selector`.
         """
+
+        def select_for_twin(value: Any) -> Any:
+            return self.layout.cuts.widened(select(value))
+
         for step in steps:
             self.dynamic_footprints[step.action, step.arguments] = (
                 self.layout.slot[selector],
-                select,
+                select_for_twin if CUTTING in step.arguments else select,
             )
             yield step
 

@@ -15,6 +15,7 @@ from roamcheck.model.network import (
     Network,
     Partition,
     Restart,
+    network_runtime,
 )
 from roamcheck.nodes.class_node import Node
 from roamcheck.nodes.errors import ModelError
@@ -244,6 +245,9 @@ def fault_option_errors(net: Network, nodes: Collection[str]) -> Iterator[str]:
         yield f"capacity must be a positive integer or ALL, got {net.capacity!r}"
     if not is_budget(net.connections) or not net.connections:
         yield f"connections must be a positive integer or ALL, got {net.connections!r}"
+    for name in ("atomic_handlers", "late_accepts"):
+        if not isinstance(getattr(net, name), bool):
+            yield f"{name} must be True or False, got {getattr(net, name)!r}"
     if net.latency is not None:
         parse_duration(net.latency, "latency", is_maximum=True)
     for move in net.all_moves():
@@ -306,6 +310,10 @@ def combination_errors(net: Network) -> Iterator[str]:
                 yield f'transport="tcp" cannot be combined with {name}: {reason}'
     elif net.connections != 1:
         yield 'connections needs transport="tcp": on the default transport, two nodes have one link'
+    elif net.late_accepts:
+        yield 'late_accepts needs transport="tcp": the default transport has no handshake'
+    if not net.atomic_handlers and network_runtime(net).has_event_loop:
+        yield "atomic_handlers=False cannot be combined with a Program, which crashes at an await"
     if net.synchronous and (net.partitions or any(isinstance(move, Partition) for move in moves)):
         yield "synchronous cannot be combined with partitions: a synchronous link cannot be blocked"
     if net.latency is not None and net.early_timeouts:

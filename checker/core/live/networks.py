@@ -59,6 +59,7 @@ if TYPE_CHECKING:
     from .live_nodes import LiveObjects
 
 MAX_STARTS = 100  # attempts to start one execution
+CUT_STARTS = 0.25  # the share of executions in which a crash cuts a `start`, where one can
 TIMEOUTS = ("timeout", "timeout too early")
 UNSEEN = object()
 
@@ -259,6 +260,9 @@ class NetworkExecutor(Executor):
             order = self.rng.sample([*layout.nodes], len(layout.nodes))
             for _ in self.scripts.runs():
                 layout.calls = []
+                if layout.cuts and self.rng.random() < CUT_STARTS:
+                    for outcome in layout.pick_one(layout.cuts.starts(slots)[0]):
+                        return ExactTuple(layout.state_after(outcome))
                 for branch in layout.begin_step(slots).start(order):
                     return ExactTuple(layout.started_state(branch))
         raise Unrepeatable

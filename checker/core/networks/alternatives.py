@@ -38,6 +38,8 @@ def alternative_keywords(network: Network) -> Iterator[dict[str, Any]]:
     if network.transport == "tcp" and network.connections < ALL:
         yield {"connections": network.connections + 1}
         yield {"connections": ALL}
+    if network.transport == "tcp" and not network.late_accepts:
+        yield {"late_accepts": True}
     for name in ("losses", "duplicates"):  # on the named links first, then on all
         budget = getattr(network, name)
         if isinstance(budget, Mapping):

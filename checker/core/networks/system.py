@@ -48,6 +48,8 @@ FAULT_OPTIONS = (
     "capacity",
     "latency",
     "connections",
+    "atomic_handlers",
+    "late_accepts",
 )
 
 
@@ -190,11 +192,19 @@ class NetworkSystem(BuildableNetwork):
     def with_random_losses(self, keys: Collection[str | tuple[str, str]] | None) -> Self:
         if self.network.transport == "tcp":
             raise UsageError('probability cannot take transport="tcp": TCP loses no single message')
+        self.refuse_cut_handlers("`probability`")
         return self.assuming(losses=AT_RANDOM if keys is None else dict.fromkeys(keys, AT_RANDOM))
+
+    def refuse_cut_handlers(self, feature: str) -> None:
+        if not self.network.atomic_handlers:
+            raise UsageError(
+                f"atomic_handlers=False cannot be used with {feature}; use `check` or `search`"
+            )
 
     def on_sockets(self) -> Self:
         advice = "it runs by itself and writes no log; use `check` or `search`"
         self.refuse_opaque_nodes("`run`, `serve` or `validate`", advice)
+        self.refuse_cut_handlers("`run`, `serve` or `validate`")
         return self.without_capacity().assuming(world="real")
 
     # ---- roles -----------------------------------------------------------------------------------

@@ -126,8 +126,8 @@ def coverage_warnings(model: Model, exploration: Exploration) -> Iterator[str]:
         if (
             index in unfired
             and step.kind in (StepKind.ENVIRONMENT, StepKind.MAY)
-            # "way" marks a further outcome of a step, and "budget" a fault that is injected.
-            and not {"way", "budget"} & arguments.keys()
+            # "way" marks a further outcome of a step, and the others an injected fault.
+            and not {"way", "budget", "cut"} & arguments.keys()
             # Nodes of one class often differ in whether they ever have an action.
             and not (step.action == "act" and exploration.steps_by_action["act"])
         ):

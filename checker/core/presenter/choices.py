@@ -15,6 +15,7 @@ from roamcheck.model.classes.calls import NodeFailure
 from roamcheck.model.classes.choices import Choice, choices_before_failure, choices_between
 from roamcheck.model.classes.merging import MergedSnapshot
 from roamcheck.model.compiler.channels import payload
+from roamcheck.model.compiler.execution import CUT
 from roamcheck.nodes.class_node import has_handler
 from roamcheck.nodes.outcomes import HandlerCall
 
@@ -73,6 +74,8 @@ def handler_calls(step: TraceStep, node: MergedSnapshot) -> list[HandlerCall]:
     for name, event, arguments in step.events:
         if name == node.name and event == "connection":  # belongs to the next event
             (connection,) = arguments
+        elif name == node.name and event == CUT:
+            calls[-1].cut = arguments[1]
         elif name == node.name:
             if event != "reset_timer" and has_handler(node.kind, event):
                 calls.append(HandlerCall(name, event, arguments, connection))

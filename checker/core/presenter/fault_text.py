@@ -10,6 +10,7 @@ from roamcheck.checker.core.traces.links import LinkSlots
 from roamcheck.checker.core.traces.trace import TraceStep
 from roamcheck.checker.core.wording.changes import SlotChange, slot_runtime
 from roamcheck.model.compiler.durations import format_microseconds
+from roamcheck.model.compiler.execution import CUT
 from roamcheck.model.compiler.faults.ticks import model_tick
 from roamcheck.model.interface import Model
 from roamcheck.nodes.interface import NodeState
@@ -55,6 +56,15 @@ def fault_headline(step: TraceStep) -> str | None:
             dials = " and ".join(dial_phrases(step, node))
             return f"{node} {dials or 'finds its links already as requested'}"
     return None
+
+
+def cut_phrases(step: TraceStep) -> Iterator[str]:
+    """Yield an ending of the headline for each node that crashes within a handler."""
+    for node, event, arguments in step.events if "cut" in step.arguments else ():
+        if event == CUT:
+            handler, cut = arguments
+            moment = "after" if cut % 2 else "before"
+            yield f"; {node} crashes in {handler}, {moment} its send {cut // 2 + 1}"
 
 
 def is_one_way(step: TraceStep) -> bool:

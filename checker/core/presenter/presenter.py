@@ -65,6 +65,7 @@ HEADLINES = {  # by action; the other placeholders are the step's arguments
     "restart": "{who} restarts",
     "lose": "{consumed} from {from} to {to} is lost",
 }
+WEAK_FAIRNESS = "this assumes weak fairness: only a step that stays enabled must happen"
 EVENTS = {  # by action: the handler whose last argument the step consumes
     **dict.fromkeys(fates.DELIVERIES, "receive"),
     **dict.fromkeys(("timeout", "timeout too early"), "timeout"),
@@ -170,6 +171,9 @@ class NodePresenter(Presenter):
 
     def headline(self, step: TraceStep) -> str:
         """Return the step as a sentence, such as "b receives PING from a"."""
+        return self.action_text(step) + "".join(fault_text.cut_phrases(step))
+
+    def action_text(self, step: TraceStep) -> str:
         # Steps compiled from a network have a fairness class, except the tick. Only their
         # action names have a fixed meaning.
         if (step.step.fairness_class or is_tick(step.step)) and (
@@ -189,7 +193,7 @@ class NodePresenter(Presenter):
             )
         if fates.is_delivery_to_crashed_node(step.step, step.before):
             return f"{message} from {arguments['from']} is lost: {arguments['to']} is down"
-        if not arguments.keys() - {"move", "way", "budget"}:  # a move that is a function
+        if not arguments.keys() - {"move", "way", "budget", "cut"}:  # a move that is a function
             return step.action.replace("_", " ")
         if step.action == "walk":
             parts = [
@@ -343,11 +347,12 @@ class NodePresenter(Presenter):
         return self.slot_lines(value) if text is None else [text]
 
     def notes(self, trace: Trace) -> list[str]:
+        notes = [WEAK_FAIRNESS] if self.network and trace.cycle_row is not None else []
         if not LinkSlots.of(trace.model).live:
-            return []
+            return notes
         from .replies import stray_reply_notes
 
-        return stray_reply_notes(trace)
+        return [*stray_reply_notes(trace), *notes]
 
     def messages(self, trace: Trace) -> list[TrackedMessage]:
         from roamcheck.checker.core.traces.tracking import sender_handles_returns, track_messages
@@ -372,6 +377,9 @@ class NodePresenter(Presenter):
         values = self.nodes(trace.model, initial) or dict(zip(names, initial, strict=True))
         lines = [f"   0  initial state {trace.initial_index + 1} of {count}"]
         lines += [f"{INDENT}{name} = {self.show(value)}" for name, value in values.items()]
+        for name, value in zip(names, initial, strict=True):
+            if isinstance(value, NodeState) and not value.up:
+                lines.append(f"{INDENT}{name} crashes in start")
         if may_have_chosen(initial):
             from .choices import initial_choices
 

@@ -124,6 +124,10 @@ class System(ABC):
         """What the nodes run on, such as the event loops of programs."""
         return PLAIN_RUNTIME
 
+    def refuse_cut_handlers(self, feature: str) -> None:
+        """Raise UsageError if a crash may fall within a handler, which `feature` cannot do."""
+        return
+
     def refuse_opaque_nodes(self, feature: str, advice: str) -> None:
         """Raise UsageError if a node's state cannot be copied, stored or renamed for `feature`."""
         return

@@ -487,7 +487,7 @@ class Trace:
 
     @builtins.property
     def notes(self) -> Sequence[str]:
-        """What in a counterexample may be a mistake of the model, rather than of the protocol."""
+        """What in a counterexample may be due to the model, rather than to the protocol."""
         if self.violation is None or self.is_witness:
             return self.silenced_timers
         return [*self.system.presenter.notes(self), *self.silenced_timers]

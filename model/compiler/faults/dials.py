@@ -3,7 +3,7 @@
 Both ends learn of a connection in one step, unless it *races* with another between the same nodes:
 one that is live, being opened, or requested. Then either end may also learn of it first. So two
 nodes that dial each other can see their two connections in opposite orders, and a model without
-parallel connections has no states for half-open ones.
+parallel connections has no states for half-open ones. With `late_accepts`, every dial races.
 
 A node gets the answers to its dials in their order, because its next request waits for the answer.
 """
@@ -164,6 +164,8 @@ class TcpExecution(ConnectionExecution):
 
     def races(self, node: str, peer: str) -> bool:
         """Return whether a dial that the node makes now meets another connection to that peer."""
+        if self.layout.late_accepts:
+            return True
         if self.connections(node, peer) or self.openings(node, peer) or self.openings(peer, node):
             return True
         limit = self.layout.connections

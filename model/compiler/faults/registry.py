@@ -4,9 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from roamcheck.model.compiler.budget import FaultBudget, depends_on_fairness
-from roamcheck.model.network import ALL, Heal, Network, Partition
+from roamcheck.model.compiler.budget import FaultBudget, cuts_handlers, depends_on_fairness
+from roamcheck.model.network import ALL, Crash, Heal, Network, Partition, Walk
+from roamcheck.nodes.class_node import Blueprint
 from roamcheck.nodes.learned import Learned
+from roamcheck.nodes.runtime import runtime_of
+from roamcheck.nodes.snapshot import node_class
 
 from .base import Fault, at_most
 from .timer_resets import TimerResets
@@ -33,6 +36,10 @@ def used_faults(net: Network) -> Iterator[type[Fault]]:
         from .tcp import Tcp
 
         yield Tcp
+    if cuts_handlers(net):
+        from .cuts import Cuts
+
+        yield Cuts
     if net.capacity != ALL:
         from .capacity import Capacity
 
@@ -74,7 +81,50 @@ def assumed_faults(net: Network, learned: Learned) -> list[str]:
     """Return the phrases that state which faults a valid network assumes."""
     phrases: list[str | None] = [*link_faults(net, "losses"), *link_faults(net, "duplicates")]
     phrases += [fault.assumption(net, learned) for fault in used_faults(net)]
-    return [*filter(None, phrases)]
+    return [*filter(None, phrases), *atomicity(net, learned)]
+
+
+def atomicity(net: Network, learned: Learned) -> Iterator[str]:
+    """Yield what happens in one step, of the crashes and connections that the network has."""
+    plain = plain_nodes(net)
+    has_moves = any(isinstance(move, Crash) and move.who in plain for move in net.all_moves())
+    if cuts_handlers(net):
+        yield "a crash may cut a handler at any send" + ", but a Crash move does not" * has_moves
+    elif has_moves or any(map(FaultBudget(net, "crashes").limit, plain)):
+        yield (
+            "a crash falls only between handlers" + " (atomic_handlers=True)" * net.atomic_handlers
+        )
+    if net.late_accepts:
+        yield "each end learns of a connection separately"
+    elif opens_connections(net, learned):
+        yield "both ends learn of a connection in one step (late_accepts=False)"
+
+
+def plain_nodes(net: Network) -> set[str]:
+    """Return the nodes that are not programs, which state assumptions of their own."""
+    kinds = {
+        name: node.kind if isinstance(node, Blueprint) else node_class(node)
+        for nodes in net.initial_nodes()
+        for name, node in nodes.items()
+    }
+    return {name for name, kind in kinds.items() if not runtime_of(kind).has_event_loop}
+
+
+def opens_connections(net: Network, learned: Learned) -> bool:
+    """Return whether plain nodes get a new TCP connection, as far as searches have shown."""
+    plain = plain_nodes(net)
+    # Beside programs, a search does not learn whether a plain node dials.
+    may_dial = learned.has_dialling or 1 < len(plain) < len(net.initial_nodes()[0])
+    has_walks = any(isinstance(move, Walk) and move.joins for move in net.all_moves())
+    return net.transport == "tcp" and len(plain) > 1 and (may_dial or has_walks)
+
+
+def idle_options(net: Network, learned: Learned) -> Iterator[str]:
+    """Yield a warning for each dropped assumption that the network does not touch."""
+    if not net.atomic_handlers and not cuts_handlers(net):
+        yield "atomic_handlers=False had no effect: only Network(crashes=N) can cut a handler"
+    if net.late_accepts and not opens_connections(net, learned):
+        yield "late_accepts=True had no effect: no class node or frozen node opened a connection"
 
 
 def fault_model(net: Network, learned: Learned) -> list[str]:

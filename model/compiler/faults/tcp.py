@@ -38,7 +38,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping
 from functools import partial
-from typing import Any
+from typing import Any, cast
 
 from roamcheck.model.compiler.bounds import OUTSIDE_CONSTRAINT, StateConstraints
 from roamcheck.model.compiler.channels import Arrival, End, Ended, is_overdue, payload
@@ -70,15 +70,19 @@ def blocking_slots(a: str, b: str) -> set[tuple[str, str, str]]:
 class Tcp(Fault):
     def __init__(self, layout: NetworkLayout) -> None:
         super().__init__(layout)
-        self.execution_class = layout.runtime.subclass(TcpExecution)
-        layout.execution_class = self.execution_class
+        layout.execution_class = layout.runtime.subclass(TcpExecution)
         # A program names its connections, which needs the slots of several lanes.
-        layout.lanes = max(layout.learned.parallel_connections, 2 if layout.programs else 1)
+        # So does a connection that only one end knows.
+        least = 2 if layout.programs or self.net.late_accepts else 1
+        layout.lanes = max(layout.learned.parallel_connections, least)
         # Each pair of nodes that can ever be connected: once in `links`, both ways below.
         self.links = layout.possible_links(layout.possible_peers)
         self.directions = [end for u, v in self.links for end in ((u, v), (v, u))]
         # How many connection numbers have steps. A search that needs more rebuilds the model.
         self.limit = layout.learned.connection_numbers
+
+    def begin_step(self, slots: SlotValues) -> TcpExecution:
+        return cast(TcpExecution, self.layout.begin_step(slots))
 
     @staticmethod
     def assumption(net: Network, learned: Learned) -> str:
@@ -205,7 +209,7 @@ class Tcp(Fault):
         self, a: str, b: str, slots: SlotValues, _: object
     ) -> Iterator[Outcome | Disabled]:
         """End the connections between two nodes if a partition blocks either direction."""
-        execution = self.execution_class(self.layout, slots)
+        execution = self.begin_step(slots)
         if not slots.get(("blocked", a, b)) and not slots.get(("blocked", b, a)):
             yield Disabled(f"a partition separates {a} and {b}")
         elif not execution.connections(a, b):
@@ -223,7 +227,7 @@ class Tcp(Fault):
         def deliver(slots: SlotValues, item: Any) -> Iterable[Outcome | Disabled]:
             if isinstance(arrival := factory.arrive(slots, channel, item, lane=lane), Disabled):
                 return [arrival]
-            return factory.receive(self.execution_class(self.layout, slots), channel, arrival)
+            return factory.receive(self.begin_step(slots), channel, arrival)
 
         reads, appends = self.layout.handler_accesses(v)
         accesses = [*reads, *self.layout.fault_reads("deliver", channel)], appends
@@ -243,7 +247,7 @@ class Tcp(Fault):
             if not slots[queue]:
                 yield idle
             for item in slots[queue]:
-                execution = self.execution_class(self.layout, slots)
+                execution = self.begin_step(slots)
                 execution.values[queue] = tuple(each for each in slots[queue] if each is not item)
                 execution.learn(v, u, payload(item))
                 yield execution.outcome(payload(item).number, is_overdue(item))
@@ -285,7 +289,7 @@ class Tcp(Fault):
             if isinstance(arrival, Disabled):
                 yield arrival
             else:
-                execution = self.execution_class(self.layout, slots)
+                execution = self.begin_step(slots)
                 execution.take_message(channel, ended)
                 yield from factory.receive(execution, channel, arrival)
 
@@ -295,7 +299,7 @@ class Tcp(Fault):
             elif ended.messages and not slots.get(("blocked", u, v)):
                 yield Disabled(f"{v} has read what remains on its connection {number} to {u}")
             else:
-                execution = self.execution_class(self.layout, slots)
+                execution = self.begin_step(slots)
                 yield from (after.outcome() for after in execution.notice(v, u, ended))
 
         reads, appends = self.layout.handler_accesses(v)

@@ -15,7 +15,7 @@ from support.oracle import steps
 from support.oracle.steps import FAIR_LOSS, MOVE, OPTIONAL, PROTOCOL
 from support.oracle.tcp import TcpWorld
 from support.oracle.transports import LinkWorld
-from support.oracle.world import QUEUES, Disabled, NeedsChoice, NeedsFinerTick
+from support.oracle.world import QUEUES, AfterCut, Disabled, NeedsChoice, NeedsFinerTick
 
 
 class TooLarge(Exception):
@@ -102,7 +102,8 @@ class Graph:
         for step in steps.candidates(world):
             for after in self.outcomes(state, step.call):
                 must_wait |= step.is_due
-                yield Edge(step.kind, step.fairness or step.call, self.add(after))
+                kind = OPTIONAL if isinstance(after, AfterCut) else step.kind
+                yield Edge(kind, step.fairness or step.call, self.add(after))
         if world.is_timed:
             if must_wait:
                 yield Edge(PROTOCOL, "tick", None)

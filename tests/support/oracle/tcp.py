@@ -145,7 +145,8 @@ class TcpWorld(World):
         is_single = self.network.connections == 1
         own = [part for part in self.pending(who, other) if not isinstance(part, Close)]
         return bool(
-            self["live", who, other]
+            self.network.late_accepts
+            or self["live", who, other]
             or self["untold", who, other]
             or self["untold", other, who]
             or Firm(who) in self.firmed(other, who, is_single and self["linked", other, who])

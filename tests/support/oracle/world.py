@@ -24,6 +24,10 @@ class NeedsFinerTick(Exception):
     """The tick does not divide the microseconds in `args`."""
 
 
+class AfterCut(frozenset):
+    """A state, as reached by a step in which a handler was cut short."""
+
+
 class Item(NamedTuple):
     """A message, request or timer with its remaining ticks, which are 0 without `latency`."""
 
@@ -52,7 +56,7 @@ class World(dict):
         super().__init__(state)
         self.network, self.tick, self.choices = network, tick, list(choices)
         self.is_timed = network.latency is not None
-        self.called, self.resets = set(), set()
+        self.called, self.resets, self.killed = set(), set(), []
 
     def __missing__(self, key):
         return ()
@@ -115,6 +119,8 @@ class World(dict):
         if result is None:
             return
         self["node", name], sends = result if isinstance(result, tuple) else (result, ())
+        if self.is_killed(name, sends):
+            return
         self.request(name, tuple(send for send in sends if isinstance(send, Open | Close)))
         for send in sends:
             if isinstance(send, ResetTimer):
@@ -124,8 +130,26 @@ class World(dict):
             elif not isinstance(send, Open | Close):
                 self.send(name, *send)
 
+    def is_killed(self, name, sends):
+        """Choose whether a crash cuts these sends short, and if so send a prefix."""
+        messages = [send for send in sends if not isinstance(send, Open | Close | ResetTimer)]
+        if self.network.atomic_handlers or not messages or not self.can_pay("crashes", name):
+            return False
+        if (length := self.choose([None, *range(len(messages) + 1)])) is None:
+            return False
+        for account in self.accounts("crashes", name):
+            self.spend(account)
+        self["down", name] = self["recovering", name] = True
+        for send in messages[:length]:
+            parts = (send.to, send.message, send.connection) if isinstance(send, Send) else send
+            self.send(name, *parts)
+        self.killed.append(name)
+        return True
+
     def send(self, sender, to, message, connection=None):
         earliest, latest = self.latency()
+        if sender in self.killed:
+            return
         if sender == to:
             self["channel", to, to] += (Item(message, 0, latest),)
         elif self["linked", sender, to]:
@@ -187,6 +211,9 @@ class World(dict):
 
     def finish(self):
         """End the step, and return the next state."""
+        for name in self.killed:
+            self["down", name] = False
+            self.crash(name)
         for name in self.called:
             self.update_timers(name)
         if self.network.order == "any":
@@ -194,4 +221,4 @@ class World(dict):
                 if key[0] == "channel":
                     collect = set if self.is_unlimited("duplicates", *key[1:]) else list
                     self[key] = tuple(sorted(collect(self[key])))
-        return frozenset(fact for fact in self.items() if fact[1])
+        return (AfterCut if self.killed else frozenset)(fact for fact in self.items() if fact[1])

@@ -20,6 +20,7 @@ from roamcheck.nodes.interface import NodeState
 from roamcheck.nodes.sends import FIFO, Note, Raised
 from roamcheck.nodes.values.identity import identity
 
+from .applicability import SymmetryUnavailable
 from .orbits import Equivariance, asymmetry, shortened
 from .renaming import ObjectRenamer, Swap
 from .structure import UNIFORM_HINT, Automorphism, move_text
@@ -40,6 +41,8 @@ class SymmetricCompiler(NetworkCompiler):
         `objects` renames the states and messages of class nodes; it is None if all nodes are
         frozen. Swaps of adjacent names generate all permutations of a group.
         """
+        if self.cuts is not None:  # the states within a handler are not compared
+            raise SymmetryUnavailable("atomic_handlers=False does not support it")
         self.groups = [[name for name in self.nodes if name in g] for g in self.net.symmetric]
         swaps = [Swap(*pair, self.nodes, objects) for g in self.groups for pair in pairwise(g)]
         self.automorphisms = {swap: Automorphism(self, swap) for swap in swaps}

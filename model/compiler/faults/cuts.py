@@ -1,0 +1,265 @@
+"""`atomic_handlers=False`: a crash of the `crashes` budget may cut a handler short at a send.
+
+A cut cannot be one more outcome of an ordinary step. That step may be fair, and it decides whether
+a state is quiescent, whereas a crash need never happen. So each action that may call a handler of a
+crashing node has an optional twin, with the argument "cut". The twin runs the same code under a
+`Plan`: first to find where a node can be cut, and then once for each of those points.
+
+A class node can be cut just before and just after each message, and has its attributes of that
+moment. A frozen node has no moments: it has its next state, and any prefix of its sends.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping, Sequence
+from dataclasses import replace
+from functools import cached_property
+from itertools import islice, permutations
+from typing import Any, NamedTuple
+
+from roamcheck.model.compiler.budget import charged
+from roamcheck.model.compiler.execution import CUT, Outcome, StepExecution
+from roamcheck.model.compiler.layout import SlotName
+from roamcheck.model.compiler.network_layout import NetworkLayout
+from roamcheck.model.compiler.steps import Act, SlotValues
+from roamcheck.model.interface import Disabled, Footprint, Slot
+from roamcheck.nodes.errors import HandlerError
+from roamcheck.nodes.interface import NodeState
+from roamcheck.nodes.outcomes import REQUESTS, HandlerCall
+from roamcheck.nodes.recording import RECEIVER_DOWN
+from roamcheck.nodes.sends import Cut
+from roamcheck.nodes.snapshot import is_snapshot
+from roamcheck.nodes.values.identity import identity
+
+from .base import Fault, used_up
+from .crashes import REMAINING, recovering
+from .dials import TcpExecution
+
+MAX_START_ORDERS = 24
+PLAN = ("plan",)  # a step's values hold its `Plan` under this name, which is no slot
+NO_SEND = Disabled("a handler of a node that may crash sends a message")
+Run = Callable[[SlotValues], Iterable[Outcome | Disabled]]
+
+
+class Point(NamedTuple):
+    """Where a node is cut within a step."""
+
+    call: int  # how many of its handlers have run before
+    cut: int  # as in `HandlerCall`
+
+
+# By node: where to cut it, or else a set in which to collect the points that it passes.
+Plan = Mapping[str, Point | set[Point]]
+
+
+class CutExecution(StepExecution):
+    """A step that follows the `Plan` among its values, if there is one."""
+
+    layout: NetworkLayout
+
+    def is_planned(self, node: str) -> bool:
+        return node in self.values.get(PLAN, ())
+
+    def react(
+        self, node: str, event: str, arguments: tuple[Any, ...], connection: int | None
+    ) -> Sequence[tuple[NodeState, Any]]:
+        """Record a call on a node of the plan, and return its outcomes, cut or whole."""
+        state = self.values[node]
+        number = self.values.get(("calls", node, ""), 0)
+        self.values["calls", node, ""] = number + 1
+        # With all links up, no send is passed to `returned` yet. `transmit` does that.
+        linked = replace(state, links=frozenset(self.layout.possible_peers[node]))
+        results = self.layout.react(node, linked, event, *arguments, connection=connection or 0)
+        outcomes = [(after.node, sends) for after, sends in results]
+        self.record(node, event, arguments, connection)
+        point = self.values[PLAN][node]
+        if isinstance(point, set):
+            most = max((len(message_positions(sends)) for _, sends in outcomes), default=0)
+            point.update(Point(number, cut) for cut in range(2 * most))
+        elif point.call == number and outcomes:
+            call = HandlerCall(node, event, arguments, connection or 0, point.cut)
+            outcomes = cut_outcomes(state.node, call, outcomes) or outcomes
+            if Cut() in outcomes[0][1]:
+                self.events.append((node, CUT, (event, point.cut)))
+        return [(NodeState(after, state.links), sends) for after, sends in outcomes]
+
+    def call_branching(
+        self,
+        node: str,
+        event: str,
+        *arguments: Any,
+        settle: bool = True,
+        connection: int | None = None,
+    ) -> Iterator[StepExecution]:
+        if not self.is_planned(node):
+            yield from super().call_branching(
+                node, event, *arguments, settle=settle, connection=connection
+            )
+        elif not self.values[node].up:
+            yield self
+        else:
+            for state, sends in self.react(node, event, arguments, connection):
+                branch = self.fork()
+                branch.values[node] = state
+                branch.send(node, sends)
+                yield from branch.deliver_synchronous() if settle else [branch]
+
+    def call_unrouted(
+        self, node: str, event: str, *arguments: Any, connection: int | None = None
+    ) -> Sequence[Any]:
+        if not self.is_planned(node) or not self.values[node].up:
+            return super().call_unrouted(node, event, *arguments, connection=connection)
+        # The ordinary step refuses a handler that has several outcomes here.
+        self.values[node], sends = self.react(node, event, arguments, connection)[0]
+        return sends  # type: ignore[no-any-return]
+
+    def send(self, node: str, sends: Sequence[Any]) -> None:
+        if not sends or type(sends[-1]) is not Cut:
+            super().send(node, sends)
+            return
+        self.values["dying", node, ""] = True
+        super().send(node, sends[:-1])
+        self.values[node] = replace(self.values[node], up=False)
+
+    def transmit(self, node: str, to: str, message: Any, connection: int | None = None) -> None:
+        state = self.values[node]
+        if not self.is_planned(node) or (state.up and state.linked(to)):
+            super().transmit(node, to, message, connection)
+        elif ("dying", node, "") not in self.values:  # `returned` runs only after the handler
+            self.call(node, "returned", to, message)
+
+
+class CutTcpExecution(CutExecution, TcpExecution):
+    """The same over `transport="tcp"`."""
+
+
+def message_positions(sends: Sequence[Any]) -> list[int]:
+    return [index for index, send in enumerate(sends) if not isinstance(send, REQUESTS)]
+
+
+def cut_outcomes(node: Any, call: HandlerCall, whole: list[Any]) -> list[Any]:
+    """Return the (node, sends) of each run that gets to its cut. `whole` has the uncut ones."""
+    assert call.cut is not None
+    index, is_sent = divmod(call.cut, 2)
+    reaching = [(after, sends) for after, sends in whole if index < len(message_positions(sends))]
+    if reaching and is_snapshot(node):
+        return [(after, sends) for after, sends in node.outcomes(call) if Cut() in sends]
+    return [
+        (after, (*sends[: message_positions(sends)[index] + is_sent], Cut()))
+        for after, sends in reaching
+    ]
+
+
+class Cuts(Fault):
+    def __init__(self, layout: NetworkLayout) -> None:
+        super().__init__(layout)
+        layout.cuts = self
+        layout.execution_class = CutTcpExecution if self.net.transport == "tcp" else CutExecution
+
+    @cached_property
+    def crash_slots(self) -> dict[str, list[SlotName]]:
+        """By node that may crash, the other slots that its crash reads."""
+        layout = self.layout
+        names = {
+            node: [REMAINING, ("wish", node, ""), *layout.fault_reads("crash", (node, node))]
+            for node in layout.nodes
+            if recovering(node) in layout.slot
+        }
+        return {node: [name for name in names[node] if name in layout.slot] for node in names}
+
+    def has_twin(self, action: str, footprint: Footprint) -> bool:
+        return action != "crash" and bool(self.crash_reads(footprint))
+
+    def crash_reads(self, footprint: Footprint) -> list[Slot]:
+        names = (self.layout.names[slot] for slot in footprint.reads)
+        return [self.layout.slot[each] for name in names for each in self.crash_slots.get(name, ())]
+
+    def widened(self, footprint: Footprint | Disabled) -> Any:
+        """Return the footprint of a twin, given that of the ordinary step."""
+        if isinstance(footprint, Disabled):
+            return footprint
+        further = self.crash_reads(footprint)
+        return replace(
+            footprint,
+            reads=tuple(dict.fromkeys([*footprint.reads, *further])),
+            emptiness_only=tuple(s for s in footprint.emptiness_only if s not in further),
+        )
+
+    def twin(self, act: Act) -> Act:
+        """Return the action that has only the outcomes of `act` in which a handler is cut."""
+
+        def cut_act(slots: SlotValues, message: Any) -> Sequence[Outcome | Disabled]:
+            if REMAINING in slots and not any(slots[REMAINING]):
+                return [used_up("crashes")]
+            return self.outcomes(lambda values: act(values, message), slots) or [NO_SEND]
+
+        return cut_act
+
+    def starts(self, slots: SlotValues) -> tuple[list[Outcome], bool]:
+        """Return the ways in which a `start` is cut at first, and whether orders were left out."""
+        layout = self.layout
+        starting = [name for name in layout.nodes if layout.has_handler(name, "start")]
+        is_ordered = layout.observers or layout.policy.synchronous
+        orders = [*islice(permutations(starting), MAX_START_ORDERS + 1 if is_ordered else 1)]
+
+        def run(values: SlotValues) -> Iterator[Outcome]:
+            for order in layout.tried(orders):
+                yield from (each.outcome() for each in layout.begin_step(values).start(order))
+
+        return self.outcomes(run, slots), len(orders) > MAX_START_ORDERS
+
+    def outcomes(self, run: Run, slots: SlotValues) -> list[Outcome]:
+        """Return the distinct results of `run` in which at least one node crashes."""
+        nodes = [node for node in self.crash_slots if node in slots]
+        found: dict[Hashable, Outcome] = {}
+        for outcome in self.extensions(run, slots, {}, nodes):
+            values = tuple(outcome.values[name] for name in slots)
+            appended = {(name, identity((*items,))) for name, items in outcome.appended.items()}
+            key = identity((values, outcome.fairness_key)), frozenset(appended)
+            found.setdefault(key, outcome)
+        return [*found.values()]
+
+    def extensions(
+        self, run: Run, slots: SlotValues, plan: Plan, nodes: Sequence[str]
+    ) -> Iterator[Outcome]:
+        """Yield the outcomes of each plan that also cuts some of `nodes`."""
+        for index, node in enumerate(nodes):
+            remaining = charged(slots[REMAINING], self.layout.crashes.accounts(node))
+            if remaining is None:
+                continue
+            points: set[Point] = set()
+            results(run, {**slots, PLAN: {**plan, node: points}})
+            paid = {**slots, REMAINING: remaining}
+            for point in self.layout.tried(sorted(points)):
+                longer = {**plan, node: point}
+                for outcome in results(run, {**paid, PLAN: longer}):
+                    if sum(event == CUT for _, event, _ in outcome.events) == len(longer):
+                        yield from self.crashed(outcome, longer)
+                yield from self.extensions(run, paid, longer, nodes[index + 1 :])
+
+    def crashed(self, outcome: Outcome, nodes: Iterable[str]) -> list[Outcome]:
+        """Return what becomes of an outcome once these nodes, which were cut, have crashed."""
+        layout = self.layout
+        execution = layout.execution_class(
+            layout, outcome.values, outcome.appended, events=outcome.events
+        )
+        branches = [execution]
+        for node in nodes:
+            layout.on_disturbed(RECEIVER_DOWN, node, node)
+            execution.values[recovering(node)] = True
+            # A crash also affects what this step has just sent or requested.
+            for name in self.crash_slots[node]:
+                if items := execution.appended.pop(name, None):
+                    append = layout.slot_specs[layout.slot[name]].append
+                    execution.values[name] = append(execution.values[name], tuple(items))
+        for node in nodes:
+            branches = [after for branch in branches for after in branch.crash(node)]
+        return [outcome._replace(values=each.values, appended=each.appended) for each in branches]
+
+
+def results(run: Run, slots: SlotValues) -> list[Outcome]:
+    """Return the outcomes without an exception. The ordinary step reports those."""
+    try:
+        return [each for each in run(slots) if isinstance(each, Outcome) and each.error is None]
+    except HandlerError:
+        return []

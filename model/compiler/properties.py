@@ -14,7 +14,7 @@ from inspect import Parameter, unwrap
 from itertools import product
 from operator import is_, or_
 from types import UnionType
-from typing import TYPE_CHECKING, Any, Union, get_args, get_origin
+from typing import TYPE_CHECKING, Annotated, Any, Union, get_args, get_origin
 
 from roamcheck.model.interface import Predicate, Property, PropertyKind
 from roamcheck.model.network import Network
@@ -193,6 +193,8 @@ def required_parameters(func: PropertyFunction) -> dict[str, type | None]:
 
 def class_of(annotation: Any) -> Any:
     """Return the class or union by which an annotation selects nodes; None if it selects none."""
+    if get_origin(annotation) is Annotated:
+        return class_of(get_args(annotation)[0])
     if get_origin(annotation) in (Union, UnionType):
         parts = [*map(class_of, get_args(annotation))]
         return None if None in parts else reduce(or_, parts)
@@ -470,6 +472,7 @@ class PropertyCaller:
         self.compiler = compiler
         self.func = func
         self.kind = kind
+        self.call = callable_by_name(func)
         is_trigger = kind is PropertyKind.LEADS_TO and any(
             func is trigger for trigger, _ in compiler.net.leads_to
         )
@@ -479,7 +482,7 @@ class PropertyCaller:
     def __call__(self, arguments: dict[str, Any]) -> bool | str:
         """Return True, False, or the text of a violation. Raises ModelError for other results."""
         try:
-            result = self.func(**arguments)
+            result = self.call(**arguments)
         except AssertionError as error:
             if self.kind is None:  # a failed assertion in a constraint must not prune silently
                 raise
@@ -504,7 +507,7 @@ class PropertyCaller:
                 f"{label} returned {result!r}; a property must return True, False"
                 " or a text that describes the violation, or end with an assert"
             )
-        if not self.assertions.none_is_success(partial(self.func, **arguments)):
+        if not self.assertions.none_is_success(partial(self.call, **arguments)):
             warn(
                 f"{label} returned None, which counted as True, although it may lack"
                 " a `return False`; end it with `return True` or `return False`"
@@ -516,6 +519,13 @@ class PropertyCaller:
         from roamcheck.nodes.analysis.none_results import Assertions
 
         return Assertions(self.func, initial_classes(self.compiler))
+
+
+def callable_by_name(func: PropertyFunction) -> PropertyFunction:
+    """Return a function that also takes the positional-only parameters by name."""
+    parameters = resolved_parameters(func)
+    names = [p.name for p in parameters if p.kind is p.POSITIONAL_ONLY and p.default is p.empty]
+    return (lambda **given: func(*[given.pop(name) for name in names], **given)) if names else func
 
 
 def is_numpy_bool(value: object) -> bool:

@@ -19,6 +19,7 @@ from roamcheck.checker.core.verdicts.verdict import Holds, Verdict, path_of
 from roamcheck.model.compiler.network_compiler import NetworkCompiler
 from roamcheck.model.compiler.properties import (
     PropertyFunction,
+    callable_by_name,
     class_name,
     declared_properties,
     function_label,
@@ -121,7 +122,7 @@ def constant_result(compiler: NetworkCompiler, func: PropertyFunction) -> bool |
     }
     with suppress(Exception):
         with started_frames() as frames:
-            result = func(**arguments)
+            result = callable_by_name(func)(**arguments)
         codes = {frame.f_code for frame in frames if origin_of(frame.f_globals).is_checked}
         if not uses and not (arguments and any(map(may_use_unseen, codes))):
             return result is None or result is True or (is_numpy_bool(result) and bool(result))

@@ -1,6 +1,7 @@
 """Properties in the forms that Python allows, and conditions that Python never tests."""
 
 from dataclasses import dataclass
+from typing import Annotated
 
 import pytest
 
@@ -68,6 +69,13 @@ def test_an_annotation_that_cannot_be_evaluated_selects_by_name():
     assert [result[name].ok for name in ("few", "constant", "named")] == [False, False, True]
     with pytest.raises(ModelError, match="no node is a Local"):
         checked(always=[few])
+
+
+def test_a_parameter_may_be_positional_only_and_annotated():
+    def few(node: Annotated[Tally, "any"], limit=1, /):
+        return node.count <= limit
+
+    assert checked(always=[few]).exit_code == 1
 
 
 def small(tally):

@@ -1,0 +1,22 @@
+"""Correct models pass in strict mode, in whatever style of Python they are written.
+
+The models in `styles/` were written from the tutorial and the guides, without a look at the guards.
+Do not adapt one to a guard: a refusal or a warning here is one that a user would get.
+"""
+
+from pathlib import Path
+
+import pytest
+
+from support.commands import roamcheck
+
+MODELS = sorted(Path(__file__).with_name("styles").glob("*/*.py"))
+# It builds a dict from a set. Nothing reads the order of that dict, but no guard can tell.
+WARNED = {"mixin_gossip"}
+
+
+@pytest.mark.sample(10)
+@pytest.mark.parametrize("path", MODELS, ids=lambda path: path.stem)
+def test_a_correct_model_passes_in_strict_mode(path):
+    result = roamcheck("check", f"{path}:model", "--strict")
+    assert result.returncode == (3 if path.stem in WARNED else 0), result.stdout + result.stderr

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from functools import cached_property
 from types import CellType, ModuleType
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 from roamcheck.model.compiler.budget import cuts_handlers
 from roamcheck.model.network import Move, Network, network_runtime
@@ -82,7 +82,7 @@ def function_moves(network: Network) -> Iterator[object]:
     return (move for move in network.all_moves() if not isinstance(move, Move))
 
 
-def property_functions(network: Network) -> Iterator[object]:
+def property_functions(network: Network) -> Iterator[Any]:
     yield from (
         *network.always,
         *network.when_quiescent,

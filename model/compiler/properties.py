@@ -23,7 +23,6 @@ from roamcheck.nodes.analysis.annotations import KnownByName, resolved_parameter
 from roamcheck.nodes.class_node import NO_EXCEPTION, Node
 from roamcheck.nodes.errors import ModelError
 from roamcheck.nodes.guards.reachability import Scan
-from roamcheck.nodes.mutation import warn
 from roamcheck.nodes.snapshot import PropertyCall, Snapshot, node_class
 from roamcheck.nodes.values.identity import MUTABLE, node_identity
 from roamcheck.nodes.values.set_order import decisive_result, property_view
@@ -35,7 +34,7 @@ from .network_layout import Pairing, is_history
 from .projections import PropertyReads
 
 if TYPE_CHECKING:
-    from roamcheck.nodes.analysis.none_results import Assertions
+    from roamcheck.nodes.analysis.none_results import OtherResults
 
     from .node_copies import NodeIdentity, Show
 
@@ -498,27 +497,14 @@ class PropertyCaller:
             if result and self.is_condition:
                 self.compiler.guards.texts.setdefault(function_label(self.func), result)
             return result
-        if is_numpy_bool(result):
-            return bool(result)
-        label = function_label(self.func)
-        # A property passes by returning None if its assertions have the last word.
-        if result is not None or self.kind is None or not self.assertions.exist:
-            raise ModelError(
-                f"{label} returned {result!r}; a property must return True, False"
-                " or a text that describes the violation, or end with an assert"
-            )
-        if not self.assertions.none_is_success(partial(self.call, **arguments)):
-            warn(
-                f"{label} returned None, which counted as True, although it may lack"
-                " a `return False`; end it with `return True` or `return False`"
-            )
-        return True
+        return self.other_results.meaning(result, partial(self.call, **arguments))
 
     @cached_property
-    def assertions(self) -> Assertions:
-        from roamcheck.nodes.analysis.none_results import Assertions
+    def other_results(self) -> OtherResults:
+        from roamcheck.nodes.analysis.none_results import OtherResults  # slow to import
 
-        return Assertions(self.func, initial_classes(self.compiler))
+        label = function_label(self.func)
+        return OtherResults(self.func, label, initial_classes(self.compiler), self.kind is not None)
 
 
 def callable_by_name(func: PropertyFunction) -> PropertyFunction:
@@ -526,10 +512,6 @@ def callable_by_name(func: PropertyFunction) -> PropertyFunction:
     parameters = resolved_parameters(func)
     names = [p.name for p in parameters if p.kind is p.POSITIONAL_ONLY and p.default is p.empty]
     return (lambda **given: func(*[given.pop(name) for name in names], **given)) if names else func
-
-
-def is_numpy_bool(value: object) -> bool:
-    return type(value).__module__ == "numpy" and type(value).__name__ in ("bool", "bool_")
 
 
 def to_violation(

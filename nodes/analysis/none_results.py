@@ -19,6 +19,9 @@ from inspect import CO_ASYNC_GENERATOR, CO_COROUTINE, CO_GENERATOR, getattr_stat
 from types import CodeType, FunctionType, MethodType
 from typing import Any, NamedTuple
 
+from roamcheck.nodes.errors import ModelError
+from roamcheck.nodes.mutation import warn
+
 from .bytecode import CONSTANT_LOADS
 from .node_flow import ENDS_BLOCK
 from .origins import is_user_path
@@ -43,23 +46,41 @@ class Exits(NamedTuple):
 NO_EXITS = Exits(frozenset(), frozenset(), frozenset())
 
 
-class Assertions:
-    """The assertions of a property: its own, and its calls of functions that only assert.
+class OtherResults:
+    """Decides what a property means by a result that is neither a `bool` nor a text.
 
-    `classes` are those of the nodes, whose methods it may call. `python -O` removes asserts.
+    `classes` are those of the nodes, whose methods it may call to assert. With `may_assert`, it
+    passes by returning None if its assertions have the last word. `python -O` removes asserts.
     """
 
-    def __init__(self, function: Any, classes: Sequence[type]) -> None:
+    def __init__(
+        self, function: Any, label: str, classes: Sequence[type], may_assert: bool
+    ) -> None:
+        self.label = label
         self.function = plain_function(function)
         inner = unwrap(self.function)
         self.code = getattr(inner, "__code__", None)
         self.exits = NO_EXITS
-        if self.code is not None:
+        if may_assert and self.code is not None:
             self.exits = exits(self.code, asserting_names(inner, classes, callers=()))
-        self.exist = any(self.exits)
+
+    def meaning(self, result: object, repeat: Callable[[], Any]) -> bool:
+        """Return the truth of a result, or raise ModelError. `repeat` makes the call again."""
+        if is_numpy_bool(result):
+            return bool(result)
+        if result is not None or not any(self.exits):
+            raise ModelError(
+                f"{self.label} returned {result!r}; a property must return True, False"
+                " or a text that describes the violation, or end with an assert"
+            )
+        if not self.none_is_success(repeat):
+            warn(
+                f"{self.label} returned None, which counted as True, although it may lack"
+                " a `return False`; end it with `return True` or `return False`"
+            )
+        return True
 
     def none_is_success(self, repeat: Callable[[], Any]) -> bool:
-        """Return whether the property passed by returning None. `repeat` makes the call again."""
         passing, doubtful, others = self.exits
         # A decorator may have dropped the function's result.
         may_be_dropped = hasattr(self.function, "__wrapped__") and others
@@ -72,6 +93,10 @@ class Assertions:
             return not doubtful
         # A finished frame still knows its last instruction.
         return result is None and frames[0].f_lasti in passing
+
+
+def is_numpy_bool(value: object) -> bool:
+    return type(value).__module__ == "numpy" and type(value).__name__ in ("bool", "bool_")
 
 
 def plain_function(value: Any) -> Any:

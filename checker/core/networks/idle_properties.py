@@ -7,12 +7,12 @@ that returns without touching them has the same result in every state.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from dis import get_instructions
 from itertools import pairwise
 from types import CodeType
-from typing import TYPE_CHECKING, Any, NoReturn
+from typing import TYPE_CHECKING, NoReturn
 
 from roamcheck.checker.core.verdicts.unreached import Caveat, CaveatForGoals
 from roamcheck.checker.core.verdicts.verdict import Holds, Verdict, path_of
@@ -24,12 +24,12 @@ from roamcheck.model.compiler.properties import (
     declared_properties,
     function_label,
     initial_classes,
-    is_numpy_bool,
     required_parameters,
 )
 from roamcheck.model.interface import Model, PropertyKind
 from roamcheck.model.network import network_runtime
 from roamcheck.nodes.analysis.bytecode import CONSTANT_LOADS
+from roamcheck.nodes.analysis.none_results import is_numpy_bool
 from roamcheck.nodes.analysis.origins import origin_of
 from roamcheck.nodes.analysis.tracing import started_frames
 
@@ -129,7 +129,7 @@ def constant_result(compiler: NetworkCompiler, func: PropertyFunction) -> bool |
     return None
 
 
-def tripwire(trip: Callable[..., Any], read: Callable[..., Any]) -> object:
+def tripwire(trip: object, read: object) -> object:
     methods = dict.fromkeys(IMPLICIT_METHODS, trip) | {"__getattribute__": read}
     return type("Tripwire", (), methods)()
 
@@ -137,6 +137,7 @@ def tripwire(trip: Callable[..., Any], read: Callable[..., Any]) -> object:
 def may_use_unseen(code: CodeType) -> bool:
     """Return whether code may ask for a node's type or identity. `is None` does not count."""
     return not UNSEEN_USES.isdisjoint(code.co_names) or any(
-        op.opname == "IS_OP" and previous.opname not in CONSTANT_LOADS
+        op.opname in ("MATCH_SEQUENCE", "MATCH_MAPPING")
+        or (op.opname == "IS_OP" and previous.opname not in CONSTANT_LOADS)
         for previous, op in pairwise(get_instructions(code))
     )

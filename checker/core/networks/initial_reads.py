@@ -25,6 +25,8 @@ from roamcheck.nodes.class_node import is_record
 from roamcheck.nodes.guards.trial import Record
 from roamcheck.nodes.values.identity import identity
 
+from .idle_properties import constant_result
+
 MAX_REPEATED = 200  # calls of each property
 
 
@@ -34,8 +36,9 @@ def initial_reads(compiler: NetworkCompiler) -> Iterator[CaveatForGoals]:
     records = compiler.guards.properties.trial.records
     for _, (kind, funcs) in declared_properties(compiler.net):
         for func in () if kind is PropertyKind.EVERY_STEP else funcs:
-            if not (visible := visible_nodes(compiler, func)):  # see `idle_properties.py`
+            if constant_result(compiler, func) is not None:  # that has its own warning
                 continue
+            visible = visible_nodes(compiler, func)
             shown = {id(node) for name, node in initial if name in visible}
             hidden = {name: n for name, n in initial if is_record(n) and id(n) not in shown}
             label = function_label(func)

@@ -45,14 +45,16 @@ def network_warnings(
     holding = {name for name, verdict in verdicts.items() if isinstance(verdict, Holds)}
     if model is not None and exploration is not None and exploration.complete:
         yield from coverage_warnings(model, exploration)
-    if model is not None and compiler is not None and may_be_idle(compiler):
-        from .idle_properties import idle_properties
+    if model is not None and compiler is not None:
+        if may_be_idle(compiler):
+            from .idle_properties import idle_properties
 
-        yield from idle_properties(model, verdicts, compiler, lowering)
-    if model is not None and compiler is not None and reaches_initial_nodes(compiler):
-        from .initial_reads import initial_reads
+            yield from idle_properties(model, verdicts, compiler, lowering)
+        reached = compiler.guards.properties.shared.scan.visited
+        if any(id(node) in reached for nodes in compiler.initial_nodes for node in nodes.values()):
+            from .initial_reads import initial_reads
 
-        yield from initial_reads(compiler)
+            yield from initial_reads(compiler)
     if compiler is not None:
         yield from map(Caveat, compiler.handler_warnings())
         if dropped := compiler.dropped_dials():
@@ -92,11 +94,6 @@ def may_be_idle(compiler: NetworkCompiler) -> bool:
         if reads is None or not (reads.attributes or reads.net_attributes - {"nodes"}):
             return True
     return False
-
-
-def reaches_initial_nodes(compiler: NetworkCompiler) -> bool:
-    reached = compiler.guards.properties.shared.scan.visited
-    return any(id(node) in reached for nodes in compiler.initial_nodes for node in nodes.values())
 
 
 def as_caveat(warning: str) -> Caveat:

@@ -82,6 +82,11 @@ def sample(net):
     return search(net, examples=20)
 
 
+each_run = pytest.mark.parametrize(
+    "run", [check, pytest.param(sample, marks=pytest.mark.integration)]
+)
+
+
 def logged(function):
     @wraps(function)
     def wrapper(*arguments, **keywords):
@@ -134,7 +139,7 @@ def test_other_uses_of_the_state_count(keywords):
     assert not warnings(Network(NODES, moves=MOVES, **keywords))
 
 
-@pytest.mark.parametrize("run", [check, sample])
+@each_run
 @pytest.mark.parametrize(
     "invariant",
     [
@@ -146,6 +151,16 @@ def test_other_uses_of_the_state_count(keywords):
 def test_one_initial_node_among_current_ones(invariant, run):
     net = Network(NODES, moves=MOVES, always=[invariant])
     assert "as it was passed to Network" in warnings(net, run)
+
+
+def test_a_pattern_reads_the_state():
+    def is_no_list(a):
+        match a:
+            case [_]:
+                return False
+        return True
+
+    assert not warnings(network(Frozen, always=[is_no_list]))
 
 
 def test_a_class_node_that_was_passed_to_the_network_has_no_attributes():
@@ -172,7 +187,7 @@ def reporting(report, frozen=False):
     return FrozenReporter if frozen else Reporter
 
 
-@pytest.mark.parametrize("run", [check, sample])
+@each_run
 @pytest.mark.parametrize("frozen", [False, True])
 def test_a_logging_handler(run, frozen, monkeypatch):
     errors = BufferingHandler(10**6)
@@ -292,7 +307,7 @@ def appends(before, after):
     return True
 
 
-@pytest.mark.parametrize("run", [check, sample])
+@each_run
 @pytest.mark.parametrize(
     "keywords",
     [{"always": [adds]}, {"always": [assigns_late]}, {"every_step": [appends]}],
@@ -325,7 +340,7 @@ def request(b):
     return "get" if b.term else ""
 
 
-@pytest.mark.parametrize("run", [check, sample])
+@each_run
 @pytest.mark.parametrize(
     "keywords",
     [

@@ -1,7 +1,8 @@
 """Three nodes of raftos 0.2.6, for `roamcheck search` and, as a script, for detangle.
 
 Both take the same number of steps, and find nothing: to shrink a failure would take the time. A
-step is a datagram that arrives or a timer that fires. simulators.py installs the libraries.
+step is a datagram that arrives or a timer that fires; roamcheck counts the timers of a node that
+fire together as one. simulators.py installs the libraries.
 """
 
 import asyncio
@@ -20,7 +21,10 @@ from raftos.serializers import JSONSerializer  # noqa: E402
 
 from roamcheck import Network, Program  # noqa: E402
 
-RUNS, STEPS = 200, 120
+RUNS, STEPS = 500, 120
+# For detangle, in seconds. With short delays it would mostly send heartbeats, which use no file,
+# whereas roamcheck's runs are full of elections.
+LATENCY = 0.001, 10.0
 ADDRESSES = {f"n{n}": f"10.0.0.{n + 1}:8000" for n in range(3)}
 raftos.configure({"serializer": JSONSerializer, "log_path": "raft-data/"})
 asyncio.futures.InvalidStateError = asyncio.InvalidStateError  # where it was until Python 3.8
@@ -99,7 +103,7 @@ def run_detangle():
     server.asyncio = SimpleNamespace(**vars(asyncio) | {"Queue": lambda loop: asyncio.Queue()})
     server.Node.request_handler = counted(handle)
     timer.Timer._run = counted(timer.Timer._run)
-    detangle.explore(run, runs=RUNS, seed=0, database=False, net={"latency": (0.001, 1.0)})
+    detangle.explore(run, runs=RUNS, seed=0, database=False, net={"latency": LATENCY})
     sys.stdout.write(f"{steps}\n")
 
 

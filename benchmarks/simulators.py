@@ -24,7 +24,7 @@ def main() -> None:
         folder = str(Path(name) / "site-packages")
         run_module(["pip", "install", "--no-deps", "--target", folder, *PACKAGES], Path(name))
         env = {"PYTHONPATH": folder}
-        command = [*ROAMCHECK, "search", MODEL, "--examples=200", "--steps=120", "--json", "-"]
+        command = [*ROAMCHECK, "search", MODEL, "--examples=500", "--steps=120", "--json", "-"]
         own = run_timed(command, env=env, exit_code=3)
         other = run_timed([sys.executable, MODEL], env=env)
     print("\nraftos 0.2.6, three nodes")

@@ -303,8 +303,11 @@ def find_caller(frame: FrameType | None) -> Caller:
     """Return the nearest line under test and, if that is a library's, the user's behind it."""
     function = ""
     places: list[str] = []
+    namespace = None
     while frame is not None and frame.f_code.co_qualname != "Handle._run":
-        origin = origin_of(frame.f_globals)
+        if frame.f_globals is not namespace:  # each random draw of a program comes here
+            namespace = frame.f_globals
+            origin = origin_of(namespace)
         if origin is Origin.USER or (origin is Origin.LIBRARY and not places):
             places.append(location(frame.f_code, frame.f_lineno))
         if origin is Origin.USER:

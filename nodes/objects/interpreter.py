@@ -45,20 +45,6 @@ def read_words(value: object, size: int) -> list[int]:
 
 
 @cache
-def dict_getter() -> Any:
-    import ctypes
-
-    signature = ctypes.PYFUNCTYPE(ctypes.py_object, ctypes.c_void_p, ctypes.c_void_p)
-    return signature(("PyObject_GenericGetDict", ctypes.pythonapi))
-
-
-def hidden_dict(value: object) -> dict[str, Any]:
-    """Return the attributes of an object whose C type offers no `__dict__`, such as a future."""
-    stored: dict[str, Any] = dict_getter()(id(value), None)
-    return stored
-
-
-@cache
 def variables_writer() -> Any:
     import ctypes
 

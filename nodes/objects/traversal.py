@@ -20,6 +20,7 @@ from typing import Any
 
 from roamcheck import native
 from roamcheck.nodes.records import record
+from roamcheck.nodes.values.identity import hidden_dict
 
 from .adapters import FRAMES, frame_variables
 from .class_layout import ClassLayout
@@ -275,8 +276,6 @@ class Freezer:
             try:
                 stored = object.__getattribute__(value, "__dict__")
             except AttributeError:
-                from .interpreter import hidden_dict
-
                 stored = hidden_dict(value)
             # A `__dict__` that is shared, or has unusual keys, is frozen as a dict in its own
             # right.

@@ -22,7 +22,7 @@ from contextlib import suppress
 from dataclasses import fields, is_dataclass
 from datetime import datetime, time
 from enum import Enum, Flag
-from functools import cached_property, partial
+from functools import cache, cached_property, partial
 from itertools import count
 from operator import attrgetter, is_
 from threading import get_ident
@@ -285,11 +285,25 @@ def attributes(value: Any) -> dict[str, Any]:
     if kind.__dictoffset__:
         try:
             stored.update(vars(value))
-        except TypeError:  # a TypeVar written in C has room for attributes, but no `__dict__`
+        except TypeError:  # a C object may have room for attributes, but no `__dict__`
             if kind.__module__ != "typing":
-                raise
+                stored.update(hidden_dict(value))
     for name in derived:
         stored.pop(name, None)
+    return stored
+
+
+@cache
+def dict_getter() -> Any:
+    import ctypes  # slow to import, and few models need it
+
+    signature = ctypes.PYFUNCTYPE(ctypes.py_object, ctypes.c_void_p, ctypes.c_void_p)
+    return signature(("PyObject_GenericGetDict", ctypes.pythonapi))
+
+
+def hidden_dict(value: object) -> dict[str, Any]:
+    """Return the attributes of an object whose C type offers no `__dict__`, such as a future."""
+    stored: dict[str, Any] = dict_getter()(id(value), None)
     return stored
 
 

@@ -63,11 +63,16 @@ def is_called_by_program(depth: int = 2) -> bool:
 
 def acts_for_program(frame: FrameType | None) -> bool:
     is_program = False
-    while frame is not None and (role := role_of(frame)) is not Role.STEP:
-        if role is Role.PROGRAM:
-            is_program = True
-        elif role is Role.IMPORTER or not (is_program or role is Role.HELPER):
-            return False
+    previous = None
+    while frame is not None:
+        if frame.f_globals is not previous:  # most frames are of the same module as their callee
+            previous = frame.f_globals
+            if (role := role_of(frame)) is Role.STEP:
+                break
+            if role is Role.PROGRAM:
+                is_program = True
+            elif role is Role.IMPORTER or not (is_program or role is Role.HELPER):
+                return False
         frame = frame.f_back
     return True
 

@@ -10,7 +10,7 @@ import errno
 import io
 import os
 import sys
-from contextlib import suppress
+from functools import cache
 from importlib import import_module
 from typing import Any
 
@@ -33,8 +33,10 @@ FLAGS = {
 
 class Stream:
     def __del__(self: Any) -> None:
-        with suppress(OSError, ValueError, AttributeError):
+        try:  # noqa: SIM105  # `suppress` would take longer than the call
             self.close()
+        except (OSError, ValueError, AttributeError):
+            pass
 
     def __repr__(self: Any) -> str:
         return f"<_io.{type(self).__name__} name={self.name!r}>"
@@ -148,16 +150,12 @@ def open_file(
     closefd: bool = True,
     opener: Any = None,
 ) -> Any:
-    letters = set(mode)
-    kinds = letters & FLAGS.keys()
-    is_repeated = len(letters) < len(mode) or letters >= {"b", "t"}
-    if len(kinds) != 1 or is_repeated or letters - {*"rwxabt+"}:
-        raise ValueError(f"invalid mode: {mode!r}")
+    letter = kind_of(mode)
     if "b" in mode and (encoding, errors, newline) != (None, None, None):
         raise ValueError("binary mode doesn't take an encoding, errors or newline argument")
     if "b" not in mode and buffering == 0:
         raise ValueError("can't have unbuffered text I/O")
-    raw = open_raw(file, kinds.pop(), "+" in mode, closefd, opener)
+    raw = open_raw(file, letter, "+" in mode, closefd, opener)
     if buffering == 0:
         return raw
     kind = BufferedRandom if "+" in mode else BufferedReader if "r" in mode else BufferedWriter
@@ -167,6 +165,17 @@ def open_file(
     text = TextIOWrapper(buffer, io.text_encoding(encoding), errors, newline, buffering == 1)
     text.mode = mode
     return own_disk().add_stream(text)
+
+
+@cache
+def kind_of(mode: str) -> str:
+    """Return the letter of a mode that is in FLAGS."""
+    letters = set(mode)
+    kinds = letters & FLAGS.keys()
+    is_repeated = len(letters) < len(mode) or letters >= {"b", "t"}
+    if len(kinds) != 1 or is_repeated or letters - {*"rwxabt+"}:
+        raise ValueError(f"invalid mode: {mode!r}")
+    return kinds.pop()
 
 
 def open_raw(file: Any, kind: str, is_updated: bool, closefd: bool, opener: Any) -> FileIO:

@@ -12,6 +12,7 @@ from __future__ import annotations
 
 import re
 import sys
+from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager, suppress
 from contextvars import Context, ContextVar
@@ -66,7 +67,7 @@ class OwnGlobals(SharedState):
     def __init__(self, *arguments: Any) -> None:
         self.owned: dict[str, Global] = {}  # by label
         self.keys: set[tuple[int, str | None]] = set()  # the targets' addresses, and the names
-        self.changers: dict[str, set[str]] = {}  # by label, the nodes that have changed it
+        self.changers = defaultdict[str, set[str]](set)  # by label, the nodes that changed it
         self.changed_harmless: dict[str, None] = {}  # the paths that were seen to change
         self.running: Any = None  # the program whose versions are swapped in
         self.is_outdated = False  # whether an import has changed what programs start from
@@ -136,9 +137,10 @@ class OwnGlobals(SharedState):
     def store(self, program: Any, changed: Store) -> None:
         if changed:
             loop = COPIES.hold(program).loop
-            loop.globals = dict(sorted({**loop.globals, **changed}.items()))
+            loop.globals = dict(sorted((loop.globals | changed).items()))
+            name = loop.clock.name
             for label in changed:
-                self.changers.setdefault(label, set()).add(loop.clock.name)
+                self.changers[label].add(name)
 
     @contextmanager
     def suspended(self) -> Iterator[None]:

@@ -44,6 +44,13 @@ def is_own_machine(host: str) -> bool:
     return address.is_loopback or address.is_unspecified if address else host == "localhost"
 
 
+@lru_cache(1_000)
+def is_group(host: str) -> bool:
+    """Return whether an address is one for multicast or broadcast."""
+    address = parsed(host)
+    return bool(address and address.is_multicast) or host.endswith(".255")
+
+
 def with_port(family: int, host: str, port: int) -> Address:
     """Return an address in the form that sockets of this family use."""
     if family != socket.AF_INET6:

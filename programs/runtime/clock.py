@@ -345,7 +345,7 @@ class Clock:
         return min(self.pending, key=lambda timer: timer.deadline, default=None)
 
     def has_due(self) -> bool:
-        return any(not handle.cancelled() for handle in self.due)
+        return not all(map(TimerHandle.cancelled, self.due))
 
     def forget_timers(self) -> None:
         self.due = []

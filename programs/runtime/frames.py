@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import gc
 from collections.abc import Collection, Iterable, Iterator
+from functools import lru_cache
 from os.path import basename
 from types import FrameType
 from typing import Any, NamedTuple
@@ -109,10 +110,16 @@ def running_functions(frame: FrameType | None) -> tuple[str, ...]:
     names = []
     # An eager task begins inside its creator's call, but is no part of it.
     while frame is not None and frame.f_code.co_qualname not in ENTRANCES:
-        if not module_of(frame).startswith(RUNTIME_MODULES):
-            names.append(function_name(frame))
+        if name := timer_function(str(frame.f_globals.get("__name__")), frame.f_code.co_qualname):
+            names.append(name)
         frame = frame.f_back
     return tuple(names)
+
+
+@lru_cache(10_000)
+def timer_function(module: str, name: str) -> str | None:
+    is_runtime = module.startswith(RUNTIME_MODULES)
+    return None if is_runtime else f"{module}.{name}".replace(".<locals>", "")
 
 
 def is_any_named(functions: Iterable[str], names: Collection[str]) -> bool:

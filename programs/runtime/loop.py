@@ -11,6 +11,7 @@ from collections.abc import Callable, Coroutine, Iterator, Mapping
 from contextlib import contextmanager, nullcontext
 from contextvars import Context
 from functools import partial
+from operator import attrgetter
 from typing import TYPE_CHECKING, Any
 
 from roamcheck.nodes.class_node import CURRENT, refers_to
@@ -34,23 +35,8 @@ else:
     SelectorLoop = asyncio.selector_events.BaseSelectorEventLoop
 
 
+read_stood_in = attrgetter(*STAND_INS)
 ALWAYS_FATAL = (AssertionError, MemoryError)  # in a task, even if the program retrieves them
-
-
-@contextmanager
-def as_running_loop(loop: asyncio.AbstractEventLoop) -> Iterator[None]:
-    """Also suspend the caller's task: from Python 3.14, a thread has only one current task."""
-    outer_loop = asyncio._get_running_loop()
-    outer_task = outer_loop and asyncio.current_task(outer_loop)
-    if outer_loop and outer_task:
-        asyncio._leave_task(outer_loop, outer_task)
-    asyncio._set_running_loop(loop)
-    try:
-        yield
-    finally:
-        asyncio._set_running_loop(outer_loop)
-        if outer_loop and outer_task:
-            asyncio._enter_task(outer_loop, outer_task)
 
 
 class Forgetful(dict[Any, Any]):
@@ -107,15 +93,20 @@ class Loop(RefusingLoop, SelectorLoop):  # type: ignore[misc]
     def running(self, effects: Any) -> Iterator[None]:
         """Make this the running loop, in place of any that the checker's caller runs."""
         hooks = sys.get_asyncgen_hooks()
-        originals = {name: getattr(socket, name) for name in STAND_INS}
+        originals = [*zip(STAND_INS, read_stood_in(socket), strict=True)]
+        # From Python 3.14, a thread has only one current task, so the caller's is suspended.
+        outer_loop = asyncio._get_running_loop()
+        outer_task = outer_loop and asyncio.current_task(outer_loop)
+        if outer_loop and outer_task:
+            asyncio._leave_task(outer_loop, outer_task)
         was_collecting = gc.isenabled()
         gc.disable()  # the moment of a collection is no part of the state
         vars(socket).update(STAND_INS)
         on_first_use = self.note_generator if self.exits_with_main else None
         sys.set_asyncgen_hooks(on_first_use, self._asyncgen_finalizer_hook)
         try:
+            asyncio._set_running_loop(self)
             with (
-                as_running_loop(self),
                 refusing(effects),
                 own_finalizers(self.finalizers),
                 # A step that is run again, to restore a program, has been watched before.
@@ -125,6 +116,9 @@ class Loop(RefusingLoop, SelectorLoop):  # type: ignore[misc]
                     self.clock.expose()
                 yield
         finally:
+            asyncio._set_running_loop(outer_loop)
+            if outer_loop and outer_task:
+                asyncio._enter_task(outer_loop, outer_task)
             sys.set_asyncgen_hooks(*hooks)
             vars(socket).update(originals)
             if was_collecting:
@@ -279,7 +273,8 @@ class Loop(RefusingLoop, SelectorLoop):  # type: ignore[misc]
                 self.failed.append(task)
             elif error is not None and not self.is_clean_exit(error):
                 self.errors.append(error)
-        self.failed = [task for task in self.failed if task._log_traceback]
+        if self.failed:
+            self.failed = [task for task in self.failed if task._log_traceback]
 
     def report_lost_tasks(self, program: object) -> None:
         """Count the exception of a task that the program can no longer reach, and so retrieve."""

@@ -143,10 +143,16 @@ def refuse_event(event: str, frame: FrameType | None, arguments: tuple[Any, ...]
     if event in EVENTS and is_forbidden():
         refuse(*EVENTS[event])
     effects: Any = RUNNING.effects
-    if event == "_signal.signal" and effects and callable(arguments[1]):
+    if event == "_signal.signal" and effects and is_programs_handler(arguments[1]):
         effects.precision.assume(effects.name, NO_SIGNAL)
     if event in OPENING_EVENTS and effects and (disk := effects.node._loop.disk):
         disk.refuse_bypass(OPENING_EVENTS[event], frame, arguments[0])
+
+
+def is_programs_handler(handler: object) -> bool:
+    """The checker's handler of Ctrl-C may run within a step, and sets another for an alarm."""
+    module = str(getattr(handler, "__module__", ""))
+    return callable(handler) and not module.startswith("roamcheck.checker.")
 
 
 def refusing_stub(name: str, advice: str) -> Callable[..., Any]:

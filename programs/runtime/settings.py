@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping
 from math import inf
+from operator import attrgetter
 from typing import Any, NamedTuple
 
 
@@ -84,6 +85,9 @@ def bounds_of(program: Any) -> Bounds:
     return Bounds(program.clock_limit, tuple(sorted(program.dormant_timers)))
 
 
+read_settings = attrgetter(*Settings._fields)
+
+
 def changed_setting(program: Any, settings: Settings, bounds: Bounds) -> str | None:
     """Return the name of a setting that no longer has its value from `__init__`."""
     if program.exits_with_main is not program._loop.exits_with_main:
@@ -97,9 +101,7 @@ def changed_setting(program: Any, settings: Settings, bounds: Bounds) -> str | N
         not is_function_list(names) or {*names} != {*bounds.dormant_timers}
     ):
         return "dormant_timers"
-    changed = (
-        n
-        for n, value in zip(Settings._fields, settings, strict=True)
-        if getattr(program, n) != value
-    )
-    return next(changed, None)
+    if (values := read_settings(program)) == settings:
+        return None
+    pairs = zip(Settings._fields, values, settings, strict=True)
+    return next((name for name, new, old in pairs if new != old), None)

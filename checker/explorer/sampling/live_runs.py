@@ -23,6 +23,7 @@ from roamcheck.checker.core.live.direct import DirectExecutor, has_direct_steps
 from roamcheck.checker.core.live.executor import Unrepeatable
 from roamcheck.checker.core.live.observer import Observer, ProgramObserver, Unobservable
 from roamcheck.checker.core.networks.builder import NetworkBuilder
+from roamcheck.checker.core.support.interrupts import check_interrupt
 from roamcheck.checker.core.system.system import ModelBuilder
 from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
 from roamcheck.model.compiler.set_warnings import set_warnings
@@ -291,10 +292,12 @@ class LiveRuns:
                 end, weights = next(periods)
             elif not self.advance(walk, untried, index, weights):
                 return
-            # To go back from a step that raises or leaves the bounds takes all earlier inputs.
-            allowed = MAX_REPEATS_PER_STEP * (len(walk.taken) + GRACE_STEPS)
-            if self.runtime.is_opaque and executor.objects.repeated_inputs - repeats > allowed:
-                return
+            if self.runtime.is_opaque:
+                check_interrupt()  # one run of programs may take a minute
+                # To go back from a step that raises or leaves the bounds takes all earlier inputs.
+                allowed = MAX_REPEATS_PER_STEP * (len(walk.taken) + GRACE_STEPS)
+                if executor.objects.repeated_inputs - repeats > allowed:
+                    return
 
     def advance(self, walk: Walk, untried: list[int], index: int | None, weights: Weights) -> bool:
         """Try step `index`, and then others, and return whether one was enabled and was taken."""

@@ -32,8 +32,10 @@ FIRST_FD = 1_000_000  # no process has a real descriptor with such a number
 MAX_DATAGRAM = 65_507
 UNIX = getattr(socket, "AF_UNIX", -1)
 TYPE_FLAGS = getattr(socket, "SOCK_NONBLOCK", 0) | getattr(socket, "SOCK_CLOEXEC", 0)
-RECEIVE_FLAGS = socket.MSG_PEEK | getattr(socket, "MSG_DONTWAIT", 0)
-SEND_FLAGS = getattr(socket, "MSG_NOSIGNAL", 0) | getattr(socket, "MSG_DONTWAIT", 0)
+# Plain numbers, since the operators of an enumeration are slow.
+PEEK = int(socket.MSG_PEEK)
+RECEIVE_FLAGS = int(PEEK | getattr(socket, "MSG_DONTWAIT", 0))
+SEND_FLAGS = int(getattr(socket, "MSG_NOSIGNAL", 0) | getattr(socket, "MSG_DONTWAIT", 0))
 Connection = tuple[str, int]  # the peer, and this node's number for the connection
 
 
@@ -248,7 +250,7 @@ class Socket(Options):
         self._require_open()
         if flags & ~RECEIVE_FLAGS:
             refuse("socket.recv", "the only flags that are modelled are MSG_PEEK and MSG_DONTWAIT")
-        is_peeking = flags & socket.MSG_PEEK
+        is_peeking = flags & PEEK
         if self.type == socket.SOCK_DGRAM:
             self._report_error()
             if not self.inbox:

@@ -8,6 +8,7 @@ import socket
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import replace
 from itertools import count
+from operator import itemgetter
 from typing import Any
 
 from roamcheck.nodes.class_node import CURRENT, Effects, handler_effects
@@ -17,7 +18,7 @@ from roamcheck.nodes.segments import ANSWERS, DATA, ENDINGS, PROBE_ANSWERS, Kind
 from roamcheck.nodes.sends import Close, Send
 from roamcheck.programs.runtime.addresses import (
     Resolver,
-    parsed,
+    is_group,
     with_port,
 )
 from roamcheck.programs.runtime.refusals import refuse
@@ -81,8 +82,9 @@ class Kernel(selectors._BaseSelectorImpl):
         keys = self._fd_to_key
         order = dict.fromkeys([*self.woken, *sorted(keys)])
         self.woken = []
-        ready = [(keys[fd], self._ready_events(fd)) for fd in order if fd in keys]
-        return [(key, events) for key, events in ready if events]
+        return [
+            (keys[fd], events) for fd in order if fd in keys and (events := self._ready_events(fd))
+        ]
 
     def is_ready(self) -> bool:
         return any(map(self._ready_events, self._fd_to_key))
@@ -130,12 +132,13 @@ class Kernel(selectors._BaseSelectorImpl):
             else:
                 effects.sends.append(send)
         self.outbox = []
-        self.woken = [*dict.fromkeys(self.woken)] if self.is_ready() else []
+        self.woken = [*dict.fromkeys(self.woken)] if self.woken and self.is_ready() else []
         tables: list[dict[Any, Any]] = [self._fd_to_key, self.sockets, self.streams, self.dials]
         for table in tables:
-            items = sorted(table.items(), key=lambda item: item[0])
-            table.clear()
-            table.update(items)
+            if len(table) > 1:
+                items = sorted(table.items(), key=itemgetter(0))
+                table.clear()
+                table.update(items)
 
     # ---- the sockets' side -----------------------------------------------------------------------
 
@@ -162,8 +165,7 @@ class Kernel(selectors._BaseSelectorImpl):
         return next((each for each in found if each.phase == "listening"), None)
 
     def route(self, host: str) -> str | None:
-        address = parsed(host)
-        if (address and address.is_multicast) or host.endswith(".255"):
+        if is_group(host):
             refuse("socket.sendto", "broadcast and multicast are not modelled; send to each node")
         return self.resolver.node_at(host)
 

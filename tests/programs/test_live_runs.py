@@ -3,8 +3,10 @@
 import asyncio
 import json
 import os
+import signal
 import subprocess
 import sys
+from contextlib import suppress
 
 import pytest
 
@@ -129,3 +131,18 @@ def test_a_seed_gives_the_same_result_under_any_hash_seed(strategy, tmp_path):
         result = json.loads(run.stdout)
         results.append((run.returncode, result["examples"], result["steps"]))
     assert results[0] == results[1]
+
+
+@pytest.mark.integration
+def test_an_interrupt_ends_a_run_at_its_next_step(monkeypatch):
+    steps = []
+    advance = live_runs.LiveRuns.advance
+
+    def interrupting(runs, *arguments):
+        steps.append(signal.raise_signal(signal.SIGINT))
+        return advance(runs, *arguments)
+
+    monkeypatch.setattr(live_runs.LiveRuns, "advance", interrupting)
+    with suppress(KeyboardInterrupt):
+        sample(pings())
+    assert len(steps) == 1

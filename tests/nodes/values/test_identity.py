@@ -1,8 +1,10 @@
 """Values that Python calls equal stay distinct in every engine, cache and digest."""
 
+import asyncio
 import json
 import re
 from collections import OrderedDict, defaultdict, namedtuple
+from contextlib import closing
 from dataclasses import InitVar, dataclass, field, make_dataclass, replace
 from datetime import date, datetime, time, timedelta
 from decimal import Decimal
@@ -24,7 +26,13 @@ from roamcheck import ALL, Change, Network, Note, Tell
 from roamcheck.checker.core.traces import network_format, network_reader
 from roamcheck.checker.spark.codec import ValueCodec
 from roamcheck.nodes.errors import ModelError, ReplayMismatch
-from roamcheck.nodes.values.identity import canonical, clear_cache, former_canonical, identity
+from roamcheck.nodes.values.identity import (
+    attributes,
+    canonical,
+    clear_cache,
+    former_canonical,
+    identity,
+)
 
 Commit, Abort = namedtuple("Commit", "txn"), namedtuple("Abort", "txn")
 Level, Word, Bits = IntEnum("Level", "LOW"), StrEnum("Word", "a"), IntFlag("Bits", "X")
@@ -361,3 +369,10 @@ def test_constant_nodes_without_eq_are_told_apart(options):
     result = roamcheck.check(net, **options)
     assert result["never_busy"].trace is not None
     assert result["never_done"].trace is not None
+
+
+def test_the_attributes_of_a_c_object_without_a_dict_are_read():
+    with closing(asyncio.new_event_loop()) as loop:
+        future = loop.create_future()
+        future.owner = "a"
+        assert attributes(future) == {"owner": "a"}

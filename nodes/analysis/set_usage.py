@@ -20,7 +20,7 @@ from types import CodeType, FrameType
 from typing import Any, NamedTuple
 
 from .origins import Origin, origin_of
-from .plain_values import SCALARS, Evaluator, plain, shallow
+from .plain_values import SCALARS, Evaluator, NotPlain, plain, shallow
 from .syntax_trees import Def, parse
 from .usage import Usage
 
@@ -36,6 +36,7 @@ MUTATORS = (
     | {"next", "setattr", "delattr", "heappush", "heappop", "insort", "write", "put"}
     | {"send", "broadcast", "note", "open", "close", "set_timer", "cancel_timer"}
 )
+Parents = dict[ast.AST, ast.AST]
 Comprehension = ast.GeneratorExp | ast.ListComp | ast.SetComp
 
 
@@ -65,6 +66,9 @@ def usage_in(frame: FrameType, members: Sequence[Any], is_property: bool) -> Usa
         if usage.returns_texts and not (is_property and is_outermost(frame)):
             return Usage.UNKNOWN
         return Usage.FREE if is_pure else Usage.FOLD
+    if usage.function == "dict":
+        is_free = "dict" not in frame.f_globals and has_distinct_keys(members)
+        return Usage.FREE if is_free else Usage.UNKNOWN
     is_built_in = usage.function not in frame.f_globals
     if is_pure and is_built_in and usage.function in ("any", "all"):
         return Usage.FREE
@@ -73,6 +77,15 @@ def usage_in(frame: FrameType, members: Sequence[Any], is_property: bool) -> Usa
     except Exception:  # not recognized, or an error that some orders may not reach
         builds_set = is_built_in and usage.function in ("set", "frozenset", "")
         return Usage.FREE if is_pure and builds_set else Usage.FOLD
+
+
+def has_distinct_keys(pairs: Sequence[Any]) -> bool:
+    """Return whether `dict(pairs)` has the same entries in every order."""
+    try:
+        keys = {plain(key) for key, _ in map(tuple.__iter__, map(shallow, pairs))}
+    except (NotPlain, TypeError, ValueError):
+        return False
+    return len(keys) == len(pairs)
 
 
 def is_outermost(frame: FrameType) -> bool:
@@ -174,13 +187,13 @@ def receiver_of_text(code: CodeType, file: str, offset: int) -> ast.expr | None:
 
 
 @lru_cache(8)
-def parents_in(source: str) -> dict[ast.AST, ast.AST]:
+def parents_in(source: str) -> Parents:
     """Parse a file's source, and map each syntax node to its parent."""
     nodes = ast.walk(parse(source))
     return {child: node for node in nodes for child in ast.iter_child_nodes(node)}
 
 
-def syntax_at(code: CodeType, offset: int) -> Iterator[tuple[ast.AST, dict[ast.AST, ast.AST]]]:
+def syntax_at(code: CodeType, offset: int) -> Iterator[tuple[ast.AST, Parents]]:
     """Yield the expressions and loops at a bytecode offset, each with its file's parent map."""
     parents = parents_in("".join(linecache.getlines(code.co_filename)))
     position = next(islice(code.co_positions(), offset // 2, None))  # one position per two bytes
@@ -212,13 +225,79 @@ def usage_at(code: CodeType, file: str, offset: int) -> Usage | Aggregate | Sear
             node = parent if isinstance(parent, ast.For) else parents[parent]  # Python 3.12+
         # Otherwise the loop is over a lazy iterator, such as `chain`, that has reached a set.
         if starts_loop and isinstance(node, ast.For):
-            scope: ast.AST = node
-            while scope in parents and not isinstance(scope, Def):
-                scope = parents[scope]
-            return classify_loop(node, scope)
+            return classify_loop(node, enclosing_function(node, parents))
+        match node:
+            case ast.Call(ast.Name("dict"), [ast.Name() | ast.Attribute() | ast.Subscript()]):
+                if is_only_looked_up(node, parents):
+                    return Aggregate("dict", None)
         if starts_loop or isinstance(node, ast.Call):
             return classify(node, parents[node])
     return Usage.UNKNOWN
+
+
+def enclosing_function(node: ast.AST, parents: Parents) -> ast.AST:
+    while node in parents and not isinstance(node, Def):
+        node = parents[node]
+    return node
+
+
+def is_only_looked_up(table: ast.AST, parents: Parents) -> bool:
+    """Return whether the order of the dict that an expression gives cannot show."""
+    parent = parents[table]
+    match parent, parents[parent]:
+        case ast.Subscript(owner), _:
+            return owner is table
+        case ast.Attribute(_, "get" | "pop" | "setdefault"), _:
+            return True
+        case ast.Attribute(_, "items" | "keys"), ast.Call(_, []) as view:
+            return is_sorted_or_counted(parents[view])
+        case ast.Compare(_, [ast.In() | ast.NotIn() | ast.Eq() | ast.NotEq()]), _:
+            return True
+    if isinstance(table, ast.Call):  # not a variable, so the recursion ends
+        uses = uses_of_assigned(table, parents)
+        if uses is not None:
+            return all(is_only_looked_up(use, parents) for use in uses)
+    return is_sorted_or_counted(parent)
+
+
+def is_sorted_or_counted(call: ast.AST) -> bool:
+    match call:
+        case ast.Call(ast.Name("sorted" | "len" | "set" | "frozenset"), [_], []):
+            return True
+    return False
+
+
+def uses_of_assigned(value: ast.AST, parents: Parents) -> list[ast.Name] | None:
+    """Return all that may read a value which is assigned to a local variable; else None."""
+    function = enclosing_function(value, parents)
+    match parents[value], parents[parents[value]]:
+        case ast.Assign([target]) as statement, _:
+            pass
+        case ast.Tuple(values), ast.Assign([ast.Tuple(targets)]) as statement:
+            is_parallel = not any(isinstance(part, ast.Starred) for part in (*values, *targets))
+            if not is_parallel or len(values) != len(targets):
+                return None
+            target = dict(zip(values, targets, strict=True))[value]  # type: ignore[index]
+        case _:
+            return None
+    if not (isinstance(function, Def) and isinstance(target, ast.Name)):
+        return None
+    parts = [*ast.walk(function)]
+    if any(isinstance(part, ast.Global | ast.Nonlocal | ast.ClassDef) for part in parts):
+        return None
+    # Outside loops and branches, the value lasts until the next such assignment. A closure may
+    # read it from anywhere.
+    if statement in function.body:
+        readers: list[ast.AST] = [
+            p for p in parts[1:] if isinstance(p, Def | ast.Lambda | ast.GeneratorExp)
+        ]
+        for later in function.body[function.body.index(statement) + 1 :]:
+            readers.append(later)
+            if isinstance(later, ast.Assign) and target.id in map(ast.unparse, later.targets):
+                break
+        parts = [part for reader in readers for part in ast.walk(reader)]
+    names = (part for part in parts if isinstance(part, ast.Name) and part.id == target.id)
+    return [n for n in names if isinstance(n.ctx, ast.Load) or type(parents[n]) is ast.AugAssign]
 
 
 def classify(node: ast.AST, parent: ast.AST) -> Usage | Aggregate:
@@ -300,9 +379,12 @@ def classify_loop(loop: ast.For, function: ast.AST) -> Usage | Search:
             case ast.Expr(ast.Call(_, [to, _] as operands) as call) if is_sending(call):
                 is_addressed = ast.unparse(to) == ast.unparse(loop.target)
                 actions.add(Usage.SENDING if is_addressed else Usage.UNKNOWN)
-            case ast.AugAssign(ast.Name(name), ast.Add(), ast.Constant(int())):
-                actions.add(Usage.FOLD if is_only_updated(name, loop) else Usage.UNKNOWN)
-            case ast.Expr(ast.Call(ast.Attribute(ast.Name(name), "add"), operands)):
+            case (
+                ast.AugAssign(ast.Name(name), ast.Add(), ast.Constant(int()) as operand)
+                | ast.AugAssign(ast.Name(name), ast.BitOr(), operand)
+                | ast.Expr(ast.Call(ast.Attribute(ast.Name(name), "add" | "update"), [operand]))
+            ):
+                operands = [operand]
                 actions.add(Usage.FOLD if is_only_updated(name, loop) else Usage.UNKNOWN)
             case ast.Expr(ast.Yield()):
                 actions.add(Usage.SENDING)

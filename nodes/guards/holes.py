@@ -39,6 +39,10 @@ HASH = (
 NUMPY_GENERATOR = (
     "{} is a NumPy generator outside the nodes, whose numbers are not explored; use self.choose"
 )
+EXACT_TYPE = (
+    "a type is compared with set or frozenset at {}, but during a check the sets of nodes and"
+    " messages are of a subclass; use isinstance"
+)
 ORDER_NAMES = {"set", "frozenset", "hash"}
 EXTERNAL_NAMES = {"environ", "getenv", "putenv", "time", "random", "datetime"}
 
@@ -105,7 +109,7 @@ def find_order_holes(
     observes_sends: bool,
     runs_libraries: Sequence[bool],
 ) -> Iterator[str]:
-    """Yield warnings for the uses of `hash`, and of sets that get only the interpreter's order.
+    """Yield warnings for uses of `hash` and `type`, and of sets that get only one order.
 
     Of the library code whose address is in `watched`, that in `executed` has run. Other library
     code is inspected where a call names it. `runs_libraries` has an entry for each node.
@@ -133,6 +137,8 @@ def find_order_holes(
     for function, line in flow.ordered_uses(roots):
         warning = OWN_SET if origin_of(function.namespace) is Origin.USER else LIBRARY_SET
         places[warning].append(location(function.code, line))
+    if not all(runs_libraries):  # a program has ordinary sets
+        places[EXACT_TYPE] = [location(f.code, line) for f, line in flow.type_tests]
     for function in dict.fromkeys(function for function, _ in flow.summaries):
         places[HASH] += [location(function.code, line) for line in hash_uses(function)]
     yield from describe(places, {code: order_names(code) for code in unreadable})

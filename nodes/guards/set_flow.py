@@ -12,6 +12,8 @@ attribute (".votes"), a MEMBER of a container, or the RESULT of a call. The last
 from __future__ import annotations
 
 import ast
+import builtins
+from collections import defaultdict
 from collections.abc import Container, Iterable, Mapping, Sequence
 from dataclasses import fields, is_dataclass
 from functools import cached_property
@@ -41,15 +43,26 @@ Taints: TypeAlias = dict[str, Taint]  # by variable, or by ".attribute" of any o
 MEMBER = "[]"
 FIRST = ".0"  # of a pair
 SECOND = ".1"
+KEY = ".<key>"  # of what is known to be a dict
+VALUE = ".<value>"
 RESULT = "()"
 STORED = ".<argument>"  # a pseudo attribute: what a call has put into one of its arguments
 BUILT = "built"  # a set that becomes a view once it is stored in a node
 FIXED = "fixed"  # one that never does, such as an instance of a subclass
+VIEW = "view"  # one whose orders are explored
+EMPTY = "empty"  # a default for a missing key, which has one order until it gets a second member
+ADDED = ".<added>"  # a pseudo attribute: whether such defaults have got ONE member, or MANY
+SUBSET = "subset"  # a tuple from `combinations`, which has the order of its set
+TYPE = "type"  # a result of `type`, which for a view is not the built-in class
+CLASS = "class"  # set or frozenset itself
 KEYS = "keys"  # a view of a dict, whose operators build a set
 SENDS = "sends"  # sends or alternatives in a set's order, which a handler may return
 
 CLEAN: Taint = frozenset()
 NEW_SET: Taint = frozenset({(BUILT,)})
+ONE: Taint = frozenset({("one",)})
+MANY: Taint = frozenset({("many",)})
+ANY_SET: Taint = frozenset({(BUILT,), (FIXED,), (VIEW,), (EMPTY,)})
 MAX_PATH = 6
 MAX_CALL_DEPTH = 12
 MAX_MEMBERS = 64  # that are inspected in each constant container
@@ -57,15 +70,17 @@ MAX_MEMBERS = 64  # that are inspected in each constant container
 ORDERING = {"sorted", "min", "max", "sum"}  # ties and rounding reveal the order
 DISPLAYING = {"print", "debug", "info", "warning", "error", "exception"}
 FORMATTING = {"str", "repr", "ascii", "format", "dumps", "pformat"}
-ORDER_BLIND = (
-    {"set", "frozenset", "len", "any", "all", "bool", "isinstance", "type", "hash", "choose"}
-    | {"send", "note", "issubset", "issuperset", "isdisjoint", "discard", "remove", "index"}
-    | {"update", "difference_update", "intersection_update", "symmetric_difference_update"}
-    | {"count", "setattr"}
+COMBINING = {"union", "intersection", "difference", "symmetric_difference"}
+ORDER_BLIND = (  # whatever iterable they get
+    {"set", "frozenset", "len", "any", "all", "bool", "isinstance", "choose"}
+    | {"issubset", "issuperset", "isdisjoint", "note"}
+    | {f"{name}{suffix}" for name in COMBINING for suffix in ("", "_update")}
     | DISPLAYING
 )
+# These do not iterate over their arguments. A set is safe with them, but a list of it is not.
+COMPARING = {"discard", "remove", "index", "count", "hash"}
 PASSING = {"list", "tuple", "map", "filter", "iter", "chain", "from_iterable"}  # keep the order
-DERIVING = {"union", "intersection", "difference", "symmetric_difference", "copy", "deepcopy"}
+SHALLOW_MODULES = ("itertools", "collections")
 STORING = {"append", "appendleft", "add", "insert", "setdefault"}
 FETCHING = {"get", "pop", "popleft", "setdefault"}
 
@@ -89,10 +104,34 @@ def parts_of(taint: Taint) -> Taint:
     return frozenset(path[1:] for path in taint if path[0] == MEMBER or path[0][0] == ".")
 
 
+def members_of(taint: Taint) -> Taint:
+    """Return the taint of what an iteration gives."""
+    return parts_of(frozenset(path for path in taint if path[0] != VALUE))
+
+
+def values_of(taint: Taint) -> Taint:
+    return followed(taint) | followed(taint, VALUE)
+
+
 def part_at(taint: Taint, index: object) -> Taint:
     """Return the taint of the member at an index, leaving out the other half of a pair."""
     other = {0: SECOND, 1: FIRST}.get(index) if type(index) is int else None
-    return parts_of(frozenset(path for path in taint if path[0] != other))
+    return parts_of(frozenset(path for path in taint if path[0] not in (other, KEY)))
+
+
+def renamed(taint: Taint, old: str, new: str) -> Taint:
+    """Return a taint in which the sets of one kind are of another."""
+    return frozenset((*path[:-1], new) if path[-1] == old else path for path in taint)
+
+
+def makes_empty_set(node: ast.expr) -> bool:
+    """Return whether a default is `set()`, or a factory of it at any depth of defaultdicts."""
+    match node:
+        case ast.Lambda(_, inner) | ast.Call(ast.Name() as inner, []):
+            return makes_empty_set(inner)
+        case ast.Call(_, [inner]) if called_name(node) == "defaultdict":
+            return makes_empty_set(inner)
+    return isinstance(node, ast.Name) and node.id in ("set", "frozenset")
 
 
 def final_texts(node: ast.expr) -> list[ast.expr]:
@@ -105,20 +144,31 @@ def final_texts(node: ast.expr) -> list[ast.expr]:
     return [node] if isinstance(node, ast.JoinedStr) else []
 
 
+def type_of(taint: Taint) -> Taint:
+    """Return the taint of the class of a value with this taint."""
+    sets = renamed(taint & ANY_SET, EMPTY, BUILT)
+    return wrapped(sets, RESULT) | ({(TYPE,), (CLASS,)} if sets else {(TYPE,)})
+
+
 def is_set(taint: Taint) -> bool:
-    return (BUILT,) in taint or (FIXED,) in taint
+    return (BUILT,) in taint or (FIXED,) in taint or (SUBSET,) in taint
 
 
 def holds_set(taint: Taint) -> bool:
-    return any(path[-1] != KEYS and RESULT not in path for path in taint)
+    return any(path[-1] in (BUILT, FIXED, SUBSET, SENDS) and RESULT not in path for path in taint)
 
 
 def taint_of(value: Any, leaf: str | None = None, depth: int = MAX_PATH - 1) -> Taint:
     """Return the taint of an existing value. `leaf` overrides the kind of its sets."""
     kind = type(value)
     if kind is type and issubclass(value, set | frozenset):
-        return frozenset({(RESULT, BUILT if value in (set, frozenset) else FIXED)})
-    taint = CLEAN
+        is_builtin = value in (set, frozenset)
+        return frozenset({(RESULT, BUILT), (CLASS,)} if is_builtin else {(RESULT, FIXED)})
+    taint = frozenset({(VIEW,)}) if kind in PLAIN_SETS else CLEAN
+    if issubclass(kind, defaultdict) and value.default_factory is set:
+        taint = frozenset({(VALUE, EMPTY)})
+    for key in islice(dict.keys(value), MAX_MEMBERS) if depth and issubclass(kind, dict) else ():
+        taint |= wrapped(taint_of(key, leaf, depth - 1), KEY)
     if issubclass(kind, set | frozenset) and kind not in PLAIN_SETS and len(value) > 1:
         # A class node refers to a mutable constant, instead of holding a copy.
         taint = frozenset({(leaf or (BUILT if kind is frozenset else FIXED),)})
@@ -139,7 +189,7 @@ def contents(value: Any) -> Iterable[tuple[str, Any]]:
         names = [*slots, *getattr(value, "__dict__", ())]
         return [(f".{name}", getattr(value, name, None)) for name in names if name[:2] != "__"]
     if issubclass(kind, Mapping):
-        return [(MEMBER, part) for part in islice(value.values(), MAX_MEMBERS)]
+        return [(VALUE, part) for part in islice(value.values(), MAX_MEMBERS)]
     if issubclass(kind, tuple | list | set | frozenset) or kind.__name__ == "deque":
         return [(MEMBER, part) for part in islice(value, MAX_MEMBERS)]
     return ()
@@ -160,6 +210,11 @@ def has_partial_order(kind: type) -> bool:
     if is_dataclass(kind) and getattr(vars(kind).get("__dataclass_params__"), "order", False):
         return not all(field.compare for field in fields(kind))
     return not {"__lt__", "__gt__"}.isdisjoint(vars(kind))
+
+
+def call_of(function: ast.expr, arguments: list[ast.expr], place: ast.AST) -> ast.Call:
+    """Return the syntax of a call that a library makes."""
+    return ast.fix_missing_locations(ast.copy_location(ast.Call(function, arguments, []), place))
 
 
 def field_names(kind: Any) -> Sequence[str]:
@@ -218,6 +273,7 @@ class SetFlow:
         # The results of `analyze`, by the function and the taints with which it was entered.
         self.summaries: dict[tuple[Function, object], tuple[Taint, Taints]] = {}
         self.places: dict[tuple[Function, int], None] = {}  # the findings, with line numbers
+        self.type_tests: dict[tuple[Function, int], None] = {}  # where a view fails to be a `set`
 
     def add_attribute(self, name: str, value: object, leaf: str | None) -> None:
         self.known.append((name, value))
@@ -226,8 +282,9 @@ class SetFlow:
 
     def keep(self, name: str, taint: Taint) -> None:
         """Record that an attribute gets a value, of whose sets later calls see some unchanged."""
-        lasting = (FIXED, BUILT, KEYS) if self.keeps_sets else (FIXED,)
-        if paths := {path for path in taint if path[-1] in lasting}:
+        lasting = taint if self.keeps_sets else renamed(taint, BUILT, VIEW)
+        kinds = (FIXED, BUILT, VIEW, EMPTY, CLASS, *[KEYS] * self.keeps_sets)
+        if paths := {path for path in lasting if path[-1] in kinds}:
             self.kept[name] = self.kept.get(name, CLEAN) | paths
 
     def passed(self, taints: Taints) -> Taints:
@@ -329,16 +386,31 @@ class Body:
         self.aliases: dict[str, list[str]] = {}  # by variable, those that it was assigned
         self.is_property = not depth and function.code in flow.properties
         self.verdict_texts: list[ast.expr] = []  # these describe a violation, whatever they say
-        self.loops = 0  # around the current statement
         self.is_displayed = False  # whether the current expression is an argument of a log call
 
     @cached_property
     def scope(self) -> dict[str, object]:
-        builtins = {"set": set, "frozenset": frozenset}
-        return builtins | self.function.scope() | self.flow.captured.get(self.function.code, {})
+        classes = {"set": set, "frozenset": frozenset}
+        return classes | self.function.scope() | self.flow.captured.get(self.function.code, {})
 
     def report(self, node: ast.AST) -> None:
         self.flow.places[self.function, node.lineno] = None  # type: ignore[attr-defined]
+
+    def compare(self, node: ast.expr, first: Taint, second: Taint) -> None:
+        """Note a comparison or lookup of an exact type, if the other side has the class `set`."""
+        for one, other in ((first, second), (second, first)):
+            if (TYPE,) in one and any(path[-1] == CLASS for path in other):
+                self.flow.type_tests[self.function, node.lineno] = None
+
+    def grow(self, taint: Taint, is_single: bool) -> None:
+        """Note that a set with this taint gets members. Any default may be an alias of it."""
+        if (EMPTY,) in taint:
+            self.taints[ADDED] = ONE if is_single and not self.taints.get(ADDED) else ONE | MANY
+
+    def current(self, taint: Taint) -> Taint:
+        """Return a taint in which the defaults that may have two members count as built."""
+        has_grown = self.flow.keeps_sets or self.taints.get(ADDED, CLEAN) >= MANY
+        return taint | renamed(taint, EMPTY, BUILT) if has_grown else taint
 
     def visit_all(self, nodes: Iterable[ast.AST]) -> list[Taint]:
         return [self.visit(node) for node in nodes]
@@ -364,11 +436,16 @@ class Body:
             case ast.stmt():
                 self.visit_statement(node)
             case ast.Name(name):
-                return self.taints[name] if name in self.taints else taint_of(self.scope.get(name))
+                taint = self.taints[name] if name in self.taints else taint_of(self.scope.get(name))
+                if (SUBSET,) in taint and not is_blind:
+                    self.report(node)
+                return self.current(taint)
+            case ast.Attribute(value, "__class__"):
+                return type_of(self.visit(value))
             case ast.Attribute():
-                return self.visit_attribute(node)
+                return self.current(self.visit_attribute(node))
             case ast.Call():
-                return self.visit_call(node, is_blind)
+                return self.current(self.visit_call(node, is_blind))
             case ast.Set(members):
                 return NEW_SET | self.visit_display(members, is_blind=True)
             case ast.Tuple([first, second]) if ast.Starred not in (type(first), type(second)):
@@ -380,9 +457,9 @@ class Body:
             case ast.SetComp() | ast.ListComp() | ast.DictComp() | ast.GeneratorExp():
                 return self.visit_comprehension(node, is_blind)
             case ast.Dict(keys, values):
-                self.visit_all(filter(None, keys))
+                taint = wrapped(joined(self.visit_all(filter(None, keys))), KEY)
                 pairs = zip(keys, self.visit_all(values), strict=True)
-                return joined(taint if key is None else wrapped(taint) for key, taint in pairs)
+                return taint | joined(wrapped(part, VALUE) if key else part for key, part in pairs)
             case ast.Starred(value):
                 return self.iterate(value, self.visit(value))
             case ast.Await(value):  # a call of `async def` already has the taint of its result
@@ -394,7 +471,8 @@ class Body:
                 taint = self.visit_result(value)
                 self.result |= wrapped(self.iterate(value, taint)) | (taint & {(SENDS,)})
             case ast.Subscript(value, index):
-                taint, _ = self.visit_all([value, index])
+                taint, key = self.visit_all([value, index])
+                self.compare(node, key, followed(taint, KEY))
                 if isinstance(index, ast.Slice):
                     return wrapped(parts_of(taint))
                 return part_at(taint, getattr(index, "value", None))
@@ -410,8 +488,9 @@ class Body:
                 self.visit(test, is_blind=True)
                 return self.visit_result(body) | self.visit_result(orelse)
             case ast.Compare(left, [ast.In() | ast.NotIn()], [container]):
-                self.visit(left)
-                self.visit(container, is_blind=True)
+                self.compare(node, self.visit(left), self.visit(container, is_blind=True))
+            case ast.Compare(left, _, others):
+                self.compare(node, self.visit(left), joined(self.visit_all(others)))
             case ast.NamedExpr(target, value):
                 self.assign(target, taint := self.visit(value))
                 return taint
@@ -509,19 +588,29 @@ class Body:
 
     def visit_loop(self, node: ast.For | ast.AsyncFor | ast.While) -> None:
         """Visit a loop again until a pass sees all that the previous one has assigned."""
-        self.loops += 1
         before = None
         while before != self.taints:
             before = dict(self.taints)
             if isinstance(node, ast.While):
                 self.visit(node.test, is_blind=True)
             else:
-                source = self.visit(node.iter)
+                source = self.visit_source(node.iter, node.target, is_blind=False)
                 is_blind = is_set(source) and isinstance(node, ast.For) and self.is_blind_loop(node)
                 self.assign(node.target, self.iterate(node.iter, source, is_blind))
             self.visit_branches([node.body, node.orelse])
             self.taints |= {n: taint | self.taints.get(n, CLEAN) for n, taint in before.items()}
-        self.loops -= 1
+
+    def visit_source(self, source: ast.expr, target: ast.expr, is_blind: bool) -> Taint:
+        """Return the taint of what a loop runs over. The caller judges the order of the loop."""
+        match source, target:
+            case ast.Name(name), _ if (SUBSET,) in self.taints.get(name, CLEAN):
+                return self.taints[name]
+            # The subsets are the same in every order. Each read of the variable is then judged.
+            case ast.Call(_, [members, size]), ast.Name() if called_name(source) == "combinations":
+                taint, _ = self.visit_all([members, size])
+                if is_set(taint) and "combinations" not in self.callees:
+                    return NEW_SET | wrapped(wrapped(parts_of(taint)) | {(SUBSET,)})
+        return self.visit(source, is_blind)
 
     def is_blind_loop(self, loop: ast.For) -> bool:
         """Return whether a loop only searches, counts or sends. Taints the lists that it fills."""
@@ -532,17 +621,20 @@ class Body:
             return False
         if not isinstance(usage, Usage):
             return self.is_property or not usage.returns_texts
-        if usage is Usage.FOLD:
-            return True
         for part in parts:
             match part:
+                case ast.AugAssign(owner, ast.BitOr()) | ast.Attribute(owner, "update"):
+                    if not self.is_any_set(owner, self.visit(owner)):  # a dict keeps the order
+                        return False
+                case _ if usage is Usage.FOLD:
+                    pass
                 case ast.AugAssign(ast.Name(name)) | ast.Attribute(
                     ast.Name(name), "append" | "extend"
                 ):
                     self.taints[name] = self.taints.get(name, CLEAN) | {(SENDS,)}
                 case ast.Yield():
                     self.result |= {(SENDS,)}
-        return not self.flow.observes_sends
+        return usage is Usage.FOLD or not self.flow.observes_sends
 
     def visit_comprehension(self, node: Any, is_blind: bool) -> Taint:
         """Return a comprehension's taint. Its loop variables do not outlive it."""
@@ -550,7 +642,7 @@ class Body:
         taint = NEW_SET if isinstance(node, ast.SetComp) else CLEAN
         is_blind = (is_blind and not isinstance(node, ast.DictComp)) or bool(taint)
         for clause in node.generators:
-            source = self.visit(clause.iter, is_blind)
+            source = self.visit_source(clause.iter, clause.target, is_blind)
             is_innocent = is_blind
             if is_set(source) and is_broadcast(node) and not self.flow.observes_sends:
                 taint |= {(SENDS,)}
@@ -558,8 +650,13 @@ class Body:
             is_innocent = is_innocent and not (is_set(source) and self.flow.has_effects(node))
             self.assign(clause.target, self.iterate(clause.iter, source, is_innocent))
             self.visit_all(clause.ifs)
-        parts = [node.key, node.value] if isinstance(node, ast.DictComp) else [node.elt]
-        taint |= wrapped(joined(self.visit_all(parts)))
+        added = self.taints.get(ADDED)
+        if isinstance(node, ast.DictComp):
+            taint |= wrapped(self.visit(node.key), KEY) | wrapped(self.visit(node.value), VALUE)
+        else:
+            taint |= wrapped(self.visit(node.elt))
+        if self.taints.get(ADDED) != added:  # that happens once for each member
+            self.taints[ADDED] = ONE | MANY
         self.taints = outer | attributes_in(self.taints)
         return taint
 
@@ -575,19 +672,28 @@ class Body:
             return first | second if isinstance(operator, ast.Mult) else CLEAN
         if (KEYS,) in first | second:
             return NEW_SET
+        if isinstance(operator, ast.BitOr | ast.BitXor):
+            match right:
+                case ast.Set([member]):
+                    self.grow(first, is_single=not isinstance(member, ast.Starred))
+                case _:
+                    self.grow(first, is_single=False)
         # The result has the class of the left operand, so one derived from a view is a view.
-        return first | wrapped(followed(second))
+        return self.current(first) | {path for path in second if path[0] in (MEMBER, KEY, VALUE)}
 
     def visit_attribute(self, node: ast.Attribute) -> Taint:
         """Return the taint of an attribute's stored value, and of any property so named."""
         name = f".{node.attr}"
-        taint = followed(self.visit(node.value), name)
+        owner = self.visit(node.value)
+        if node.attr in ("add", "update"):  # the method may be called anywhere
+            self.grow(owner, is_single=False)
+        taint = followed(owner, name)
         if (module := self.resolve(node.value)) is not None and type(module) is ModuleType:
             return taint_of(vars(module).get(node.attr))
         for function in self.callees.get(node.attr, ()):
             for decorator in getattr(function.tree, "decorator_list", ()):
                 if ast.unparse(decorator).endswith("property"):
-                    taint |= self.enter(function, self.visit(node.value), [], {})
+                    taint |= self.enter(function, owner, [], {})
         return taint | self.taints.get(name, CLEAN) | self.flow.kept.get(name, CLEAN)
 
     def resolve(self, node: ast.expr) -> object:
@@ -611,15 +717,28 @@ class Body:
         returned = followed(self.visit(node.func) if not owner or not receiver else CLEAN, RESULT)
         callees = self.callees.get(name, [])
         kind = self.resolve(node.func)
-        is_blind = self.is_blind_call(node, is_blind) or is_set(returned) or name in DERIVING
+        if callable(kind) and module_origin(getattr(kind, "__module__", "")) is Origin.STANDARD:
+            callees = []
+        is_set_method = owner is not None and self.is_any_set(owner, receiver)
+        if name in ("add", "update", "union") or name.startswith("symmetric_difference"):
+            self.grow(receiver, is_single=name == "add")
+        # A function of the user's may have any name.
+        is_known = is_set_method or not callees or (not owner and name not in self.scope)
+        is_blind = is_known and self.is_blind_call(node, is_blind, is_set_method)
+        is_blind |= is_set(returned)
         was_displayed = self.is_displayed
-        self.is_displayed |= name in DISPLAYING
+        self.is_displayed |= is_known and name in DISPLAYING
         passes_sends = name in ("Change", "list", "tuple", "extend")
         visit = self.visit_result if passes_sends else self.visit
-        arguments = [visit(argument, is_blind) for argument in node.args]
+        arguments = [  # only the receivers of a broadcast may come in any order, not its message
+            visit(argument, is_blind and not (position and name == "broadcast"))
+            for position, argument in enumerate(node.args)
+        ]
         keywords = {str(keyword.arg): visit(keyword.value) for keyword in node.keywords}
         self.is_displayed = was_displayed
         given = joined([*arguments, *keywords.values()])
+        if name == "type" and not owner:
+            return type_of(given)
         if name in FORMATTING and not callees:
             self.format(node, given)
             return CLEAN
@@ -634,21 +753,38 @@ class Body:
                 self.store(argument, stored)
         if is_set(returned):  # `set(...)`, or a subclass
             return result | wrapped(parts_of(given))
-        if name in DERIVING:
+        if name in COMBINING | {"copy", "deepcopy"}:
             is_unbound = owner is None or (not receiver and self.resolve(owner) is not None)
             builds = owner is not None and self.resolve(owner) in (set, frozenset)
             return result | receiver | (NEW_SET if builds else given if is_unbound else CLEAN)
+        if owner and callees and self.has_own_method(owner, name):
+            return result
         if owner and name in STORING | FETCHING | {"values", "items", "keys", "extend", "update"}:
-            return result | self.access_container(node, owner, receiver, arguments)
-        if callees or name in ORDER_BLIND - {"choose"} or (name == "broadcast" and is_blind):
+            return result | self.access_container(node, owner, receiver, arguments, is_blind)
+        if name in ("send", "broadcast") and arguments and not callees:
+            self.iterate(node, arguments[0], is_blind)  # the receiver gets views of the message
+            return result
+        if callees or name in ORDER_BLIND - {"choose"} | COMPARING:
             return result
         if name == "getattr":
             return parts_of(given) | joined(attributes_in(self.taints).values()) | given
         # An unknown function may call its arguments, and return their parts in any shape.
-        if is_set(given) and not is_blind:
+        is_shallow = (  # it iterates over its arguments, but not over their members
+            name in ("join", "reduce")
+            or (not owner and name in vars(builtins))
+            or (name != "starmap" and getattr(kind, "__module__", "") in SHALLOW_MODULES)
+        )
+        if not is_blind and (is_set(given) if is_shallow else holds_set(given)):
             self.report(node)
-        parts = parts_of(given) | followed(given, RESULT)
-        parts |= self.visit_callbacks(node, parts_of(given))
+        gets_keys = name in PASSING | ORDERING | {"enumerate", "zip", "reversed"}
+        members = members_of(given) if gets_keys else parts_of(given)
+        parts = members | followed(given, RESULT) | values_of(receiver)
+        if name == "defaultdict" and node.args:
+            # Its factory makes ordinary sets in later calls too.
+            made = self.visit(call_of(node.args[0], [], node))
+            parts |= renamed(made, BUILT, EMPTY if makes_empty_set(node.args[0]) else FIXED)
+            return wrapped(parts | parts_of(parts_of(joined(arguments[1:]))), VALUE)
+        parts |= self.visit_callbacks(node, members)
         if name in ("next", "min", "max", "choose", "reduce", "sum"):
             return result | parts
         if name == "enumerate":
@@ -672,20 +808,24 @@ class Body:
                 result |= self.visit(callback.body)
             else:
                 self.taints = outer | {MEMBER: members}
-                call = ast.Call(callback, [ast.Name(MEMBER)], [])
-                result |= self.visit(ast.fix_missing_locations(ast.copy_location(call, node)))
+                result |= self.visit(call_of(callback, [ast.Name(MEMBER)], node))
         self.taints = outer
         return CLEAN if called_name(node) in ORDERING | {"filter"} else result
 
-    def is_blind_call(self, node: ast.Call, has_blind_consumer: bool) -> bool:
+    def is_blind_call(self, node: ast.Call, has_blind_consumer: bool, is_set_method: bool) -> bool:
         """Return whether the order of a call's arguments cannot show in its consumer."""
         name = called_name(node)
         if name == "broadcast":
             return not self.flow.observes_sends
+        if name in ("map", "filter") and has_blind_consumer and node.args:
+            # Several iterables are paired by position.
+            return not (node.args[2:] or self.flow.has_effects(call_of(node.args[0], [], node)))
         if name in PASSING:
             return has_blind_consumer
         if name not in ORDERING:
-            return name in ORDER_BLIND
+            return name in ORDER_BLIND or (name == "update" and is_set_method)
+        if name != "sum" and node.args[1:]:  # the arguments themselves are compared
+            return False
         # With a key, members may tie. A sum of sequences concatenates them.
         starts = node.args[1:] if name == "sum" else []
         if any(keyword.arg == "key" for keyword in node.keywords) or not all(
@@ -701,15 +841,14 @@ class Body:
             return False
         is_sum = called_name(node) == "sum"
         variables = stored_names(node)
+        table = node.args[0].value if node.args and type(node.args[0]) is ast.Subscript else None
         for part in ast.walk(node):
-            known: list[object] = []
+            known = [] if getattr(part, "id", None) in variables else self.known(part)
             match part:
                 case ast.Div() | ast.Constant(float()) | ast.Name("float"):
                     known = [0.0]
-                case ast.Name(name) if name not in variables:
-                    known = [self.scope.get(name)]
-                case ast.Attribute(_, name):
-                    known = [value for key, value in self.flow.known if key == f".{name}"]
+                case _ if part is table:  # its entries are not compared with one another
+                    known = [entry for value in known for _, entry in contents(value)]
             # Equal floats are interchangeable in a sort, so there only mixed values count.
             if any(is_inexact(v) and (is_sum or type(v) is not float) for v in known):
                 return True
@@ -734,56 +873,52 @@ class Body:
         return taint
 
     def access_container(
-        self, node: ast.Call, owner: ast.expr, taint: Taint, arguments: list[Taint]
+        self, node: ast.Call, owner: ast.expr, taint: Taint, arguments: list[Taint], is_blind: bool
     ) -> Taint:
         """Return the taint of the result of a method of `owner`, a container with this taint."""
         method = called_name(node)
         given = joined(arguments)
         if method == "values":
-            return wrapped(followed(taint))
-        if method in ("keys", "items"):  # a value is inside a (key, value) pair
-            values = wrapped(followed(taint), SECOND) if method == "items" else CLEAN
-            return wrapped(values) | {(KEYS,)}
+            return wrapped(values_of(taint))
+        keys = followed(taint, KEY)
+        if method == "keys":
+            return wrapped(keys) | {(KEYS,)}
+        if method == "items":
+            return wrapped(wrapped(keys, FIRST) | wrapped(values_of(taint), SECOND)) | {(KEYS,)}
         if method in ("extend", "update"):
-            match owner:  # the empty default gets several members
-                case ast.Call(ast.Attribute(table, "setdefault"), [_, empty]):
-                    self.store(table, wrapped(self.visit(empty)))
-            # A dict keeps the order of its update, but only a set is updated from a set.
-            is_blind = method == "update" and not self.is_mapping(owner)
-            self.store(owner, wrapped(self.iterate(node, given, is_blind)) | (given & {(SENDS,)}))
-        # Outside a loop, `setdefault(key, set()).add(x)` makes a set with only one order.
-        elif method in STORING and not self.is_empty_default(node):
+            members = wrapped(self.iterate(node, given, is_blind))
+            self.store(owner, members | {path for path in given if path[0] in (VALUE, SENDS)})
+        elif method not in FETCHING:
             self.store(owner, wrapped(given))
         if method not in FETCHING:
             return CLEAN
-        default = CLEAN if self.is_empty_default(node) else joined(arguments[1:])
-        return self.iterate(owner, taint) | default
+        key, default = joined(arguments[:1]), joined(arguments[1:])
+        self.compare(node, key, keys)
+        if default and makes_empty_set(node.args[1]):
+            default = renamed(default, BUILT, EMPTY)
+        if method == "setdefault":
+            self.store(owner, wrapped(key, KEY) | wrapped(default, VALUE))
+        self.iterate(owner, taint)
+        return part_at(taint, None) | default
 
-    def is_mapping(self, node: ast.expr) -> bool:
-        """Return whether a variable or attribute is known to hold a dict, such as a Counter."""
-        if isinstance(node, ast.Attribute):
-            return any(k == f".{node.attr}" and isinstance(v, dict) for k, v in self.flow.known)
-        return (
-            isinstance(node, ast.Name)
-            and not is_set(self.taints.get(node.id, NEW_SET))
-            and any(
-                isinstance(part, ast.Assign)
-                and node.id in stored_names(part)
-                and (
-                    isinstance(part.value, ast.Dict)
-                    or called_name(part.value) in ("dict", "Counter")
-                )
-                for part in ast.walk(self.function.tree)
-            )
-        )
+    def is_any_set(self, node: ast.expr, taint: Taint) -> bool:
+        """Return whether an expression with this taint is known to be a set, and not a Counter."""
+        return bool(taint & ANY_SET) and not any(isinstance(v, dict) for v in self.known(node))
 
-    def is_empty_default(self, node: ast.Call) -> bool:
-        """Return whether a call such as `get(key, set())` supplies a set of at most one member."""
-        match node.args:
-            case [_, ast.Call(ast.Name(name), [])] if called_name(node) in FETCHING:
-                may_grow = self.loops or self.flow.keeps_sets
-                return name == "frozenset" or called_name(node) != "setdefault" or not may_grow
-        return False
+    def has_own_method(self, node: ast.expr, name: str) -> bool:
+        """Return whether a method such as `update` is known not to be that of a container."""
+        kinds = [*map(type, self.known(node))]
+        is_own = all(kind in self.flow.classes and name in vars(kind) for kind in kinds)
+        return is_own and bool(kinds)
+
+    def known(self, node: ast.AST) -> list[object]:
+        """Return the values that a constant or an attribute is known to have at the start."""
+        match node:
+            case ast.Name(name) if name in self.scope:
+                return [self.scope[name]]
+            case ast.Attribute(_, name):
+                return [value for key, value in self.flow.known if key == f".{name}"]
+        return []
 
     def enter(
         self, callee: Function, receiver: Taint, arguments: list[Taint], keywords: Taints
@@ -810,7 +945,7 @@ class Body:
         """Report the iteration if it is over a set, and return the taint of the members."""
         if is_set(taint) and not is_blind:
             self.report(node)
-        return parts_of(taint)
+        return members_of(taint)
 
     def format(self, node: ast.expr, taint: Taint) -> None:
         """Report a text that shows a set, at any depth, unless it only goes to a log."""
@@ -826,8 +961,9 @@ class Body:
             case ast.Attribute(_, name):
                 self.taints[f".{name}"] = taint
                 self.flow.keep(f".{name}", taint)
-            case ast.Subscript(container):
-                self.store(container, wrapped(taint))
+            case ast.Subscript(container, index):
+                step = VALUE if followed(self.visit_result(container), VALUE) else MEMBER
+                self.store(container, wrapped(taint, step) | wrapped(self.visit(index), KEY))
             case ast.Starred(value):
                 self.assign(value, wrapped(taint))
             case ast.Tuple(parts) | ast.List(parts):

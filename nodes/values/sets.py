@@ -95,20 +95,42 @@ class SetOrders(ABC):
         key = self.key(source, members)
         if key not in self.orders:  # the entry keeps `source` alive, so its address is not reused
             self.orders[key] = source, *self.arrange(members)
-        return self.in_chosen_order(source, *self.orders[key][1:])
-
-    def in_chosen_order(self, source: Any, chosen: list[Any], rest: list[Any]) -> Iterator[Any]:
-        """Pick each member only when it is needed. All loops over `source` share both lists."""
-        size = len(chosen) + len(rest)
-        for position in range(size):
-            if position == len(chosen):
-                chosen.append(rest.pop(self.pick(len(rest))))
-            yield chosen[position]
-            if len(source) != size:
-                raise RuntimeError("Set changed size during iteration")
+        return SetIterator(source, *self.orders[key][1:])
 
 
 ORDERS = PerThread[SetOrders]()
+
+
+class SetIterator:
+    """Picks each member only when it is needed. All loops over `source` share both lists.
+
+    A node may keep it, as in `cycle(peers)`. So it is plain data, and asks whichever call is
+    running for the next member.
+    """
+
+    __slots__ = ("chosen", "position", "rest", "source")
+
+    def __init__(self, source: Any, chosen: list[Any], rest: list[Any]) -> None:
+        self.source = source
+        self.chosen = chosen
+        self.rest = rest
+        self.position = 0
+
+    def __iter__(self) -> SetIterator:
+        return self
+
+    def __next__(self) -> Any:
+        chosen, rest = self.chosen, self.rest
+        if self.source is not None and len(self.source) != len(chosen) + len(rest):
+            raise RuntimeError("Set changed size during iteration")
+        if self.position == len(chosen):
+            if not rest:
+                self.source = None  # as in Python, the set may change from now on
+                raise StopIteration
+            orders = ORDERS.get()
+            chosen.append(rest.pop(orders.pick(len(rest)) if orders else 0))
+        self.position += 1
+        return chosen[self.position - 1]
 
 
 class ScriptedOrders(SetOrders):

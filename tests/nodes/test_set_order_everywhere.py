@@ -12,7 +12,8 @@ import roamcheck
 from roamcheck import ModelError
 
 PRELUDE = """\
-import functools, json, logging
+import copy, functools, graphlib, json, logging
+from itertools import chain, combinations, cycle
 from collections import Counter, defaultdict
 from dataclasses import dataclass, field, replace
 from typing import Any, NamedTuple
@@ -114,6 +115,9 @@ EXPLORED = [
     "seen = []\nany(seen.append(p) for p in s)\nreturn seen",
     "for p in s:\n    if p != 'x': return f'{p}'",
     "for p in s:\n    if p != 'x': continue\nreturn p",
+    "pairs = type(s)((0, p) for p in sorted(s))\nreturn dict(pairs)[0]",
+    "pairs = type(s)((p, 0) for p in sorted(s))\nx = dict(pairs)\nx['w'] = 1\nreturn [*x]",
+    "pairs = type(s)((p, 0) for p in sorted(s))\nx = dict(pairs)\nx = [*x]\nreturn x",
     "return str(s)",
     "return f'{s}'",
     "return repr([s])",
@@ -166,6 +170,25 @@ WARNED = [
     "return f'{set(s)}'",
     "return str([set('ab')])",
     "return json.dumps({0: KINDS}, default=list)",
+    "return list(graphlib.TopologicalSorter({0: set(s)}).static_order())",
+    "return list(chain.from_iterable([set(s)]))",
+    "return copy.deepcopy(list(KINDS))",
+    "return [('x', 'y', 'z')].count(tuple(KINDS))",
+    "return min(list(KINDS), ['y'])",
+    "return set(map(max, KINDS, 'azb'))",
+    "x = {}\nx[tuple(KINDS)] = 0",
+    "for k in {frozenset(s): 0}: return list(k)",
+    "return list({0: set(s)}.popitem()[1])",
+    "x = dict.fromkeys('w')\nx.update((p, 0) for p in KINDS)",
+    "x = {}\nfor p in KINDS: x |= {0: p}",
+    "return list(TABLE.get(0, frozenset()) | {1, 2})",
+    "x = TABLE.get(0, set())\nx.add('a')\nx.add('b')\nreturn list(x)",
+    "return {q[0] for q in combinations(KINDS, 2)}",
+    "return sorted(q for q in combinations(KINDS, 2))",
+    "return all(p < q for p, q in combinations(KINDS, 2))",
+    "return type(s) in (set, frozenset)",
+    "kind = s.__class__\nreturn kind is frozenset",
+    "return {set: 1, frozenset: 2}.get(type(s))",
 ]
 INNOCENT = """\
 LOG.debug(f"members: {s}")
@@ -179,6 +202,17 @@ for t in (s, set(s), KINDS, s | {"w"}, TABLE.keys() - s, {p for p in s}, pair())
     result += [sum(1 for p in t), sum(TABLE.get(p, 0) for p in t), sum(size(p) for p in t)]
     result += [max((TABLE.get(p, 0) for p in t), default=0), len({(p, 1) for p in t})]
     result += [sorted(p.upper() for p in t), [p for p in sorted(t)], sorted(map(str, t))]
+seen, groups = set(), defaultdict(set)
+for quorum in combinations(KINDS, 2):
+    values = {TABLE[p] for p in quorum}
+    if len(values) == 2: seen |= values
+seen.update(list({4, 5}))
+for p in sorted(s): groups[len(p)].add(p)
+result += [sorted(seen), [len(g) for g in groups.values()], sorted(groups), type(len(s)) is int]
+result += [any(set(q) <= s for q in combinations(KINDS, 2)), isinstance(s, (set, frozenset))]
+pairs = type(s)((p, 0) for p in sorted(s))
+table = dict(pairs)
+result += [table["x"], "y" in table, sorted(table.items()), dict(pairs).get("w")]
 count = 0
 for p in KINDS:
     if p in s: count += 1
@@ -295,6 +329,68 @@ def test_stored_set_that_is_no_view_is_located(node, check):
         f"{source}def network(): return Network(dict(a=A()), moves=[Tell('a', 0)])"
     )
     assert f"{file}:{len(source.splitlines())}" in " ".join(result.warnings)
+
+
+HANDLER = """
+class A(Node):
+    def __init__(self, given):
+        self.seen, self.table, self.given = set(), {{}}, given
+        self.groups = defaultdict(set)
+        self.nested = defaultdict(lambda: defaultdict(set))
+        self.pending = defaultdict(lambda: set("xy"))
+    def join(self, name): self.groups[0].add(name)
+    def receive(self, sender, names):
+        {}
+class B(Node):
+    def receive(self, sender, message): pass
+def network(): return Network(dict(a=A(defaultdict(set)), b=B()), moves=[Tell("a", "xy")])
+"""
+SHOWS_ORDER = [
+    "self.send('b', list(set(names)))",
+    "self.send('b', [p for p in KINDS])",
+    "self.broadcast(['b'], tuple(KINDS))",
+    "self.table.update((p, 0) for p in KINDS)",
+    "self.groups[0].update(names); self.first = list(self.groups[0])",
+    "self.given[0] |= set(names); self.first = list(self.given[0])",
+    "self.join('x'); self.join('y'); self.first = self.groups[0].pop()",
+    "[self.join(p) for p in names]; self.first = list(self.groups[0])",
+    "x = self.nested[0][0]; x.update(names); self.first = list(self.nested[0][0])",
+    "x = self.table.setdefault(0, set()); x.add('x'); x.add('y'); self.first = list(x)",
+    "self.first = list(self.pending[0])",
+    "add = self.groups[0].add; add('x'); add('y'); self.first = list(self.groups[0])",
+]
+HIDES_ORDER = [
+    "self.send('b', (set(names), sorted(KINDS), {0: KINDS})); self.broadcast({'b'}, set(names))",
+    "self.seen.update(set(names), [p for p in KINDS]); self.seen.discard(frozenset(names))",
+    "self.table[0] = set(); self.table[0].update(KINDS); self.first = max(self.table[0])",
+    "self.groups[0].update(names); self.first = [f'{key}' for key in sorted(self.groups)]",
+    "self.join('x'); self.first = list(self.groups[0])",
+    "self.table.setdefault(0, set()).add('x'); self.first = list(self.table[0])",
+    "self.groups[0].update(names); self.first = sorted(self.groups[0]), len(self.pending[0])",
+    "self.first = {str: 1, int: 2}[type(names)], type(self.seen).__name__",
+]
+
+
+@pytest.mark.parametrize("body", SHOWS_ORDER + HIDES_ORDER)
+def test_class_node_is_warned_only_if_an_order_may_show(body, check):
+    result, file = check(PRELUDE + HANDLER.format(body))
+    place = f"{file}:{len(PRELUDE.splitlines()) + 10}"
+    assert [place in text for text in result.warnings] == [True] * (body in SHOWS_ORDER)
+
+
+@pytest.mark.parametrize("iterator", ["cycle(peers)", "iter(peers)", "(p for p in peers)"])
+def test_stored_iterator_gives_each_member_once_in_any_order(iterator, check):
+    result, _ = check(f"""{PRELUDE}
+class A(Node):
+    def __init__(self, peers): self.turns, self.taken = {iterator}, ""
+    def receive(self, sender, message): self.taken += next(self.turns)
+def distinct(a): return len(set(a.taken)) == len(a.taken)
+def not_zx(a): return a.taken != "zx"
+def network():
+    moves = [Tell("a", 0), Tell("a", 1)]
+    return Network(dict(a=A(set("xyz"))), moves=moves, always=[distinct, not_zx])
+""")
+    assert (result["distinct"].status, result["not_zx"].failed) == ("holds", True)
 
 
 def test_equal_sets_may_have_different_orders(check):

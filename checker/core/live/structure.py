@@ -32,10 +32,12 @@ from roamcheck.nodes.class_caches import class_cache
 from roamcheck.nodes.objects.adapters import frame_variables
 from roamcheck.nodes.objects.class_layout import SUBSTITUTES, TWIN_OF
 from roamcheck.nodes.objects.traversal import CACHED_HASH
+from roamcheck.nodes.values.sets import SetIterator
 
 ATOMS = frozenset({NoneType, bool, int, str, bytes})
 SEQUENCES = (tuple, list, deque)
 MUTABLE = (list, dict, set, deque, bytearray)
+SET_ITERATORS = {type(iter(set[int]())), SetIterator}  # only the search's has an open order
 SINGLETONS = (type, ModuleType, Enum)
 HEAP_TYPE = 1 << 9  # in `type.__flags__`
 IMMUTABLE_TYPE = 1 << 8
@@ -200,7 +202,7 @@ class Comparison:
             if kind is not type(right):
                 kind = plain_type(kind)
                 if kind is not plain_type(type(right)):
-                    if self.are_alike(left, right):
+                    if {kind, type(right)} == SET_ITERATORS or self.are_alike(left, right):
                         continue
                     return describe(pair)
             if kind in ATOMS:

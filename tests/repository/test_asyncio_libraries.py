@@ -19,6 +19,10 @@ SCRIPTS = ROOT / "docs" / "findings" / "scripts"
 pytestmark = pytest.mark.integration
 
 
+def slow(*row):
+    return pytest.param(*row, marks=pytest.mark.slow)
+
+
 def require(release):
     name, version = release.split("==")
     if version not in [found.version for found in distributions(name=name)]:
@@ -92,10 +96,8 @@ def test_the_redis_example_gets_the_wrong_reply():
 @pytest.mark.parametrize(
     ("release", "model", "params", "violated"),
     [
-        ("aiohttp==3.14.5", "aiohttp_pool", {}, "finishes"),
-        pytest.param(
-            "aiohttp==3.14.5", "aiohttp_pool", {"repaired": True}, None, marks=pytest.mark.slow
-        ),
+        slow("aiohttp==3.14.5", "aiohttp_pool", {}, "finishes"),
+        slow("aiohttp==3.14.5", "aiohttp_pool", {"repaired": True}, None),
         ("aiomysql==0.3.2", "aiomysql_pool", {}, "finishes"),
         ("aiomcache==0.8.2", "aiomcache_cancel", {}, "own_reply"),
         ("aiosmtplib==5.1.3", "aiosmtplib_cancel", {}, "own_reply"),
@@ -103,9 +105,9 @@ def test_the_redis_example_gets_the_wrong_reply():
         ("async-lru==2.5.0", "async_lru_cancel", {}, None),
         ("aiolimiter==1.3.0", "aiolimiter_cancel", {}, None),
         ("nats-py==2.17.0", "nats_reconnect", {}, None),
-        ("anyio==4.16.0", "anyio_streams", {}, None),
-        ("anyio==4.16.0", "anyio_streams", {"native": True}, "delivered"),
-        ("httpx==0.29.0", "httpx_pool", {}, "no_exception"),
+        slow("anyio==4.16.0", "anyio_streams", {}, None),
+        slow("anyio==4.16.0", "anyio_streams", {"native": True}, "delivered"),
+        slow("httpx==0.29.0", "httpx_pool", {}, "no_exception"),
     ],
     ids=str,
 )

@@ -69,7 +69,7 @@ def start_choices(node: MergedSnapshot, sent: Sequence[tuple[str, Any]]) -> Iter
 
 
 def handler_calls(step: TraceStep, node: MergedSnapshot) -> list[HandlerCall]:
-    calls = []
+    calls: list[HandlerCall] = []
     connection = 0
     for name, event, arguments in step.events:
         if name == node.name and event == "connection":  # belongs to the next event

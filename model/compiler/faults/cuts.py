@@ -171,8 +171,9 @@ class Cuts(Fault):
         return action != "crash" and bool(self.crash_reads(footprint))
 
     def crash_reads(self, footprint: Footprint) -> list[Slot]:
-        names = (self.layout.names[slot] for slot in footprint.reads)
-        return [self.layout.slot[each] for name in names for each in self.crash_slots.get(name, ())]
+        slot = self.layout.slot
+        nodes = (node for node in self.crash_slots if slot[node] in footprint.reads)
+        return [slot[name] for node in nodes for name in self.crash_slots[node]]
 
     def widened(self, footprint: Footprint | Disabled) -> Any:
         """Return the footprint of a twin, given that of the ordinary step."""
@@ -191,7 +192,8 @@ class Cuts(Fault):
         def cut_act(slots: SlotValues, message: Any) -> Sequence[Outcome | Disabled]:
             if REMAINING in slots and not any(slots[REMAINING]):
                 return [used_up("crashes")]
-            return self.outcomes(lambda values: act(values, message), slots) or [NO_SEND]
+            outcomes = self.outcomes(lambda values: act(values, message), slots)
+            return outcomes if outcomes else (NO_SEND,)
 
         return cut_act
 

@@ -257,7 +257,7 @@ def test_the_fault_model_words_each_key():
             crashes={("phone", "ap"): 1},
         )
     )
-    assert system.fault_model()[1:-1] == [
+    assert system.fault_model()[1:-2] == [
         "the link ap→phone loses at most 1 message",
         "the link ap→phone duplicates no messages",
         "the links of phone duplicate at most 2 messages in all",

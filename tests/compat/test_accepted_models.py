@@ -70,7 +70,9 @@ def mutable(compute):
 
 def reader_and_writer(make_node, read, write):
     nodes = {"a": make_node(lambda _: read()), "b": make_node(lambda _: write())}
-    return Network(nodes, moves=[[Tell("a", "read"), Tell("b", "write")]], always=[lambda a: True])
+    return Network(
+        nodes, moves=[[Tell("a", "read"), Tell("b", "write")]], always=[lambda a: bool(a)]
+    )
 
 
 @pytest.mark.parametrize("make_node", [frozen, mutable])

@@ -94,7 +94,7 @@ def network(): return Network(dict(a=Subject(), b=Subject()), always=[same])
 class Subject:
     def receive(self, sender, message): return self
 def move(ground): return Change(tells=[("a", repr(compute(ground)))])
-def same(a): return True
+def same(a): return bool(a)
 def network():
     return Network(dict(a=Subject()), moves=[move], ground=frozenset(MEMBERS), always=[same])
 """,

@@ -28,7 +28,7 @@ class Program:
     then: str = ""
     module: str = ""
     members: str = ""
-    invariant: str = "True"
+    invariant: str = "bool(node)"  # true, but not vacuous
     parameters: str = "node"  # of the invariant
     argument: str = "None"
     moves: str = ""

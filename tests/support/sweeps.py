@@ -44,7 +44,7 @@ def model(size=0):
         os._exit(137)
     if size == 5:
         resource.setrlimit(resource.RLIMIT_CORE, (0, 0))
-    return Network({"sink": Sink(size)}, [], [Tell("sink", "go")], always=[lambda sink: True])
+    return Network({"sink": Sink(size)}, [], [Tell("sink", "go")], always=[lambda sink: bool(sink)])
 """
 DEATH = "the process that checked size={} {}; check it alone to see why"
 DEADLY_OUTCOMES = [

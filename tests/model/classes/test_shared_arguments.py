@@ -40,14 +40,18 @@ def servers(history, change, **keywords):
     ],
 )
 def test_change_to_an_argument_that_a_property_reads_fails_strict_mode(history, change):
-    result = check(servers(history, change, always=[lambda a: a.change and len(history) < 2]), strict=True)
+    result = check(
+        servers(history, change, always=[lambda a: a.change and len(history) < 2]), strict=True
+    )
     assert not result.ok
     assert "reads the original" in result.warnings[0]
 
 
 def test_change_in_the_constructor_gets_a_warning():
     members = []
-    (warning,) = check(Network({"a": Member(members)}, always=[lambda a: a.name not in members])).warnings
+    (warning,) = check(
+        Network({"a": Member(members)}, always=[lambda a: a.name not in members])
+    ).warnings
     assert "a changes its copy of a constructor argument" in warning
 
 

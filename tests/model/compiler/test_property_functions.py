@@ -216,7 +216,7 @@ def test_a_node_that_becomes_a_monitor_fails_strict_mode():
         def sent(self, sender, to, message):
             pass
 
-    assert_doubted(pair(Idle, always=[lambda a: True]), "into a Monitor, which adds `sent`")
+    assert_doubted(pair(Idle, always=[lambda a: bool(a)]), "into a Monitor, which adds `sent`")
 
 
 @engines

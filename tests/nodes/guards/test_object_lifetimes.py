@@ -8,7 +8,7 @@ from roamcheck import Network, Node, Tell, check
 
 
 def warnings_of(node, **options):
-    network = Network({"a": node}, moves=[Tell("a", 1)], always=[lambda a: True], **options)
+    network = Network({"a": node}, moves=[Tell("a", 1)], always=[lambda a: bool(a)], **options)
     return " ".join(check(network).warnings)
 
 

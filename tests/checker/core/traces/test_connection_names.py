@@ -174,7 +174,7 @@ class Quiet:
 )
 def test_tcp_is_advised_only_to_a_network_that_can_use_it(options, is_advised):
     def anything(a):
-        return True
+        return bool(a)
 
     moves = [[Walk("a", "b", "c"), Walk("a", "c", "b"), Tell("a", "done")]]
     nodes = dict.fromkeys("abc", Quiet())

@@ -209,7 +209,7 @@ class Dialler(Node):
 
 
 def anything(a):
-    return True
+    return bool(a)
 
 
 def repeated_dials(connections=1):

@@ -24,7 +24,11 @@ def own_environment(monkeypatch):
     monkeypatch.setitem(os.environ, "LAST_AMOUNT", "")
 
 
-@pytest.mark.parametrize("name", MODELS)
+def test_assertion_in_a_helper_needs_no_warning():
+    assert check(f"{ACCEPTED}:assert_in_helper", strict=True).ok
+
+
+@pytest.mark.parametrize("name", [name for name in MODELS if name != "assert_in_helper"])
 def test_model_passes_with_a_warning_that_fails_strict_mode(name):
     result = check(f"{ACCEPTED}:{name}")
     assert result.ok

@@ -974,9 +974,9 @@ class Body:
                     self.assign(parts[0], member)
                     self.assign(parts[1], member | {(SENDS,)})
                     return
-                for index, part in enumerate(parts):
+                for position, part in enumerate(parts):
                     is_pair = len(parts) == 2 and not isinstance(part, ast.Starred)
-                    self.assign(part, part_at(taint, index) if is_pair else member)
+                    self.assign(part, part_at(taint, position) if is_pair else member)
         if (SENDS,) in taint:
             self.report(target)
 

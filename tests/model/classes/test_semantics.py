@@ -135,7 +135,8 @@ DISTINCT = {
 def test_state_behaves_as_in_plain_python(name, tmp_path):
     result = HOLDING[name].check(tmp_path)
     assert result.ok, result
-    assert not result.warnings
+    # There the property changes its argument.
+    assert len(result.warnings) == (name == "mutating getter")
 
 
 @pytest.mark.parametrize("name", VIOLATED)

@@ -238,6 +238,8 @@ def progress_text(name: str, progress: SamplingProgress) -> str:
         f": {progress.examples:,} of {progress.max_examples:,} runs, {rate:,.0f} steps/s,"
         f" {progress.traces} {'trace' if progress.traces == 1 else 'traces'}"
     )
+    if progress.activity:
+        counts = f": run {progress.examples:,}, {progress.activity}"
     width = PROGRESS_WIDTH - len(counts)
     return (name if len(name) <= width else f"{name[: width - 1]}…") + counts
 

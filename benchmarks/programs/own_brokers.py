@@ -7,7 +7,7 @@ import socket
 from pathlib import Path
 
 from roamcheck import Network, Program
-from roamcheck.server.broker import Client, link
+from roamcheck.server.broker import Client
 from roamcheck.server.broker.peers import read_peers
 from roamcheck.server.broker.service import BrokerService
 
@@ -20,8 +20,6 @@ class Broker(Program):
     patient = True
 
     async def main(self):
-        # With 15, the clients' probes fill the calm phase before a silent link is given up.
-        link.MAX_MISSED_HEARTBEATS = 2
         PEERS.write_text(TREE)
         listener = socket.create_server(("", 7000))
         await BrokerService(self.name, read_peers(PEERS), None, print).serve(listener)

@@ -18,7 +18,7 @@ from roamcheck.nodes.values.identity import identity
 
 from .calls import NodeFailure, Script, ScriptedCall, all_choices
 from .merging import MergedSnapshot
-from .table import Derivation, LocalState, Transition, result_key
+from .table import Derivation, LocalState, Transition, call_key, result_key
 
 T = TypeVar("T")
 
@@ -49,8 +49,10 @@ class Run(NamedTuple):
     derivation: Derivation
 
 
-def runs(node: MergedSnapshot, state: LocalState, call: HandlerCall) -> list[Run]:
-    """Return each way in which the call can go."""
+def runs(
+    node: MergedSnapshot, state: LocalState, call: HandlerCall, only: Script | None = None
+) -> list[Run]:
+    """Return each way in which the call can go; only that of the script `only`, if it is given."""
 
     def run(script: Script) -> tuple[ScriptedCall, Run | None]:
         derivation = Derivation(state, call, script)
@@ -58,7 +60,8 @@ def runs(node: MergedSnapshot, state: LocalState, call: HandlerCall) -> list[Run
         assert isinstance(effects, RecordedCall)
         return effects, None if result is None else Run(effects.choices, result, derivation)
 
-    return [each for each in all_choices(call, run) if each is not None]
+    results = all_choices(call, run) if only is None else [run(only)[1]]
+    return [each for each in results if each is not None]
 
 
 def choices_before_failure(node: MergedSnapshot, failure: NodeFailure) -> tuple[Choice, ...]:
@@ -93,6 +96,17 @@ def runs_between(
     `sent` has the (receiver, message) pairs that the node is seen to send. It tells apart the runs
     that end in the same state.
     """
+    seen = Counter(map(identity, sent))
+    # Each run of a program repeats its inputs, so a long trace first tries the known way to `end`.
+    known = end.variants[0].derivation
+    is_known = (
+        known and known.previous is start and [call_key(known.call)] == [*map(call_key, calls)]
+    )
+    if known and is_known and start.is_deep():
+        for run in runs(end, start, known.call, only=known.script):
+            result = run.result
+            if isinstance(result, Transition) and (not run.choices or messages(result) == seen):
+                return [((run,), result)]
     paths: list[tuple[tuple[Run, ...], Transition]] = [((), Transition(start, ()))]
     for call in calls:
         paths = [
@@ -102,7 +116,6 @@ def runs_between(
             if isinstance(run.result, Transition)
         ]
     paths = [p for p in paths if end.digest in (p[1].state.digest, p[1].state.unordered_digest)]
-    seen = Counter(map(identity, sent))
     return [path for path in paths if messages(path[1]) == seen] or paths
 
 

@@ -82,7 +82,7 @@ class MergedSnapshot(Snapshot):
     def outline(self) -> Form:
         """The form of what traces show of an opaque node."""
         references = self.variants[0].definition.references
-        copy = self.kind.__runtime__.outline(self.restore())
+        copy = self.kind.__runtime__.outline(self.variants[0].peek())
         return freeze(copy, references, ignore=self.kind.ignore, lenient=True).form
 
     def portable_digest(self) -> str:

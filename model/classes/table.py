@@ -19,9 +19,9 @@ from __future__ import annotations
 
 import gc
 import weakref
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import contextmanager
 from functools import cached_property, partial
-from os.path import commonprefix
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from roamcheck.model.compiler.channels import sort_key
@@ -49,6 +49,7 @@ if TYPE_CHECKING:
 MIN_RUNS_PER_COLLECTION = 64
 MAX_RUNS_PER_COLLECTION = 32_768
 INTERVAL_GROWTH = 16
+MANY_INPUTS = 30
 MAX_VALUE_LENGTH = 120  # in an error
 NOT_REPEATABLE = (
     "does something else when it runs again: a node may depend on nothing but itself and its input"
@@ -165,6 +166,13 @@ class LocalState:
             except NodeFailure:
                 raise not_repeatable(self.definition, call) from None
         return node
+
+    def is_deep(self) -> bool:
+        """Return whether it takes many inputs to build an opaque node in this state."""
+        state: LocalState | None = self
+        for _ in range(MANY_INPUTS):
+            state = state.derivation.previous if state and state.derivation else None
+        return state is not None and self.kind.__runtime__.is_opaque
 
     def keep_spare(self, node: Node) -> None:
         self.spares.append(Spare(weakref.ref(node), count_collections()))
@@ -479,11 +487,24 @@ class LocalStateTable:
 def change_text(old: str, new: str) -> str:
     """Show two values. Of a long one, such as a whole server, show where it begins to differ."""
     if max(len(old), len(new)) > MAX_VALUE_LENGTH:
-        same = len(commonprefix([old, new]))  # noqa: RUF071 - these are no paths
+        differences = (n for n, (a, b) in enumerate(zip(old, new, strict=False)) if a != b)
+        same = next(differences, min(len(old), len(new)))
         start = max(0, same - MAX_VALUE_LENGTH // 4)
         end = start + MAX_VALUE_LENGTH // 2
         old, new = ("…" * (start > 0) + x[start:end] + "…" * (end < len(x)) for x in (old, new))
     return f"{old} → {new}"
+
+
+@contextmanager
+def keeping_spares() -> Iterator[None]:
+    """Stop the automatic collections: after each, a step must repeat all inputs of its node."""
+    was_collecting = gc.isenabled()
+    gc.disable()
+    try:
+        yield
+    finally:
+        if was_collecting:
+            gc.enable()
 
 
 def count_collections() -> int:

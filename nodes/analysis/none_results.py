@@ -46,6 +46,10 @@ class Exits(NamedTuple):
 NO_EXITS = Exits(frozenset(), frozenset(), frozenset())
 
 
+class TruthyResult(ModelError):
+    """A property has returned something like 1, which is no way of saying "not yet"."""
+
+
 class OtherResults:
     """Decides what a property means by a result that is neither a `bool` nor a text.
 
@@ -69,7 +73,8 @@ class OtherResults:
         if is_numpy_bool(result):
             return bool(result)
         if result is not None or not any(self.exits):
-            raise ModelError(
+            is_truthy = isinstance(result, int | float | list | tuple | set | dict) and result
+            raise (TruthyResult if is_truthy else ModelError)(
                 f"{self.label} returned {result!r}; a property must return True, False"
                 " or a text that describes the violation, or end with an assert"
             )

@@ -15,6 +15,7 @@ from roamcheck.model.network import ALL, Network
 from roamcheck.nodes.analysis.origins import Origin, module_origin
 from roamcheck.nodes.class_node import Blueprint
 from roamcheck.nodes.timing import Precision
+from roamcheck.programs.disk.tree import NEVER_LOST
 from roamcheck.programs.gaps import start_orders
 from roamcheck.programs.runtime.settings import Bounds, Settings
 from roamcheck.programs.runtime.sockets.sizes import REAL_SIZES, Sizes
@@ -55,7 +56,9 @@ class ProgramFacts(RuntimeFacts):
         exposed = (name for name, each in built for names in each.exposed if name in names)
         self.exposed = [*dict.fromkeys(exposed)]
         builds = [(name, each.precisions.get(repr(network.crashes), [])) for name, each in built]
-        self.assumed = merged([*self.clock_assumptions(builds), *observed_assumptions(builds)])
+        assumed = [*self.clock_assumptions(builds), *observed_assumptions(builds)]
+        may_crash = bool(network.crashes or network.moves or network.may)  # a move may crash
+        self.assumed = merged(each for each in assumed if may_crash or each[0] != NEVER_LOST)
         self.libraries = library_versions({p for _, each in built for p in each.packages})
 
     def clock_assumptions(self, builds: Builds) -> Iterator[tuple[str, str]]:

@@ -10,6 +10,7 @@ from roamcheck.checker.core.traces.connection_events import served_request
 from roamcheck.checker.core.traces.connection_names import ConnectionNames
 from roamcheck.checker.core.traces.trace import Trace, TraceStep
 from roamcheck.checker.core.wording.changes import SlotChange, slot_runtime, state_runtime
+from roamcheck.model.classes.table import keeping_spares
 from roamcheck.model.compiler.dialling import sends_of
 from roamcheck.model.interface import State, Value
 from roamcheck.nodes.errors import HandlerError
@@ -71,7 +72,7 @@ class ProgramPresenter(NodePresenter):
             return [*task_changes(step)]
 
     def join(self, trace: Trace, steps: Sequence[Iterable[str]]) -> str:
-        with self.rerunning():
+        with self.rerunning(), keeping_spares():
             return super().join(trace, [*folded(trace, steps)])
 
     def tasks(self, trace: Trace, position: int) -> Sequence[Mapping[str, Any]]:

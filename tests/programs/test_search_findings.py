@@ -6,8 +6,12 @@ import signal
 import pytest
 
 from roamcheck import Network, Program, replay, search
-from roamcheck.checker.explorer.sampling import live_replays, program_findings
+from roamcheck.checker.core.results import recorded
+from roamcheck.checker.explorer.sampling import following, live_replays, program_findings
 from roamcheck.checker.explorer.sampling.lazy_graph import LazyGraph
+from roamcheck.checker.explorer.sampling.sampler import Sampler
+from roamcheck.model.classes import table
+from roamcheck.model.classes.calls import ScriptedCall
 from roamcheck.nodes.errors import ModelError
 
 pytestmark = pytest.mark.integration
@@ -166,6 +170,69 @@ def test_ctrl_c_while_shrinking_keeps_the_finding(monkeypatch):
     assert result["few"].failed
 
 
+class Choosing(Counting):
+    overlaps = 0
+
+    async def main(self):
+        while True:
+            await asyncio.sleep(1)
+            self.rounds += 1
+            self.side = self.choose("abc")
+
+
+def test_confirming_and_showing_a_long_finding_is_linear(monkeypatch):
+    def is_young(c):
+        return c.rounds < 60
+
+    calls = []
+    run = ScriptedCall.run
+    monkeypatch.setattr(ScriptedCall, "run", lambda *given: calls.append(1) or run(*given))
+    for module in (following, recorded):
+        monkeypatch.setattr(module, "NUMBERED_STEPS", 3)
+    monkeypatch.setattr(table, "MANY_INPUTS", 3)
+    network = Network({"c": Choosing()}, always=[is_young])
+    trace = sampled(network, steps=60, compare=0)["is_young"].trace
+    assert repr(trace).count("chooses") == trace.length == 60
+    assert len(calls) < 25 * 60  # all outcomes would take 9,000
+
+
+def test_a_trace_without_the_numbers_of_its_outcomes_replays(monkeypatch, tmp_path):
+    def is_plain(c):
+        return c.rounds < 8 or c.side != "b"
+
+    for module in (following, recorded):
+        monkeypatch.setattr(module, "NUMBERED_STEPS", 1)
+    network = Network({"c": Choosing()}, always=[is_plain])
+    sampled(network, steps=30, compare=0)["is_plain"].trace.save(tmp_path / "run.jsonl")
+    assert replay(tmp_path / "run.jsonl", network).property == "is_plain"
+
+
+def test_a_finding_survives_an_exception_in_another_outcome():
+    class Risky(Counting):
+        async def main(self):
+            for _ in range(3):
+                await asyncio.sleep(1)
+                self.rounds += 1 // self.choose([1, 1, 1, 0])
+
+    def is_young(c):
+        return c.rounds < 2
+
+    result = sampled(Network({"c": Risky()}, always=[is_young]), examples=10)
+    assert result["is_young"].failed
+    assert result.failure is not None
+
+
+def test_the_time_limit_ends_the_shrinking_and_keeps_the_finding(monkeypatch):
+    def shrink(self):
+        monkeypatch.setattr(Sampler, "elapsed", 1e6)
+        self.adopts([])
+        raise AssertionError
+
+    monkeypatch.setattr(live_replays.LiveShrinker, "shrink", shrink)
+    monkeypatch.setattr(Sampler, "elapsed", 0)
+    assert sampled(beats(always=[few]), steps=200, seconds=10)["few"].failed
+
+
 def test_a_stored_finding_is_tried_first(tmp_path):
     options = {"strategy": "hypothesis", "examples": 50, "steps": 60, "database": tmp_path}
     first = sampled(beats(always=[few]), **options)
@@ -224,6 +291,33 @@ def test_a_run_that_never_settles_is_a_suspicion(options, tmp_path):
     assert "a calm phase of 400 steps" in found.reason
     found.trace.save(tmp_path / "run.jsonl")
     assert replay(tmp_path / "run.jsonl", network).length == found.trace.length
+
+
+class Polling(Counting):
+    beats = 0
+
+    async def main(self):
+        self.polling = asyncio.create_task(super().main())
+        while True:
+            await asyncio.sleep(3)
+            self.beats += 1
+
+
+@pytest.mark.slow
+def test_the_phase_outlasts_the_rounds_of_a_slow_timer(monkeypatch):
+    def gives_up(c):
+        return c.beats > 15
+
+    network = Network({"c": Polling()}, eventually_always=[gives_up])
+    assert not sampled(network, examples=1, steps=2).traces
+    monkeypatch.setattr(program_findings, "MAX_WAITING_STEPS", 400)
+    assert "too short to outlast" in sampled(network, examples=1, steps=2)["gives_up"].reason
+
+
+def test_a_property_that_returns_a_number_is_refused_early(monkeypatch):
+    monkeypatch.setattr(program_findings, "lengthen", None)
+    with pytest.raises(ModelError, match="returned 1"):
+        sampled(Network({"c": Counting()}, eventually_always=[lambda c: 1]))
 
 
 def test_a_suspicion_fails_a_test(roamcheck):

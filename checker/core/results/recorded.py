@@ -7,6 +7,7 @@ from contextlib import suppress
 from dataclasses import replace
 from functools import partial
 
+from roamcheck.checker.core.support.options import NUMBERED_STEPS
 from roamcheck.checker.core.system.system import System
 from roamcheck.checker.core.traces.lassos import is_recurrent
 from roamcheck.checker.core.traces.recording import RecordedStep, Recording
@@ -62,7 +63,9 @@ def replay_in(system: System, recording: Recording, model: Model) -> Trace:
     try:
         return replay_as_labelled(system, recording, model)
     except ReplayMismatch:
-        for start in matching_starts(recording, model) if recording.is_followed_portably else ():
+        is_long_sample = recording.header.seed is not None and len(recording.steps) > NUMBERED_STEPS
+        may_relabel = recording.is_followed_portably or is_long_sample
+        for start in matching_starts(recording, model) if may_relabel else ():
             moved = replace(recording, header=replace(recording.header, initial=start))
             for relabelled in relabellings(system.presenter, model, moved):
                 with suppress(ReplayMismatch):
@@ -102,7 +105,9 @@ def relabellings(presenter: Presenter, model: Model, recording: Recording) -> It
         state = ticks[-1].after if ticks else state
         matches = []
         for index, step in enumerate(model.steps):
-            if step.action == recorded.kind:
+            differing = {name for name, _ in {*step.arguments} ^ {*recorded.arguments}}
+            may_match = recording.is_followed_portably or differing <= {"way"}
+            if step.action == recorded.kind and may_match:
                 executed = execute_step(presenter, model, recorded.number, index, state)
                 if isinstance(executed, TraceStep) and recording.has_state(
                     recorded.number, executed.after

@@ -13,6 +13,9 @@ from roamcheck.nodes.errors import UsageError
 from roamcheck.nodes.records import record
 
 ENGINES = ("tabled", "reference", "spark")
+# Beyond this many steps, a sampled trace of programs may not say which outcome each step has. A
+# replay then tells it by the recorded state.
+NUMBERED_STEPS = 60
 COMPARED_STATES = 20_000
 COMPARED_PROGRAM_STATES = 100  # each costs as much as a hundred sampled steps
 STRATEGIES = ("hypothesis", "random", "swarm")

@@ -47,6 +47,7 @@ _DISPLAY_CHANGES = {
     r"(\S+) leads what broke off with it": r"\1 leads the disconnected subtree",
     r"still to turn: (.*)": r"next hops still to reverse: \1",
 }
+MAX_CYCLE_LENGTH = 64
 
 
 def display_text(stored: str) -> str:
@@ -62,10 +63,18 @@ def display_violation(violation: Violation) -> Violation:
     if violation.conjunct in _DISPLAY_TEXTS:  # a user's node may also be called "turn"
         # The value "turn" of a built-in violation lists the steps of a cycle.
         values = tuple(
-            ("cycle", merge_ticks(text)) if name == "turn" else (name, text)
+            ("cycle", shorten_cycle(merge_ticks(text))) if name == "turn" else (name, text)
             for name, text in values
         )
     return Violation(display_text(violation.conjunct), values)
+
+
+def shorten_cycle(cycle: str) -> str:
+    """Keep the first steps of a list that would not fit on a line. The trace has them all."""
+    if len(cycle) <= MAX_CYCLE_LENGTH:
+        return cycle
+    end = max(cycle.rfind("), ", 0, MAX_CYCLE_LENGTH), cycle.find("), "))
+    return cycle if end < 0 else f"{cycle[:end]}), …"
 
 
 def merge_ticks(cycle: str) -> str:

@@ -9,11 +9,10 @@ the phase keeps one more clock: a timer is due its duration after the phase has 
 
 from __future__ import annotations
 
-from collections.abc import Hashable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Hashable, Iterator, Mapping, Sequence
 from math import inf
-from typing import Any
+from typing import Any, NamedTuple
 
-from roamcheck.checker.core.support.interrupts import check_interrupt
 from roamcheck.checker.core.traces.elapsed import is_tick, tick_seconds
 from roamcheck.model.compiler.durations import timer_range
 from roamcheck.model.interface import Property, PropertyKind, StepKind
@@ -30,12 +29,25 @@ SETTLED_FACTOR = 3
 # each takes some time.
 INSTANT_STEPS = 100
 STEP_SECONDS = 0.001
+# Protocols count the rounds of a recurring timer, as in "give up after 15 missed heartbeats".
+AWAITED_ROUNDS = 32
+
+
+class Timer(NamedTuple):
+    due: float  # on the clock of the phase
+    duration: float
 
 
 class CalmPhase:
     """Continues `run`, and watches whether the liveness `properties` settle."""
 
-    def __init__(self, run: LiveRun, properties: Sequence[Property] = ()) -> None:
+    def __init__(
+        self,
+        run: LiveRun,
+        properties: Sequence[Property] = (),
+        on_step: Callable[[int], None] = lambda _: None,
+    ) -> None:
+        self.on_step = on_step  # gets the length so far
         self.run = run
         self.executor = run.observer.executor
         self.properties = properties
@@ -44,8 +56,9 @@ class CalmPhase:
         self.busy_steps = 0  # since the network was last idle
         self.is_over = False
         self.last_taken: dict[int, int] = {}  # by step, the length of the phase then
-        # By node: its state when its timers were last read, and when each of them is due.
-        self.due: dict[str, tuple[object, dict[Hashable, float]]] = {}
+        # By node: its state when its timers were last read, and those timers.
+        self.timers: dict[str, tuple[object, dict[Hashable, Timer]]] = {}
+        self.longest_fired: dict[str, float] = {}  # a duration, by node
         self.last_false: dict[str, int] = {}  # by property, the length of the phase then
         self.awaited_since: dict[tuple[str, int], int] = {}  # by instance of a `leads_to`
         self.watch()
@@ -54,10 +67,33 @@ class CalmPhase:
     def length(self) -> int:
         return len(self.run.taken) - self.start
 
+    @property
+    def awaited_seconds(self) -> float:
+        """How long the phase must be to outlast the pending timers.
+
+        One is taken to recur if its node has fired one of about its duration.
+        """
+        return max(
+            (
+                duration * (AWAITED_ROUNDS if duration <= 2 * self.longest_fired[name] else 2)
+                for name, (_, timers) in self.timers.items()
+                for _, duration in timers.values()
+                if duration < inf
+            ),
+            default=0.0,
+        )
+
+    @property
+    def most_inputs(self) -> int:
+        """The most inputs that one node has had."""
+        states: Any = self.run.state[: len(self.executor.names)]
+        histories = (getattr(state.node, "history", None) for state in states)
+        return max((history.length for history in histories if history), default=0)
+
     def extend(self, length: int, seconds: float = inf) -> None:
         """Go on until the phase is this long, the run fails or ends, or all has settled."""
         while self.length < length and self.seconds < seconds and not self.is_over:
-            check_interrupt()
+            self.on_step(self.length)
             if self.properties and self.length >= MIN_STEPS and not self.unsettled():
                 return
             has_moved = self.advance()
@@ -137,20 +173,25 @@ class CalmPhase:
         state: Any = self.run.state[layout.slot[name]]
         timers = layout.timers(state)
         runtime = runtime_of(node_class(state.node))
-        seen, due = self.due.get(name, (None, {}))
+        seen, known = self.timers.get(name, (None, {}))
         if seen is not state.node:
             waits: Mapping[Any, float]
             if runtime.has_event_loop:
                 waits = runtime.waits(state.node.restore())
             else:
                 waits = {timer: timer_range(timer, timers[timer])[0] for timer in timers}
-            due = {key: due.get(key, self.seconds + wait) for key, wait in waits.items()}
-            self.due[name] = state.node, due
+            fired = [timer.duration for timer in known.values() if timer.due <= self.seconds]
+            self.longest_fired[name] = max([self.longest_fired.get(name, 0.0), *fired])
+            known = {
+                key: known.get(key) or Timer(self.seconds + wait, wait)
+                for key, wait in waits.items()
+            }
+            self.timers[name] = state.node, known
         for position, timer in enumerate(timers):
             script = (position,) if len(timers) > 1 else ()
             if not runtime.has_event_loop:
-                yield script, due[timer]
+                yield script, known[timer].due
             elif timer in (CLOCK, PATIENT_CLOCK):
-                yield script, min(due.values(), default=self.seconds)
+                yield script, min(known.values()).due if known else self.seconds
             else:  # a job, or a loop that is still busy
                 yield script, None

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Sequence
+from collections.abc import Callable, Collection, Sequence
 from itertools import zip_longest
 from typing import Any
 
@@ -13,11 +13,13 @@ from roamcheck.checker.core.engines.memoized.predicate_memo import PredicateMemo
 from roamcheck.checker.core.live.executor import Unrepeatable
 from roamcheck.checker.core.live.networks import NetworkExecutor
 from roamcheck.checker.core.networks.builder import NetworkBuilder
-from roamcheck.model.classes.table import call_key
+from roamcheck.checker.core.support.options import NUMBERED_STEPS
+from roamcheck.model.classes.table import call_key, keeping_spares
 from roamcheck.model.interface import State
 from roamcheck.model.network import network_runtime
 from roamcheck.nodes.snapshot import is_snapshot
 
+from .chosen_outcomes import ChosenOutcomes
 from .known_steps import Taken
 from .lazy_graph import HandlerRaised, LazyGraph
 from .live_replays import LiveRun
@@ -74,6 +76,8 @@ class StepFollower:
 
     Whichever outcomes it picks, the result is a run of the guarded model. So it compares states,
     which is slow, only to tell outcomes apart; with `compares_all`, also to explain a difference.
+    `on_step` gets the number of each step before it is taken. With `chosen`, a late step has only
+    the outcome of the live run.
     """
 
     def __init__(
@@ -82,14 +86,24 @@ class StepFollower:
         graph: LazyGraph,
         property_indices: Collection[int],
         compares_all: bool = False,
+        on_step: Callable[[int], None] = lambda _: None,
+        chosen: ChosenOutcomes | None = None,
     ) -> None:
         self.lockstep = lockstep
         self.graph = graph
         self.property_indices = property_indices
         self.compares_all = compares_all
+        self.on_step = on_step
+        self.chosen = chosen
+        self.has_raised = False  # whether an outcome has; the graph omits those after it
 
-    def follow(self, live: LiveRun, max_steps: int | None = None) -> Run:
-        """Return the run, up to its first violation or exception. Raises Diverges."""
+    @keeping_spares()
+    def follow(self, live: LiveRun, max_steps: int | None = None, checked_from: int = 0) -> Run:
+        """Return the run, up to its first violation or exception. Raises Diverges.
+
+        A property keeps the copy of a program that it gets, so the next step must build another.
+        Hence properties are not evaluated in late steps before the one numbered `checked_from`.
+        """
         lockstep = self.lockstep
         number = 0
         try:
@@ -97,7 +111,8 @@ class StepFollower:
             run = Run(self.graph, self.property_indices, lockstep.initial_rows.index(row))
             position = Position(live.start, row)
             for number, (index, state) in enumerate(live.taken[:max_steps], 1):
-                outcomes = {} if run.is_over else self.outcomes(run, index)
+                self.on_step(number)
+                outcomes = {} if run.is_over else self.outcomes_towards(run, position, index, state)
                 if outcomes is None or run.is_over:
                     return run
                 if not outcomes:
@@ -107,8 +122,11 @@ class StepFollower:
                         continue
                     raise Diverges(f"step {number}, {step}, is not enabled in the guarded model")
                 position = Position(state, self.matching(position, state, [*outcomes]))
-                run.take(outcomes[position.row], self.graph.node(position.row))
+                is_checked = not NUMBERED_STEPS < number < checked_from
+                run.take(outcomes[position.row], self.graph.node(position.row), is_checked)
         except Disagrees as disagrees:
+            if self.has_raised:
+                return run
             subject, mine, searched = disagrees.args[0]
             when = f"after step {number}" if number else "at the start"
             raise Diverges(
@@ -120,8 +138,21 @@ class StepFollower:
             self.outcomes(run, live.raising_step)
         return run
 
+    def outcomes_towards(
+        self, run: Run, position: Position, index: int, state: State
+    ) -> dict[Row, int] | None:
+        """As `outcomes`, for the step that takes the live run from `position` to `state`."""
+        if self.chosen is None or len(run.steps) < NUMBERED_STEPS:
+            return self.outcomes(run, index)
+        count = len(self.lockstep.names)
+        self.chosen.expect(position.state[:count], state[:count])
+        try:
+            return self.outcomes(run, index)
+        finally:
+            self.chosen.scripts.clear()
+
     def outcomes(self, run: Run, index: int) -> dict[Row, int] | None:
-        """Return the steps by their targets, for a step of the executor; None if it raises."""
+        """Return the steps by their targets, for a step of the executor; None if all raise."""
         outcomes: dict[Row, int] = {}
         try:
             for first, action in self.graph.actions(run.node).items():
@@ -129,8 +160,9 @@ class StepFollower:
                     for step, row in self.graph.outcomes(run.node, action):
                         outcomes.setdefault(row, step)
         except HandlerRaised as raised:
+            self.has_raised = True
             run.record_exception(raised)
-            return None
+            return outcomes or None
         return outcomes
 
     def matching(self, before: Position | None, state: State, rows: Sequence[Row]) -> Row:

@@ -116,6 +116,7 @@ class LiveShrinker:
         self.best = turns
         self.attempt = attempt
         self.nodes_of = nodes_of
+        self.tried: set[int] = set()  # hashes; similar steps make many deletions equal
         self.budget = self.patience()  # the steps that are left until the next success
         self.total = TOTAL_FACTOR * self.budget
 
@@ -134,8 +135,9 @@ class LiveShrinker:
 
     def adopts(self, turns: Sequence[Turn]) -> bool:
         """Keep the turns if they fail sooner."""
-        if self.budget <= 0 or not self.best:
+        if self.budget <= 0 or not self.best or (key := hash((*turns,))) in self.tried:
             return False
+        self.tried.add(key)
         steps, failing = self.attempt(turns)
         self.budget -= START_COST + steps
         self.total -= START_COST + steps

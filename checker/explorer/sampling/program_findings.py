@@ -12,7 +12,9 @@ from contextlib import suppress
 from dataclasses import dataclass, field
 from functools import cached_property, partial
 from itertools import chain, repeat
-from typing import Any, TypeVar
+from math import inf
+from time import monotonic
+from typing import Any, NamedTuple, TypeVar
 
 from roamcheck.checker.core.audit.network_lockstep import NetworkLockstep
 from roamcheck.checker.core.live.direct import DirectExecutor
@@ -26,9 +28,12 @@ from roamcheck.checker.core.verdicts.verdict import Suspected, Unknown
 from roamcheck.model.classes.live import MAX_RECORDED_INPUTS
 from roamcheck.model.interface import Property, PropertyKind, Step
 from roamcheck.model.network import network_runtime
-from roamcheck.nodes.errors import HandlerError, RebuildModel
+from roamcheck.nodes.analysis.none_results import TruthyResult
+from roamcheck.nodes.errors import HandlerError, ModelError, RebuildModel
+from roamcheck.nodes.learned import NOTHING_LEARNED, RebuildWith
 
 from .calm import MIN_STEPS, CalmPhase
+from .chosen_outcomes import ChosenOutcomes
 from .following import Diverges, StepFollower, make_lockstep
 from .live_replays import Attempt, LiveRun, LiveShrinker, Turn
 from .sampler import EXCEPTION, NeedsGraph, Run, Sampler
@@ -42,9 +47,43 @@ LAST_QUARTER = 0.75
 MAX_CALM_STEPS = 8_000
 MANY_CALM_STEPS = 1_000
 MANY_CALM_SECONDS = 3_600
+MAX_WAITING_STEPS = 40_000  # up to which it then goes on, to outlast the pending timers
 CYCLE_STEPS = 150  # of a calm phase, in which the guarded model looks for a cycle
 SHOWN_CALM_STEPS = 20  # in the trace of a suspicion, if the property is false by then
 SPOT_CHECK_STEPS = 20
+# Under a time limit, shrinking gets half of what is left, but at least this share of the limit.
+MIN_SHRINKING_SHARE = 0.1
+# After Ctrl-C, a lead is still confirmed if that takes no more than either of these.
+GRACE_SECONDS = 2
+GRACE_STEPS = 30
+
+
+class OutOfTime(Exception):
+    """Ends a calm phase or the shrinking, because of the search's time limit."""
+
+
+class Calm(NamedTuple):
+    """The extent of a calm phase in which a property has not settled."""
+
+    steps: int
+    seconds: float
+    awaited_seconds: float  # as in `CalmPhase`
+
+    @classmethod
+    def of(cls, phase: CalmPhase) -> Calm:
+        return cls(phase.length, phase.seconds, phase.awaited_seconds)
+
+    def __str__(self) -> str:
+        text = (
+            f"it has not settled after a calm phase of {self.steps:,} steps and"
+            f" {self.seconds:,.1f} s without faults; no cycle was found, so it still might"
+        )
+        if self.seconds < self.awaited_seconds:
+            text += (
+                "; the phase was too short to outlast the pending timers, which takes"
+                f" {self.awaited_seconds:,.1f} s"
+            )
+        return text
 
 
 @dataclass
@@ -59,8 +98,7 @@ class Lead:
     sampled_length: int  # of the run, without its calm phase
     found_length: int
     counts: tuple[int, int, int]  # the runs, their steps and the longest, when it was found
-    # If a calm phase follows the turns and the property does not settle, its steps and seconds.
-    calm: tuple[int, float] | None = None
+    calm: Calm | None = None  # for a suspicion, the phase that follows the turns
 
 
 @dataclass
@@ -68,7 +106,21 @@ class Leads:
     """What the attempts of one search have found. To confirm a lead often rebuilds the model."""
 
     by_seed: dict[int, list[Lead]] = field(default_factory=dict)
-    is_interrupted: bool = False
+    interrupted_at: float | None = None
+    needs_all_outcomes: bool = False  # see `ChosenOutcomes`
+
+    @property
+    def is_interrupted(self) -> bool:
+        return self.interrupted_at is not None
+
+    def note_interrupt(self) -> None:
+        self.interrupted_at = self.interrupted_at or monotonic()
+
+    def poll_interrupt(self) -> None:
+        try:
+            check_interrupt()
+        except KeyboardInterrupt:
+            self.note_interrupt()
 
 
 class ProgramFindings:
@@ -84,8 +136,9 @@ class ProgramFindings:
         self.runtime = network_runtime(builder.system.network)
         self.properties = {prop.name: prop for prop in sampler.model.properties}
         self.examined: set[int] = set()  # the seeds whose leads this attempt has dealt with
-        self.unconfirmed: dict[str, Unknown] = {}  # by property, while its lead is being confirmed
+        self.unconfirmed: dict[str, Unknown] = {}  # by property, a lead that has no trace
         self.lengthened = 0  # steps of calm phases, beyond their least length
+        self.deadline = inf  # for the present work on live objects, in the sampler's seconds
 
     def judge(self, run: LiveRun, seed: int) -> bool:
         """End a run that has been counted. Return whether it has given a lead."""
@@ -94,6 +147,7 @@ class ProgramFindings:
         phase = None
         if not run.failures and (watched := self.watched()):
             runs = chain([run], map(partial(self.repeated, run), repeat([*run.turns])))
+            self.deadline = self.sampler.seconds or inf
             phase, unsettled = self.guarded(lambda: self.run_calmly(next(runs), watched))
             run = phase.run
             self.sampler.steps += phase.length
@@ -109,6 +163,16 @@ class ProgramFindings:
         with self.runtime.stepping():
             return guards.live_run(partial(execute, *arguments))
 
+    def heed(self, activity: str) -> None:
+        """Show what is going on. Raises KeyboardInterrupt, OutOfTime."""
+        check_interrupt()
+        self.sampler.show_progress(activity)
+        if self.sampler.elapsed >= self.deadline:
+            raise OutOfTime
+
+    def on_calm_step(self, length: int) -> None:
+        self.heed(f"calm step {length:,}")
+
     def repeated(self, run: LiveRun, turns: Sequence[Turn]) -> LiveRun:
         return LiveRun.replay(run.observer, run.origin, turns, name="")
 
@@ -123,13 +187,16 @@ class ProgramFindings:
         return [prop for prop in properties if prop.kind in CALM_KINDS and self.indices(prop.name)]
 
     def run_calmly(self, run: LiveRun, watched: list[Property]) -> tuple[CalmPhase, list[str]]:
-        phase = CalmPhase(run, watched)
-        return phase, self.unsettled(phase)
+        phase = CalmPhase(run, watched, self.on_calm_step)
+        with suppress(OutOfTime):
+            return phase, self.unsettled(phase)
+        return phase, []
 
     def unsettled(self, phase: CalmPhase) -> list[str]:
         """Return the properties that do not settle, however long the phase is made."""
         sampler = self.sampler
         phase.extend(min(MIN_STEPS, longest_calm(phase)))
+        refuse_results(phase, TruthyResult)
         # Only a quiescent end can still improve on a suspicion.
         phase.properties = [p for p in phase.properties if p.name not in sampler.suspicions]
         # A protocol that is merely slow would otherwise take nearly all steps of the search.
@@ -152,15 +219,20 @@ class ProgramFindings:
             sampled_length=length,
             found_length=len(run.turns),
             counts=(sampler.run_count, sampler.steps, sampler.max_depth),
-            calm=None if phase is None else (phase.length, phase.seconds),
+            calm=None if phase is None else Calm.of(phase),
         )
+        if sampler.seconds is not None:
+            share = max(sampler.seconds_left / 2, MIN_SHRINKING_SHARE * sampler.seconds)
+            self.deadline = sampler.elapsed + share
         try:
             if phase is not None:
                 self.shrink_suspicion(run.observer, lead)
             elif self.guarded(self.failing, run.observer, lead, lead.turns)[1] is not None:
                 self.shrink_failure(run.observer, lead)
-        except KeyboardInterrupt:  # the lead is still confirmed, as short as it is by now
-            self.leads.is_interrupted = True
+        except OutOfTime:  # the lead is still confirmed, as short as it is by now
+            pass
+        except KeyboardInterrupt:
+            self.leads.note_interrupt()
         return lead
 
     def shrink_failure(self, observer: Observer, lead: Lead) -> None:
@@ -172,7 +244,7 @@ class ProgramFindings:
             lead.turns = shrinker.best
 
     def failing(self, observer: Observer, lead: Lead, turns: Sequence[Turn]) -> Attempt:
-        check_interrupt()
+        self.heed(f"shrinking, trying {len(turns):,} steps")
         prop = self.properties.get(lead.name)
         with suppress(Unrepeatable, HandlerError):
             run = LiveRun.replay(observer, lead.origin, turns, lead.name)
@@ -192,9 +264,9 @@ class ProgramFindings:
             if shrinker.best is lead.turns:
                 return
             phase, unsettled = self.guarded(self.long_phase, observer, lead, shrinker.best)
-            if unsettled:
+            if unsettled and self.sampler.elapsed < self.deadline:  # else it was cut short
                 lead.turns = shrinker.best
-                lead.calm = phase.length, phase.seconds
+                lead.calm = Calm.of(phase)
                 return
             length = max(2 * length, phase.length // 2)
 
@@ -202,13 +274,13 @@ class ProgramFindings:
         self, observer: Observer, lead: Lead, turns: Sequence[Turn]
     ) -> tuple[CalmPhase, list[str]]:
         run = LiveRun.replay(observer, lead.origin, turns, lead.name)
-        phase = CalmPhase(run, [self.properties[lead.name]])
+        phase = CalmPhase(run, [self.properties[lead.name]], self.on_calm_step)
         return phase, lengthen(phase)
 
     def unsettling(
         self, observer: Observer, lead: Lead, length: int, turns: Sequence[Turn]
     ) -> Attempt:
-        check_interrupt()
+        self.heed(f"shrinking, trying {len(turns):,} steps")
         with suppress(Unrepeatable, HandlerError):
             run = LiveRun.replay(observer, lead.origin, turns, lead.name)
             phase = CalmPhase(run, [self.properties[lead.name]])
@@ -228,6 +300,17 @@ class ProgramFindings:
     def lockstep(self) -> NetworkLockstep:
         return make_lockstep(self.builder, self.executor, self.sampler.graph)
 
+    @property
+    def chosen(self) -> ChosenOutcomes:
+        assert self.builder.lowering is not None
+        return ChosenOutcomes.of(self.builder.lowering.merger)
+
+    def require_all_outcomes(self) -> None:
+        """Rebuild the model if it has left some out."""
+        if self.chosen.has_omitted:
+            self.leads.needs_all_outcomes = True
+            raise RebuildWith(NOTHING_LEARNED)
+
     def spot_check(self, run: LiveRun, steps: int = SPOT_CHECK_STEPS) -> None:
         """Let the guards see the beginning of a run. Raises NeedsGraph if they give another."""
         try:
@@ -237,20 +320,32 @@ class ProgramFindings:
 
     def confirm_leads(self, seed: int, observer: Observer) -> None:
         self.examined.add(seed)
+        leads = self.leads.by_seed.get(seed, ())
+        for lead in leads:
+            self.leave_unconfirmed(lead, "the search was interrupted before that was confirmed")
         try:
-            for lead in self.leads.by_seed.get(seed, ()):
-                self.unconfirmed[lead.name] = Unknown(
-                    f"run {lead.counts[0]} fails on live objects, but the search was interrupted"
-                    f" while the guarded model took its {len(lead.turns):,} steps"
-                )
-                self.confirm(lead, observer)
-                del self.unconfirmed[lead.name]
+            for lead in leads:
+                obstacle = self.confirm(lead, observer)
+                self.unconfirmed.pop(lead.name, None)
+                if obstacle is not None:
+                    self.leave_unconfirmed(lead, obstacle)
         except RebuildModel:
-            try:
-                check_interrupt()  # the next attempt would not know of it
-            except KeyboardInterrupt:
-                self.leads.is_interrupted = True
+            self.leads.poll_interrupt()  # the next attempt would not know of it
             raise
+
+    def leave_unconfirmed(self, lead: Lead, obstacle: str) -> None:
+        finding = "fails" if lead.calm is None else "does not settle"
+        self.unconfirmed[lead.name] = Unknown(
+            f"run {lead.counts[0]} {finding} on live objects after {len(lead.turns):,} steps, but"
+            f" {obstacle}"
+        )
+
+    def on_confirmed_step(self, total: int, number: int) -> None:
+        self.sampler.show_progress(f"confirming step {number:,} of {total:,}")
+        self.leads.poll_interrupt()
+        since = self.leads.interrupted_at
+        if since is not None and total > GRACE_STEPS and monotonic() > since + GRACE_SECONDS:
+            raise KeyboardInterrupt
 
     def confirm_remaining(self, observer: Observer) -> None:
         """Confirm the leads of runs that this attempt was stopped before it could repeat."""
@@ -260,45 +355,64 @@ class ProgramFindings:
                 counts = sampler.run_count, sampler.steps, sampler.max_depth
                 sampler.run_count, sampler.steps, sampler.max_depth = max(counts, leads[0].counts)
                 sampler.live_runs += sampler.run_count - counts[0]
-                self.confirm_leads(seed, observer)
+                try:
+                    self.confirm_leads(seed, observer)
+                except KeyboardInterrupt:
+                    self.leads.note_interrupt()
 
-    def confirm(self, lead: Lead, observer: Observer) -> None:
+    def confirm(self, lead: Lead, observer: Observer) -> str | None:
+        """Record a lead as a trace or an error, or else return what prevents that."""
         sampler = self.sampler
         name = lead.name
         indices = self.indices(name)
         if not indices:
-            return
+            return None
         live, length = self.guarded(self.replayed, lead, observer)
         fails = name in live.failures or lead.calm is not None
         if not fails and lead.layout is not sampler.model.layout:
-            return  # it relied on an assumption that a rebuild has dropped
-        follower = StepFollower(self.lockstep, sampler.graph, {*indices, EXCEPTION})
+            return None  # it relied on an assumption that a rebuild has dropped
+        sought = indices | (sampler.pending & {EXCEPTION})
+        on_step = partial(self.on_confirmed_step, len(live.taken))
+        chosen = None if self.leads.needs_all_outcomes else self.chosen
+        follower = StepFollower(
+            self.lockstep, sampler.graph, sought, on_step=on_step, chosen=chosen
+        )
         try:
-            run = follower.follow(live)
+            run = follower.follow(live, checked_from=length)
         except Diverges as diverges:
             self.reject(name, live, str(diverges))
-            return
-        if EXCEPTION not in sampler.pending and EXCEPTION in run.violations:
-            # Some other outcome of a step raises, so the guarded model does not go past that step.
-            return
+            return None
+        if name != NO_EXCEPTION and EXCEPTION in run.violations:  # in another outcome of a step
+            sampler.record(run)
+            return self.confirm(lead, observer)
+        if any(loop is not None for _, loop in run.violations.values()):
+            self.require_all_outcomes()  # fairness depends on them
         if run.violations:
             sampler.record(run, lead.found_length)
             if name == NO_EXCEPTION:
                 sampler.pending -= indices
         elif lead.calm is not None and (end := self.false_at(run, name, length)) is not None:
-            steps, seconds = lead.calm
             sampler.suspicions[name] = Suspected(
-                f"it has not settled after a calm phase of {steps:,} steps and {seconds:,.1f} s"
-                " without faults; no cycle was found, so it still might",
+                str(lead.calm),
                 initial=run.initial,
                 steps=tuple(run.steps[:end]),
                 calm_start=length,
-                calm_steps=steps,
-                calm_seconds=round(seconds, 6),
+                calm_steps=lead.calm.steps,
+                calm_seconds=round(lead.calm.seconds, 6),
             )
-        elif not sampler.graph.pruned(run.node):  # a step that a bound holds back is enabled
+        elif follower.has_raised:
+            return "an exception in another outcome of a step keeps it from being confirmed"
+        elif sampler.graph.pruned(run.node) and not self.fails_at_once(live, name):
+            pass  # the run has not come to rest: a step that a bound holds back is enabled
+        else:
             again = "in the guarded model" if fails else "a second time"
             self.reject(name, live, f"the same steps do not fail {again}")
+        return None
+
+    def fails_at_once(self, live: LiveRun, name: str) -> bool:
+        """Return whether a failure stands, whatever steps may follow."""
+        prop = self.properties.get(name)
+        return live.raising_step is not None or (prop is not None and prop.kind in STATE_KINDS)
 
     def replayed(self, lead: Lead, observer: Observer) -> tuple[LiveRun, int]:
         """Return the run of a lead, and its length before the calm phase."""
@@ -326,6 +440,7 @@ class ProgramFindings:
 
     def reject(self, name: str, run: LiveRun, reason: str) -> None:
         """Record a failure that does not replay. Raises ModelError if the guards see why."""
+        self.require_all_outcomes()
         sampler = self.sampler
         try:
             StepFollower(self.lockstep, sampler.graph, (), compares_all=True).follow(run)
@@ -348,8 +463,29 @@ def longest_calm(phase: CalmPhase) -> int:
     return min(MAX_CALM_STEPS, MAX_RECORDED_INPUTS - MIN_STEPS - phase.start)
 
 
+def refuse_results(phase: CalmPhase, kind: type[ModelError]) -> None:
+    """Raise a property's error of this kind, which would otherwise pass for being unsettled."""
+    for prop in phase.properties:
+        if prop.kind is PropertyKind.EVENTUALLY_ALWAYS and prop.name in phase.unsettled():
+            try:
+                phase.executor.is_flagged(prop.name, phase.run.state)
+            except (kind, RebuildModel):
+                raise
+            except Exception:
+                continue  # it may raise in a state that does not last
+
+
 def lengthen(phase: CalmPhase) -> list[str]:
     """Extend a phase until its properties settle, and return those that never do."""
     phase.extend(min(MANY_CALM_STEPS, longest_calm(phase)))
+    refuse_results(phase, ModelError)
     phase.extend(longest_calm(phase), MANY_CALM_SECONDS)
+    # Frequent timers may have filled the phase before a slow one has had its effect.
+    with suppress(OutOfTime):
+        while phase.unsettled(LAST_QUARTER) and phase.seconds < phase.awaited_seconds:
+            room = MAX_RECORDED_INPUTS - MIN_STEPS - phase.most_inputs
+            room = min(room, MAX_WAITING_STEPS - phase.length, MIN_STEPS)
+            if room <= 0 or phase.length < MIN_STEPS:
+                break
+            phase.extend(phase.length + room)
     return phase.unsettled(LAST_QUARTER) if phase.length >= MANY_CALM_STEPS else []

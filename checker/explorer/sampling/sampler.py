@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection
 from dataclasses import dataclass
+from math import inf
 from random import Random
 from time import monotonic
 from typing import TypeVar
@@ -120,13 +121,14 @@ class Run:
             self.failing_step = raised.step
             self.violations[EXCEPTION] = Violation(summarize(raised.cause)), None  # no cycle
 
-    def take(self, step: int, target: StateNode) -> None:
-        """Append a step, and evaluate the properties in the new state."""
+    def take(self, step: int, target: StateNode, is_checked: bool = True) -> None:
+        """Append a step. If `is_checked`, evaluate the properties in the new state."""
         if self.graph.has_move_budget and not self.graph.fairness.is_internal[step]:
             self._first_visit.clear()  # a scenario's cycle cannot contain a move
         self.steps.append(step)
         self.nodes.append(target)
-        self._check_last_state()
+        if is_checked:
+            self._check_last_state()
 
     def follow(self, step: int) -> bool:
         """Take the step if it is enabled, and return whether it was."""
@@ -198,6 +200,7 @@ class SamplingProgress:
     states: int
     traces: int
     seconds: float
+    activity: str = ""  # what is being done with a finding, between two runs
 
 
 class StopSampling(KeyboardInterrupt):
@@ -266,6 +269,10 @@ class Sampler:
         """Seconds since the search began."""
         return monotonic() - self.start_time
 
+    @property
+    def seconds_left(self) -> float:
+        return inf if self.seconds is None else self.seconds - self.elapsed
+
     def sample(self, seed: int, weigh: Weigh) -> bool:
         """Execute, count and record one run, and return whether it has found anything.
 
@@ -310,14 +317,18 @@ class Sampler:
     def pause(self) -> None:
         """Before a run, heed Ctrl-C and the time limit, and report violations and progress."""
         check_interrupt()
-        if self.seconds is not None and self.elapsed >= self.seconds:
+        if self.seconds_left <= 0:
             raise StopSampling
         is_due = monotonic() >= self._next_report
         # Publishing reads the processor time, which can take longer than a run.
         if is_due or self._has_news:
             self._has_news = False
             self.catching(self.findings.publish)
-        if not is_due:
+        self.show_progress()
+
+    def show_progress(self, activity: str = "") -> None:
+        """Report the progress, if that is due."""
+        if monotonic() < self._next_report:
             return
         if self.observe is not None:
             self.observe(
@@ -328,6 +339,7 @@ class Sampler:
                     states=len(self.graph.nodes),
                     traces=len(self.counterexamples),
                     seconds=self.elapsed,
+                    activity=activity,
                 )
             )
         self._next_report = monotonic() + PROGRESS_INTERVAL

@@ -80,7 +80,8 @@ def search_with(
     announcer = None
     if on_violation is not None:
         announcer = Announcer(builder, Findings(), on_violation, options.strategy, options.seed)
-    search = partial(search_model, builder, options, progress, announcer, memory, monotonic())
+    start_time = monotonic()
+    search = partial(search_model, builder, options, progress, announcer, memory, start_time)
 
     def attempt(model: Model) -> Result:
         result = search(model, None if graph_of is None else graph_of(model))
@@ -97,6 +98,8 @@ def search_with(
     if max_states is None:
         has_programs = any(trace.has_tasks for trace in traces.values())
         max_states = COMPARED_PROGRAM_STATES if has_programs else COMPARED_STATES
+        if has_programs and options.seconds is not None:  # that search can take as long again
+            max_states = max_states if monotonic() < start_time + options.seconds else 0
     if result.stats.interrupted or not traces or not max_states:
         return result
     lengths = builder.with_model(partial(shortest_lengths, builder, traces, max_states))

@@ -1,0 +1,58 @@
+"""A program cannot be copied, so each further outcome of a step repeats all its earlier inputs.
+
+That makes a long run quadratic on the guarded model. But the live run knows its choices, so the
+guarded model can compute only the outcome that they select. It then memoizes less than it should:
+every path is still real, but another run may be missing, and a cycle may only seem fair.
+"""
+
+from __future__ import annotations
+
+from typing import Any
+
+from roamcheck.model.classes.calls import Script
+from roamcheck.model.classes.merging import Merger
+from roamcheck.model.classes.table import LocalState, call_key
+from roamcheck.nodes.outcomes import HandlerCall
+from roamcheck.nodes.snapshot import is_snapshot
+
+
+class ChosenOutcomes:
+    """Runs the handlers of one build of the model, in place of its table's `react`."""
+
+    def __init__(self, merger: Merger) -> None:
+        self.table = merger.table
+        self.scripts: dict[tuple[str, str], Script] = {}  # of the next step, by node and call
+        self.has_omitted = False
+
+    @classmethod
+    def of(cls, merger: Merger) -> ChosenOutcomes:
+        handler: Any = merger.run_handler
+        if not isinstance(handler, cls):
+            handler = merger.run_handler = cls(merger)
+        return handler
+
+    def expect(self, before: Any, after: Any) -> None:
+        """Take the choices from the calls that lie between two states of live nodes."""
+        for old, new in zip(before, after, strict=True):
+            if is_snapshot(new.node) and new.node.kind.__runtime__.is_opaque:
+                entry = getattr(new.node, "history", None)
+                end = getattr(old.node, "history", None)
+                while entry and end and entry.length > end.length:
+                    script = [*entry.script]
+                    while script and not script[-1]:  # as in the table's own derivations
+                        script.pop()
+                    self.scripts[entry.call.name, call_key(entry.call)] = (*script,)
+                    entry = entry.earlier
+
+    def __call__(self, state: LocalState, call: HandlerCall) -> tuple[Any, ...]:
+        key = call_key(call)
+        script = self.scripts.get((call.name, key))
+        if script is None or key in state.reactions:
+            return self.table.react(state, call)
+        effects, result = self.table.run_twice(state.definition, state, call, script)
+        results = () if result is None else (result,)
+        if effects.widths:
+            self.has_omitted = self.table.has_branched = True
+        else:
+            state.reactions[key] = results
+        return results

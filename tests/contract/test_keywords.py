@@ -160,8 +160,11 @@ def item(request, monkeypatch):
 
 @pytest.mark.parametrize("name", [name for name in fixture.KEYWORDS if name != "scenario"])
 def test_no_pytest_fixture_keyword_is_silently_ignored(item, kind, name):
+    is_for_search = name in engines.SAMPLING_KEYWORDS
+    base = {"engine": "search", "examples": 3} if is_for_search else {"max_states": 100}
+
     def call(**keywords):
-        return fixture.Checker(item)(scenario=MODELS[kind], **{"max_states": 100} | keywords).result
+        return fixture.Checker(item)(scenario=MODELS[kind], **base | keywords).result
 
     assert_applied_or_refused("fixture", call, kind, name, pytest.fail.Exception)
 

@@ -26,10 +26,11 @@ class ChosenOutcomes:
 
     @classmethod
     def of(cls, merger: Merger) -> ChosenOutcomes:
-        handler: Any = merger.run_handler
-        if not isinstance(handler, cls):
-            handler = merger.run_handler = cls(merger)
-        return handler
+        handler: object = merger.run_handler
+        if isinstance(handler, cls):
+            return handler
+        merger.run_handler = installed = cls(merger)
+        return installed
 
     def expect(self, before: Any, after: Any) -> None:
         """Take the choices from the calls that lie between two states of live nodes."""

@@ -30,8 +30,10 @@ def idle():
 def model():
     return Network(dict(a={kind}(), b={kind}()), always=[trivial], {options})
 """
+ZERO = ("0", "(0, 0)")  # valid for a timer, but not for a latency
 INVALID_RANGES = [
-    *("0", "-1", "(0, 0)", "(2, 1)", "(-1, 1)", "(1, 2, 3)", "1e-9", "1e308"),
+    *ZERO,
+    *("-1", "(2, 1)", "(-1, 1)", "(1, 2, 3)", "1e-9", "1e308"),
     *("ALL", "(1, ALL)", "float('nan')", "'1'", "(0, None)"),
 ]
 REFUSED = {  # the options, and the words that the message must contain
@@ -111,6 +113,6 @@ def test_flags_that_conflict_with_tcp_are_refused(check_model, flag, value):
 
 
 @pytest.mark.parametrize("kind", ["Frozen", pytest.param("Mutable", marks=pytest.mark.integration)])
-@pytest.mark.parametrize("duration", INVALID_RANGES)
+@pytest.mark.parametrize("duration", [each for each in INVALID_RANGES if each not in ZERO])
 def test_invalid_durations_are_refused_in_timed_mode(check_model, kind, duration):
     assert_refused(check_model("latency=1", kind=kind, duration=duration), "alarm")

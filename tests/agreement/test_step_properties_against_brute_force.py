@@ -123,6 +123,7 @@ def test_distributed_engine(family, monkeypatch):
         require_agreement(*case, engine="spark", reduce=False)
 
 
+@pytest.mark.slow
 def test_partial_order_reduction():
     def is_violated(model):
         full = MemoizedSearch(model, None, None, False)

@@ -84,6 +84,7 @@ def test_the_api_refuses_too():
         "--audit 100 --counts --pages",
     ],
 )
+@pytest.mark.sample(4)
 def test_check(options, monkeypatch):
     monkeypatch.setattr("webbrowser.open", lambda _: True)
     for gives_up, code in (("true", 1), ("false", 0)):

@@ -49,6 +49,7 @@ def test_a_reading_that_shows_its_value_makes_the_absolute_time_count(use):
 
 
 @pytest.mark.parametrize("use", TYPE_TESTS)
+@pytest.mark.sample(6)
 def test_code_cannot_tell_a_reading_from_a_float(use):
     assert statuses(checked("tells_apart", use=use)) == {"is_never_true": "violated"}
 
@@ -187,6 +188,7 @@ def test_the_order_of_two_timers(settings, status, warns):
     ("patient", "early", "status"),
     [(False, 0, "violated"), (True, 0, "holds"), (True, 1, "violated")],
 )
+@pytest.mark.sample(1)
 def test_a_patient_timer_waits_for_dials_messages_and_paused_loops(patient, early, status):
     assert statuses(checked("patience", patient=patient, early=early)) == {"is_on_time": status}
 

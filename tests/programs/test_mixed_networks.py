@@ -102,6 +102,7 @@ def test_a_program_can_inform_a_monitor(transport):
         ({"program": Acting("set_timer", "t")}, [], "use asyncio's timers"),
     ],
 )
+@pytest.mark.sample(6)
 def test_messages_and_sockets_do_not_mix(transport, nodes, moves, text):
     nodes = {"server": Server(), "listener": Listener(), **nodes}
     with pytest.raises(ModelError, match=text) as caught:

@@ -24,9 +24,9 @@ def violated(model, **parameters):
     [
         ({}, []),
         pytest.param({"clients": 3}, [], marks=pytest.mark.slow),
-        ({"overlaps": 1}, []),
+        pytest.param({"overlaps": 1}, [], marks=pytest.mark.slow),
         ({"bug": "leak"}, ["unlocked"]),
-        ({"bug": "release", "clients": 3}, ["exclusive"]),
+        pytest.param({"bug": "release", "clients": 3}, ["exclusive"], marks=pytest.mark.slow),
     ],
     ids=str,
 )

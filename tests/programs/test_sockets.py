@@ -625,6 +625,7 @@ def test_a_datagram_for_a_closed_port_may_be_reported():
         ("192.0.2.8", {}, "OSError"),
     ],
 )
+@pytest.mark.sample(4)
 def test_a_host_is_resolved(host, hosts, expected):
     async def peer(node):
         _, node.writer = await asyncio.open_connection(host, 80)

@@ -91,6 +91,7 @@ def reactions_by_two_histories(monkeypatch, network):
 
 @pytest.mark.integration
 @pytest.mark.parametrize("model", ["lock_service", "reconnecting_client", "swallowed_cancel"])
+@pytest.mark.sample(1)
 def test_states_that_two_histories_reach_react_alike(monkeypatch, model):
     network = load(MODELS / f"{model}.py")
     pairs = [*reactions_by_two_histories(monkeypatch, network)]

@@ -384,6 +384,7 @@ class Talker(Program):
     "faults", [{"disconnects": 1, "crashes": 1}, {"partitions": 1}, {"latency": 1}], ids=str
 )
 @pytest.mark.sample(1)
+@pytest.mark.slow
 def test_every_kind_of_step_has_its_words_and_every_connection_its_name(faults, tmp_path):
     rng = Random(1)
     network = Network({"a": Talker("b"), "b": Talker("a")}, transport="tcp", **faults)

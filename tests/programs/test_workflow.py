@@ -29,6 +29,7 @@ def jobs(**params):
         ("cycles", "finished", "finished"),
     ],
 )
+@pytest.mark.sample(1)
 def test_first_finds_a_bug_without_overlaps_on_the_model_as_written(
     tmp_path, fault, selected, name
 ):

@@ -43,6 +43,7 @@ def test_the_streams_example_charges_twice_with_a_replayable_trace(tmp_path):
     assert replay(tmp_path / "trace.jsonl", model).length == trace.length
 
 
+@pytest.mark.slow
 def test_the_web_service_charges_twice_and_another_process_replays_that(tmp_path):
     model = EXAMPLES / "checkout.py"
     command = [sys.executable, "-m", "roamcheck"]

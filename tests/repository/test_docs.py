@@ -131,7 +131,10 @@ def command_blocks() -> Iterator[tuple[str, list[str]]]:
 BLOCKS = dict(command_blocks())
 SLOW_PREFIXES = (  # commands that take more than a few seconds
     "roamcheck check examples/paxos.py --",
+    "roamcheck check --enumerate --overlay",
     "roamcheck prove m",
+    "roamcheck simulate C2",
+    "roamcheck simulate C8",
     "roamcheck search hunt-child-above-parent",
 )
 FAILING_COMMANDS = re.findall(r"`(roamcheck check [^`]*)`", PAGES["README.md"])

@@ -167,7 +167,7 @@ def test_a_coarse_verdict_outlives_a_limit_on_a_finer_scale():
     assert result["holder_first"].undecided
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 def test_search_confirms_and_refines():
     assert not search(lease(3_550, 3_600, 0.001), strategy="swarm", examples=10).traces
     assert search(lease(3_700, 3_600, 0.001), strategy="swarm", examples=10)["holder_first"].failed

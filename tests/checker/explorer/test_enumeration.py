@@ -130,6 +130,7 @@ def test_isomorphic_scenarios_are_enumerated_once_for_large_bounds(
     test_isomorphic_scenarios_are_enumerated_once(bounds)
 
 
+@pytest.mark.slow
 def test_every_environment_action_of_an_enumerated_scenario_fires_in_some_run() -> None:
     bounds = EnumerationBounds((ScenarioSize(4, 2, moves=2),), ALL_KINDS)
     for c in islice(enumerate_scenarios(bounds), 0, 2000, 100):
@@ -275,7 +276,7 @@ def samples(migrations: list[Candidate]) -> list[Candidate]:
 
 
 @pytest.mark.parametrize("phrase", PHRASE_ORACLES)
-@pytest.mark.sample(10)
+@pytest.mark.sample(4)
 def test_where_filter_on_scenarios_matches_an_equivalent_python_predicate(
     phrase: str, samples: list[Candidate]
 ) -> None:

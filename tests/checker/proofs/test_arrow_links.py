@@ -162,6 +162,7 @@ def test_prover_and_model_checker_agree_on_the_next_hop_invariant():
         assert conjunct != ARROW or violation is not None
 
 
+@pytest.mark.slow
 def test_prove_command_reports_verdict_and_strengthening_of_the_next_hop_invariant():
     process = subprocess.run(
         [

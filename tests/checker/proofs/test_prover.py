@@ -358,6 +358,7 @@ def test_prove_command_prints_a_verdict_table_and_the_scope_of_the_proof():
     assert "names no subscriber" in process.stdout or "name no subscriber" in process.stdout
 
 
+@pytest.mark.slow
 def test_prove_prints_counterexample_to_induction_and_witness():
     process = roamcheck("prove", "modular-2016", "--property", "one-next-hop")
     assert process.returncode == 1, process.stderr

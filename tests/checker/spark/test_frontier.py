@@ -219,6 +219,7 @@ def test_distributed_bfs_matches_compiled_engine_on_scenarios_with_recorded_coun
     assert comparable(explore(model, tmp_path, 2)) == comparable(compiled.explore(model))
 
 
+@pytest.mark.slow
 def test_an_executor_frees_the_tables_of_its_previous_search(tmp_path, monkeypatch) -> None:
     monkeypatch.undo()  # freeze as an executor does
     frozen = []

@@ -93,7 +93,7 @@ def test_failed_task_and_killed_python_worker_are_retried(session, baseline, tmp
     assert len([*tmp_path.glob("failed-*")]) == 2
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 def test_each_deadly_job_becomes_one_row_also_after_resuming(session, tmp_path) -> None:
     (tmp_path / "deadly.py").write_text(DEADLY)
     options = {"params": {"size": range(7)}, "out": tmp_path / "out", "spark": session}
@@ -137,7 +137,7 @@ def test_rows_are_fetched_if_an_executor_has_another_folder(
     assert stable(row.asDict(True) for row in store.frame().collect()) == stable(baseline.rows())
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 def test_spark_resumes_and_summarizes_a_large_sweep(session, tmp_path, monkeypatch) -> None:
     monkeypatch.setattr(local_store, "MAX_DRIVER_ROWS", 0)
     monkeypatch.setattr(results, "MAX_LISTED", 0)

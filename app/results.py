@@ -225,10 +225,10 @@ class Reporter:
         files = result.system.trace_files
         required = {"--model": files.required_target, "--protocol": files.required_protocol}
         options = [word for flag, value in required.items() if value for word in (flag, value)]
-        # Traces of exceptions (`failures`) sort first, so "shortest" prints all of those, or else
-        # one trace. None means no limit.
-        count = {"none": 0, "shortest": len(result.failures) or 1, "all": None}[self.tell]
-        for name in sorted(traces, key=partial(trace_priority, result))[:count]:
+        names = sorted(traces, key=partial(trace_priority, result))
+        if self.tell == "shortest":
+            names = [name for name in names if name == names[0] or result[name].failure]
+        for name in () if self.tell == "none" else names:
             report.prose(f"\n{name}: {result[name].caption()}\n{traces[name]}")
             self.has_shown_trace = True
             if self.output.has_output:
@@ -268,12 +268,13 @@ def trace_folder(traces: str | None, lines: report.JsonLines) -> str | None:
 
 
 def trace_priority(result: Result, name: str) -> tuple[int, ...]:
-    """Return a sort key: an exception first, then required violations, each shortest first."""
+    """Return a sort key: what `--property` names, exceptions, required violations; short first."""
     prop = result[name]
     # False sorts first. `failure` is a handler's exception. A property that is `ok` and has a trace
     # is a goal that was reached.
     length = result.traces[name].length
-    return prop.failure is None, prop.ok, not prop.required, prop.suspected, length
+    is_asked = name in result.system.selected and not prop.ok
+    return not is_asked, prop.failure is None, prop.ok, not prop.required, prop.suspected, length
 
 
 def save_traces(

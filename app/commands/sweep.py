@@ -16,6 +16,7 @@ from roamcheck.app.options import (
     EnumerationOptions,
     add_options,
     common_options,
+    given_options,
     parse_assignments,
     refuse,
     refuse_target,
@@ -204,7 +205,7 @@ def grid_plan(targets: tuple[str, ...], parameters: tuple[str, ...], options: Sw
     `parameters` are the NAME=VALUES arguments of `--set`. Options for TOML scenarios are refused.
     """
     from roamcheck.checker.sweeps.grid import expand_grid
-    from roamcheck.checker.sweeps.networks import plan_network
+    from roamcheck.checker.sweeps.networks import NetworkChecker, plan_network
 
     if len(targets) > 1:
         raise click.UsageError(
@@ -217,13 +218,21 @@ def grid_plan(targets: tuple[str, ...], parameters: tuple[str, ...], options: Sw
     points = expand_grid(parse_assignments(parameters, "--set"))
     worlds = [*WORLDS] if BOTH_WORLDS in options["worlds"] else [*dict.fromkeys(options["worlds"])]
     with report.redirect_model_output():
-        return plan_network(
+        plan = plan_network(
             targets[0],
             points,
             limits=to_limits(options),
             worlds=worlds,
             properties=options["properties"],
         )
+    # A lower default would leave a model undecided that the present one proves.
+    has_programs = isinstance(plan.execute, NetworkChecker) and plan.execute.has_programs
+    if has_programs and options["seeds"] and not given_options(["max_states"]):
+        report.warn(
+            f"note: sampling begins only after {options['max_states']:,} states, which can take"
+            " hours for large programs; pass --max-states 100 to sample at once"
+        )
+    return plan
 
 
 def scenario_plan(scenarios: tuple[str, ...], options: SweepOptions) -> Plan:

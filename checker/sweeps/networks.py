@@ -20,6 +20,7 @@ from roamcheck.checker.core.support.options import SamplingOptions
 from roamcheck.checker.core.system.system import System
 from roamcheck.checker.loader import Target
 from roamcheck.checker.spark.shipping import ShippedTarget, ship
+from roamcheck.model.network import network_runtime
 from roamcheck.nodes.errors import ModelError
 
 from .grid import Point
@@ -59,6 +60,7 @@ class NetworkChecker(JobChecker):
     place: str
     properties: tuple[str, ...]
     libraries: dict[str, str] = field(default_factory=dict)
+    has_programs: bool = False
     reduce: ClassVar[bool] = False  # so that the state counts of a grid are comparable
 
     def identify(self, job: Job) -> Row:
@@ -130,6 +132,8 @@ def plan_network(
         place=place,
         properties=system.selected,
         libraries=builder.library_hashes(),
+        has_programs=isinstance(system, NetworkSystem)
+        and network_runtime(system.network).is_opaque,
     )
     jobs = JobList(grid_jobs(signature(asked), points, worlds))
     return Plan(kind=NETWORK, asked=asked, jobs=jobs, limits=limits, execute=checker)

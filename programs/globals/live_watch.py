@@ -2,7 +2,8 @@
 
 So only some runs are *watched*, with the profile hook and a full comparison after each step: the
 first, each that follows one with new code, and a small share of the rest. All are if the code names
-something that only the hook would refuse. The barrier and the stubs stand in every run.
+something that only the hook would refuse. Otherwise a long run is watched only until it has met no
+new code for a while. The barrier and the stubs stand in every run.
 
 The other runs compare the likeliest globals after each step, and all at their end. A run that has
 changed a shared global, or needs an import, is void. It is repeated, watched, once that global is
@@ -38,6 +39,7 @@ if TYPE_CHECKING:
 T = TypeVar("T")
 STEPS_PER_WATCHED_STEP = 32
 WATCHED_STEPS_PER_INSPECTION = 32
+MIN_WATCHED_STEPS = 300  # of a watched run, after its last new code
 # The functions of `external.py` that no stub replaces, and that raise no audit event.
 UNSERVED = frozenset(
     {"times", "generate_time_safe"}
@@ -59,8 +61,9 @@ class LiveWatch:
     def __init__(self, guards: Guards, shared: OwnGlobals) -> None:
         self.guards = guards
         self.shared = shared
-        self.is_watching = False  # the present run
-        self.is_void = False  # likewise
+        self.is_watching = False  # the present step
+        self.watch_until = 0  # a value of `steps`
+        self.is_void = False  # the present run
         self.has_news = True  # whether the last watched run has met new code
         self.needs_hook = False
         self.steps = self.watched_steps = 0
@@ -78,7 +81,10 @@ class LiveWatch:
         is_due = self.watched_steps * STEPS_PER_WATCHED_STEP <= self.steps
         self.is_watching = self.has_news or self.needs_hook or is_due
         executed = len(guards.executed)
+        void_length = 0
         while True:
+            start = self.steps
+            self.watch_until = start + void_length + self.watch_length()
             result = self.attempt(execute)
             if shared.is_outdated:
                 raise RebuildWith(NOTHING_LEARNED)
@@ -87,6 +93,11 @@ class LiveWatch:
                 self.has_news = len(guards.executed) > executed
                 return result  # type: ignore[return-value]
             self.is_watching = True
+            void_length = max(void_length, self.steps - start)
+
+    def watch_length(self) -> int:
+        """It grows with the search, so that code which only late steps reach is seen in the end."""
+        return max(MIN_WATCHED_STEPS, self.steps // STEPS_PER_WATCHED_STEP)
 
     def attempt(self, execute: Callable[[], T]) -> T | None:
         shared = self.shared
@@ -141,6 +152,10 @@ class LiveWatch:
     def call(self, effects: LiveCall, handle: Callable[[], T], where: object) -> T:
         """Return `handle()`, which is one call of a node, with its stubs."""
         self.steps += 1
+        if self.is_watching and self.steps > self.watch_until:
+            self.review_scan()
+            self.is_watching = self.needs_hook
+        executed = len(self.guards.executed)
         try:
             with effects.definition.stubs:
                 result = self.guards.run(handle, effects.refuse) if self.is_watching else handle()
@@ -152,6 +167,8 @@ class LiveWatch:
             self.compare(effects.node, where)
             raise
         self.compare(effects.node, where)
+        if len(self.guards.executed) > executed:
+            self.watch_until = max(self.watch_until, self.steps + self.watch_length())
         if self.is_watching and effects.node.__runtime__.has_event_loop:
             self.inspect(effects)
         return result

@@ -8,6 +8,7 @@ import textwrap
 import pytest
 
 from roamcheck import ModelError, check, search
+from roamcheck.programs.globals import live_watch
 from roamcheck.programs.globals.live_watch import LiveWatch
 from roamcheck.programs.globals.variables import Container
 from roamcheck.programs.runtime.discarded import COPIES
@@ -110,6 +111,26 @@ def test_a_late_change_leaks_to_no_other_program_or_run(body, model, shelf):
 def test_what_check_refuses_is_refused_late_in_a_run(module, call, text, model):
     with pytest.raises(ModelError, match=text):
         sample(model(f"try: {call}\nexcept BaseException: pass", module))
+
+
+def test_a_long_first_run_is_watched_only_at_first(model, monkeypatch):
+    monkeypatch.setattr(live_watch, "MIN_WATCHED_STEPS", 5)
+    watched = []
+    inspect = LiveWatch.inspect
+    monkeypatch.setattr(LiveWatch, "inspect", lambda *given: watched.append(inspect(*given)))
+    assert sample(model("pass"), examples=1).stats.transitions == 44
+    assert 5 <= len(watched) < 25
+
+
+@slow
+def test_the_unwatched_end_of_a_first_run_is_isolated(model, shelf, monkeypatch):
+    monkeypatch.setattr(live_watch, "MIN_WATCHED_STEPS", 5)
+    result = sample(
+        model("__import__('late' + '_item')\nshelf.count += 1\nassert shelf.count == 1")
+    )
+    assert (result.traces, result.disagreements, shelf.count) == ({}, (), 0)
+    with pytest.raises(ModelError, match="process_time"):
+        sample(model("time.process_time()"), examples=1)
 
 
 @slow

@@ -7,7 +7,7 @@ import pytest
 
 from roamcheck import Network, Program, replay, search
 from roamcheck.checker.core.results import recorded
-from roamcheck.checker.explorer.sampling import following, live_replays, program_findings
+from roamcheck.checker.explorer.sampling import following, live_replays, live_runs, program_findings
 from roamcheck.checker.explorer.sampling.lazy_graph import LazyGraph
 from roamcheck.checker.explorer.sampling.sampler import Sampler
 from roamcheck.model.classes import table
@@ -168,6 +168,19 @@ def test_ctrl_c_while_shrinking_keeps_the_finding(monkeypatch):
     result = sampled(beats(always=[few], crashes=1), steps=200)
     assert result.stats.interrupted
     assert result["few"].failed
+
+
+def test_ctrl_c_counts_the_run_that_it_cuts_short(monkeypatch):
+    steps = []
+
+    def interrupt():
+        steps.append(1)
+        if len(steps) == 4:
+            raise KeyboardInterrupt
+
+    monkeypatch.setattr(live_runs, "check_interrupt", interrupt)
+    stats = sampled(beats()).stats
+    assert (stats.interrupted, stats.examples, stats.depth) == (True, 1, 4)
 
 
 class Choosing(Counting):

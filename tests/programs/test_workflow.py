@@ -11,6 +11,7 @@ from click.testing import CliRunner
 from roamcheck import check, load, replay
 from roamcheck.app.commands.check import check as check_command
 from roamcheck.app.commands.search import search as search_command
+from roamcheck.app.commands.sweep import sweep as sweep_command
 from roamcheck.programs.checking import overlaps_last
 
 pytestmark = pytest.mark.integration
@@ -95,6 +96,24 @@ def test_a_check_that_has_its_answer_suggests_no_search(tmp_path, monkeypatch, o
     result = CliRunner().invoke(check_command, [MODEL, "--set", "client=False", *options])
     assert result.exit_code in (0, 1)
     assert "roamcheck search" not in result.output
+
+
+def test_the_trace_of_the_requested_property_comes_before_that_of_an_exception(
+    tmp_path, monkeypatch
+):
+    monkeypatch.chdir(tmp_path)
+    words = [MODEL, "--set=rounds=9", "--set=fault=raises", "--property=atomic", "--compare=0"]
+    text = CliRunner().invoke(search_command, [*words, "--strategy=swarm"]).stdout
+    assert text.index("\natomic: ") < text.index("\nno_exception: ")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("limit", [[], ["--max-states=99"]])
+def test_a_sweep_of_programs_says_how_to_sample_sooner(tmp_path, limit):
+    words = [MODEL, "--set=client=False", "--master=none", f"--out={tmp_path / 'out'}", *limit]
+    result = CliRunner().invoke(sweep_command, words)
+    assert result.exit_code == 0
+    assert ("sampling begins" in result.output) == (not limit)
 
 
 def test_the_fixture_searches_inside_a_running_loop(roamcheck):

@@ -73,7 +73,7 @@ def shorten_cycle(cycle: str) -> str:
     """Keep the first steps of a list that would not fit on a line. The trace has them all."""
     if len(cycle) <= MAX_CYCLE_LENGTH:
         return cycle
-    end = max(cycle.rfind("), ", 0, MAX_CYCLE_LENGTH), cycle.find("), "))
+    end = max(cycle.rfind("), ", 0, MAX_CYCLE_LENGTH - 1), cycle.find("), "))
     return cycle if end < 0 else f"{cycle[:end]}), …"
 
 

@@ -292,8 +292,12 @@ class LiveRuns:
                 end, weights = next(periods)
             elif not self.advance(walk, untried, index, weights):
                 return
-            if self.runtime.is_opaque:
-                check_interrupt()  # one run of programs may take a minute
+            if self.runtime.is_opaque and not walk.failures:
+                try:
+                    check_interrupt()  # one run of programs may take a minute
+                except KeyboardInterrupt:
+                    self.count(len(walk.taken))
+                    raise
                 # To go back from a step that raises or leaves the bounds takes all earlier inputs.
                 allowed = MAX_REPEATS_PER_STEP * (len(walk.taken) + GRACE_STEPS)
                 if executor.objects.repeated_inputs - repeats > allowed:

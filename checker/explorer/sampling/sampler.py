@@ -380,6 +380,8 @@ class Sampler:
             return Violated(self.counterexamples[prop.name].counterexample)
         if prop.name in self.suspicions:
             return self.suspicions[prop.name]
+        if not self.run_count:
+            return Unknown("the search was stopped before its first run had ended")
         bound = (
             f"{self.run_count:,} {('run' if self.run_count == 1 else 'runs')} of at most"
             f" {self.max_depth} steps, {strategy}"

@@ -5,123 +5,90 @@ built during the call, or is a constant, is not. This taint analysis follows suc
 variables, attributes, containers and calls, which it resolves by name. A use that it does not
 recognize as free of order is reported.
 
-A value's *taint* is the set of paths that lead from it to such a set. Each step of a path is an
-attribute (".votes"), a MEMBER of a container, or the RESULT of a call. The last says what is there.
+See `analysis/set_taints.py` for what a taint is, and `analysis/blind_uses.py` for the uses that are
+recognized.
 """
 
 from __future__ import annotations
 
 import ast
 import builtins
-from collections import defaultdict
-from collections.abc import Container, Iterable, Mapping, Sequence
+from collections.abc import Container, Iterable, Sequence
 from dataclasses import fields, is_dataclass
 from functools import cached_property
-from itertools import islice, zip_longest
+from itertools import zip_longest
 from types import FunctionType, ModuleType
-from typing import Any, TypeAlias
+from typing import Any
 
+from roamcheck.nodes.analysis.blind_uses import (
+    COMBINING,
+    DISPLAYING,
+    ORDER_BLIND,
+    ORDERING,
+    PASSING,
+    BlindUses,
+    Definitions,
+    call_of,
+)
 from roamcheck.nodes.analysis.origins import Origin, module_origin, origin_of
+from roamcheck.nodes.analysis.set_taints import (
+    ADDED,
+    BUILT,
+    CLASS,
+    CLEAN,
+    EMPTY,
+    FIRST,
+    FIXED,
+    KEY,
+    KEYS,
+    MANY,
+    MEMBER,
+    NEW_SET,
+    ONE,
+    RESULT,
+    SECOND,
+    SENDS,
+    STORED,
+    SUBSET,
+    TYPE,
+    VALUE,
+    VIEW,
+    Taint,
+    Taints,
+    attributes_in,
+    contents,
+    followed,
+    holds_set,
+    is_set,
+    joined,
+    members_of,
+    part_at,
+    parts_of,
+    renamed,
+    taint_of,
+    type_of,
+    values_of,
+    wrapped,
+)
 from roamcheck.nodes.analysis.set_usage import (
     SET_OPERATORS,
     called_name,
     classify_loop,
-    has_effects,
     is_broadcast,
     is_sending,
-    stored_names,
 )
-from roamcheck.nodes.analysis.syntax_trees import Def, Function, callable_name
+from roamcheck.nodes.analysis.syntax_trees import Def, Function
 from roamcheck.nodes.analysis.usage import Usage
-from roamcheck.nodes.values.sets import PLAIN_SETS
 
 from .reachability import Scan, defaults
 
-Taint: TypeAlias = frozenset[tuple[str, ...]]
-Taints: TypeAlias = dict[str, Taint]  # by variable, or by ".attribute" of any object
-
-MEMBER = "[]"
-FIRST = ".0"  # of a pair
-SECOND = ".1"
-KEY = ".<key>"  # of what is known to be a dict
-VALUE = ".<value>"
-RESULT = "()"
-STORED = ".<argument>"  # a pseudo attribute: what a call has put into one of its arguments
-BUILT = "built"  # a set that becomes a view once it is stored in a node
-FIXED = "fixed"  # one that never does, such as an instance of a subclass
-VIEW = "view"  # one whose orders are explored
-EMPTY = "empty"  # a default for a missing key, which has one order until it gets a second member
-ADDED = ".<added>"  # a pseudo attribute: whether such defaults have got ONE member, or MANY
-SUBSET = "subset"  # a tuple from `combinations`, which has the order of its set
-TYPE = "type"  # a result of `type`, which for a view is not the built-in class
-CLASS = "class"  # set or frozenset itself
-KEYS = "keys"  # a view of a dict, whose operators build a set
-SENDS = "sends"  # sends or alternatives in a set's order, which a handler may return
-
-CLEAN: Taint = frozenset()
-NEW_SET: Taint = frozenset({(BUILT,)})
-ONE: Taint = frozenset({("one",)})
-MANY: Taint = frozenset({("many",)})
-ANY_SET: Taint = frozenset({(BUILT,), (FIXED,), (VIEW,), (EMPTY,)})
-MAX_PATH = 6
 MAX_CALL_DEPTH = 12
-MAX_MEMBERS = 64  # that are inspected in each constant container
-
-ORDERING = {"sorted", "min", "max", "sum"}  # ties and rounding reveal the order
-DISPLAYING = {"print", "debug", "info", "warning", "error", "exception"}
-FORMATTING = {"str", "repr", "ascii", "format", "dumps", "pformat"}
-COMBINING = {"union", "intersection", "difference", "symmetric_difference"}
-ORDER_BLIND = (  # whatever iterable they get
-    {"set", "frozenset", "len", "any", "all", "bool", "isinstance", "choose"}
-    | {"issubset", "issuperset", "isdisjoint", "note"}
-    | {f"{name}{suffix}" for name in COMBINING for suffix in ("", "_update")}
-    | DISPLAYING
-)
 # These do not iterate over their arguments. A set is safe with them, but a list of it is not.
 COMPARING = {"discard", "remove", "index", "count", "hash"}
-PASSING = {"list", "tuple", "map", "filter", "iter", "chain", "from_iterable"}  # keep the order
+FORMATTING = {"str", "repr", "ascii", "format", "dumps", "pformat"}
 SHALLOW_MODULES = ("itertools", "collections")
 STORING = {"append", "appendleft", "add", "insert", "setdefault"}
 FETCHING = {"get", "pop", "popleft", "setdefault"}
-
-
-def joined(taints: Iterable[Taint]) -> Taint:
-    return CLEAN.union(*taints)
-
-
-def wrapped(taint: Taint, step: str = MEMBER) -> Taint:
-    """Return the taint of a value from which `step` leads to a value with this taint."""
-    return frozenset((step, *path) for path in taint if len(path) < MAX_PATH)
-
-
-def followed(taint: Taint, step: str = MEMBER) -> Taint:
-    """Return the taint of what `step` leads to."""
-    return frozenset(path[1:] for path in taint if path[0] == step)
-
-
-def parts_of(taint: Taint) -> Taint:
-    """Return the taint of any member or attribute, since a NamedTuple's fields are both."""
-    return frozenset(path[1:] for path in taint if path[0] == MEMBER or path[0][0] == ".")
-
-
-def members_of(taint: Taint) -> Taint:
-    """Return the taint of what an iteration gives."""
-    return parts_of(frozenset(path for path in taint if path[0] != VALUE))
-
-
-def values_of(taint: Taint) -> Taint:
-    return followed(taint) | followed(taint, VALUE)
-
-
-def part_at(taint: Taint, index: object) -> Taint:
-    """Return the taint of the member at an index, leaving out the other half of a pair."""
-    other = {0: SECOND, 1: FIRST}.get(index) if type(index) is int else None
-    return parts_of(frozenset(path for path in taint if path[0] not in (other, KEY)))
-
-
-def renamed(taint: Taint, old: str, new: str) -> Taint:
-    """Return a taint in which the sets of one kind are of another."""
-    return frozenset((*path[:-1], new) if path[-1] == old else path for path in taint)
 
 
 def makes_empty_set(node: ast.expr) -> bool:
@@ -144,85 +111,8 @@ def final_texts(node: ast.expr) -> list[ast.expr]:
     return [node] if isinstance(node, ast.JoinedStr) else []
 
 
-def type_of(taint: Taint) -> Taint:
-    """Return the taint of the class of a value with this taint."""
-    sets = renamed(taint & ANY_SET, EMPTY, BUILT)
-    return wrapped(sets, RESULT) | ({(TYPE,), (CLASS,)} if sets else {(TYPE,)})
-
-
-def is_set(taint: Taint) -> bool:
-    return (BUILT,) in taint or (FIXED,) in taint or (SUBSET,) in taint
-
-
-def holds_set(taint: Taint) -> bool:
-    return any(path[-1] in (BUILT, FIXED, SUBSET, SENDS) and RESULT not in path for path in taint)
-
-
-def taint_of(value: Any, leaf: str | None = None, depth: int = MAX_PATH - 1) -> Taint:
-    """Return the taint of an existing value. `leaf` overrides the kind of its sets."""
-    kind = type(value)
-    if kind is type and issubclass(value, set | frozenset):
-        is_builtin = value in (set, frozenset)
-        return frozenset({(RESULT, BUILT), (CLASS,)} if is_builtin else {(RESULT, FIXED)})
-    taint = frozenset({(VIEW,)}) if kind in PLAIN_SETS else CLEAN
-    if issubclass(kind, defaultdict) and value.default_factory is set:
-        taint = frozenset({(VALUE, EMPTY)})
-    for key in islice(dict.keys(value), MAX_MEMBERS) if depth and issubclass(kind, dict) else ():
-        taint |= wrapped(taint_of(key, leaf, depth - 1), KEY)
-    if issubclass(kind, set | frozenset) and kind not in PLAIN_SETS and len(value) > 1:
-        # A class node refers to a mutable constant, instead of holding a copy.
-        taint = frozenset({(leaf or (BUILT if kind is frozenset else FIXED),)})
-    for step, part in contents(value) if depth else ():
-        taint |= wrapped(taint_of(part, leaf, depth - 1), step)
-    return taint
-
-
-def contents(value: Any) -> Iterable[tuple[str, Any]]:
-    """Return the attributes of a data object, or the first members of a container, with steps."""
-    kind: Any = type(value)
-    if issubclass(kind, tuple) and hasattr(kind, "_fields"):
-        return zip((f".{name}" for name in kind._fields), value, strict=False)
-    if issubclass(kind, type | FunctionType | ModuleType):
-        return ()
-    if module_origin(kind.__module__).is_checked or kind.__name__ == "SimpleNamespace":
-        slots = [name for base in kind.__mro__ for name in vars(base).get("__slots__", ())]
-        names = [*slots, *getattr(value, "__dict__", ())]
-        return [(f".{name}", getattr(value, name, None)) for name in names if name[:2] != "__"]
-    if issubclass(kind, Mapping):
-        return [(VALUE, part) for part in islice(value.values(), MAX_MEMBERS)]
-    if issubclass(kind, tuple | list | set | frozenset) or kind.__name__ == "deque":
-        return [(MEMBER, part) for part in islice(value, MAX_MEMBERS)]
-    return ()
-
-
-def is_inexact(value: Any, depth: int = 3) -> bool:
-    """Return whether a value has parts that may round in a sum, or tie although they differ."""
-    parts = [part for _, part in contents(value)] if depth else []
-    kinds = {*map(type, parts)}
-    if type(value) is float or not kinds.isdisjoint({set, frozenset, *PLAIN_SETS}):
-        return True
-    is_mixed = isinstance(value, Mapping | list) and {bool, int} <= kinds
-    return is_mixed or any(is_inexact(part, depth - 1) for part in parts)
-
-
-def has_partial_order(kind: type) -> bool:
-    """Return whether the instances of a class may differ although neither is less."""
-    if is_dataclass(kind) and getattr(vars(kind).get("__dataclass_params__"), "order", False):
-        return not all(field.compare for field in fields(kind))
-    return not {"__lt__", "__gt__"}.isdisjoint(vars(kind))
-
-
-def call_of(function: ast.expr, arguments: list[ast.expr], place: ast.AST) -> ast.Call:
-    """Return the syntax of a call that a library makes."""
-    return ast.fix_missing_locations(ast.copy_location(ast.Call(function, arguments, []), place))
-
-
 def field_names(kind: Any) -> Sequence[str]:
     return [f.name for f in fields(kind)] if is_dataclass(kind) else getattr(kind, "_fields", ())
-
-
-def attributes_in(taints: Taints) -> Taints:
-    return {name: taint for name, taint in taints.items() if taint and name.startswith(".")}
 
 
 class SetFlow:
@@ -248,22 +138,13 @@ class SetFlow:
         self.follows_libraries = follows_libraries
         self.properties = properties
         self.keeps_sets = keeps_sets
-        self.observes_sends = observes_sends
-        self.by_name: dict[str, list[Function]] = {}  # a constructor is under its class's name
-        for function in functions:
-            self.by_name.setdefault(callable_name(function.code), []).append(function)
-        self.classes = [
-            kind
-            for kind in scan.visited.values()
-            if isinstance(kind, type) and module_origin(kind.__module__).is_checked
-        ]
+        self.definitions = Definitions(functions, scan.visited.values(), observes_sends)
         self.captured: dict[object, dict[str, object]] = {}  # defaults and closures, by code
         for value in scan.visited.values():
             if type(value) is FunctionType and id(value.__code__) in scan.code:
                 self.captured.setdefault(value.__code__, {}).update(captured_by(value))
         self.kept: Taints = {}  # of the attributes, at the start of any call
-        self.known: list[tuple[str, object]] = []  # values that attributes have, by ".name"
-        for kind in self.classes:
+        for kind in self.definitions.classes:
             for name, value in vars(kind).items():
                 if name not in field_names(kind) and name[:2] != "__":
                     self.add_attribute(f".{name}", value, None)
@@ -276,7 +157,7 @@ class SetFlow:
         self.type_tests: dict[tuple[Function, int], None] = {}  # where a view fails to be a `set`
 
     def add_attribute(self, name: str, value: object, leaf: str | None) -> None:
-        self.known.append((name, value))
+        self.definitions.attributes.append((name, value))
         if taint := taint_of(value, leaf):
             self.kept[name] = self.kept.get(name, CLEAN) | taint
 
@@ -338,24 +219,6 @@ class SetFlow:
             elif holds_set(taint):
                 self.places[function, function.code.co_firstlineno] = None
 
-    def has_effects(self, node: ast.AST) -> bool:
-        """Return whether an expression, or a function that it calls, may change an object."""
-        queue = [node]
-        for tree in queue:  # the queue grows during the loop
-            for part in ast.walk(tree):
-                is_place = isinstance(part, ast.Attribute | ast.Subscript)
-                if is_place and not isinstance(part.ctx, ast.Load):  # type: ignore[attr-defined]
-                    return True
-                # A constructor assigns only to its new instance.
-                callees = self.by_name.get(called_name(part), ())
-                trees = (f.tree for f in callees if not f.code.co_name.startswith("__"))
-                queue += [tree for tree in trees if tree not in queue]
-        return any(map(has_effects, queue))
-
-    @cached_property
-    def may_tie(self) -> bool:
-        return any(map(has_partial_order, self.classes))
-
 
 def captured_by(function: FunctionType) -> Iterable[tuple[str, object]]:
     """Yield the name and value of each default and closure variable."""
@@ -376,11 +239,12 @@ class Body:
 
     def __init__(self, flow: SetFlow, function: Function, taints: Taints, depth: int) -> None:
         self.flow = flow
+        self.definitions = flow.definitions
         self.function = function
         self.taints = taints
         self.depth = depth
         is_followed = flow.follows_libraries or origin_of(function.namespace) is Origin.USER
-        self.callees = flow.by_name if is_followed else {}
+        self.callees = flow.definitions.by_name if is_followed else {}
         self.result = CLEAN  # of all that was returned so far
         self.closures: dict[Def, None] = {}
         self.aliases: dict[str, list[str]] = {}  # by variable, those that it was assigned
@@ -392,6 +256,10 @@ class Body:
     def scope(self) -> dict[str, object]:
         classes = {"set": set, "frozenset": frozenset}
         return classes | self.function.scope() | self.flow.captured.get(self.function.code, {})
+
+    @cached_property
+    def uses(self) -> BlindUses:
+        return BlindUses(self.definitions, self.function, self.scope)
 
     def report(self, node: ast.AST) -> None:
         self.flow.places[self.function, node.lineno] = None  # type: ignore[attr-defined]
@@ -616,15 +484,17 @@ class Body:
         """Return whether a loop only searches, counts or sends. Taints the lists that it fills."""
         usage = classify_loop(loop, self.function.tree)
         parts = [part for statement in loop.body for part in ast.walk(statement)]
-        calls = [p for p in parts if called_name(p) in self.flow.by_name and not is_sending(p)]
-        if usage is Usage.UNKNOWN or any(map(self.flow.has_effects, calls)):
+        calls = [
+            p for p in parts if called_name(p) in self.definitions.by_name and not is_sending(p)
+        ]
+        if usage is Usage.UNKNOWN or any(map(self.definitions.has_effects, calls)):
             return False
         if not isinstance(usage, Usage):
             return self.is_property or not usage.returns_texts
         for part in parts:
             match part:
                 case ast.AugAssign(owner, ast.BitOr()) | ast.Attribute(owner, "update"):
-                    if not self.is_any_set(owner, self.visit(owner)):  # a dict keeps the order
+                    if not self.uses.is_any_set(owner, self.visit(owner)):  # a dict keeps the order
                         return False
                 case _ if usage is Usage.FOLD:
                     pass
@@ -634,7 +504,7 @@ class Body:
                     self.taints[name] = self.taints.get(name, CLEAN) | {(SENDS,)}
                 case ast.Yield():
                     self.result |= {(SENDS,)}
-        return usage is Usage.FOLD or not self.flow.observes_sends
+        return usage is Usage.FOLD or not self.definitions.observes_sends
 
     def visit_comprehension(self, node: Any, is_blind: bool) -> Taint:
         """Return a comprehension's taint. Its loop variables do not outlive it."""
@@ -644,10 +514,12 @@ class Body:
         for clause in node.generators:
             source = self.visit_source(clause.iter, clause.target, is_blind)
             is_innocent = is_blind
-            if is_set(source) and is_broadcast(node) and not self.flow.observes_sends:
+            if is_set(source) and is_broadcast(node) and not self.definitions.observes_sends:
                 taint |= {(SENDS,)}
                 is_innocent = True
-            is_innocent = is_innocent and not (is_set(source) and self.flow.has_effects(node))
+            is_innocent = is_innocent and not (
+                is_set(source) and self.definitions.has_effects(node)
+            )
             self.assign(clause.target, self.iterate(clause.iter, source, is_innocent))
             self.visit_all(clause.ifs)
         added = self.taints.get(ADDED)
@@ -719,12 +591,12 @@ class Body:
         kind = self.resolve(node.func)
         if callable(kind) and module_origin(getattr(kind, "__module__", "")) is Origin.STANDARD:
             callees = []
-        is_set_method = owner is not None and self.is_any_set(owner, receiver)
+        is_set_method = owner is not None and self.uses.is_any_set(owner, receiver)
         if name in ("add", "update", "union") or name.startswith("symmetric_difference"):
             self.grow(receiver, is_single=name == "add")
         # A function of the user's may have any name.
         is_known = is_set_method or not callees or (not owner and name not in self.scope)
-        is_blind = is_known and self.is_blind_call(node, is_blind, is_set_method)
+        is_blind = is_known and self.uses.is_blind_call(node, is_blind, is_set_method)
         is_blind |= is_set(returned)
         was_displayed = self.is_displayed
         self.is_displayed |= is_known and name in DISPLAYING
@@ -757,7 +629,7 @@ class Body:
             is_unbound = owner is None or (not receiver and self.resolve(owner) is not None)
             builds = owner is not None and self.resolve(owner) in (set, frozenset)
             return result | receiver | (NEW_SET if builds else given if is_unbound else CLEAN)
-        if owner and callees and self.has_own_method(owner, name):
+        if owner and callees and self.uses.has_own_method(owner, name):
             return result
         if owner and name in STORING | FETCHING | {"values", "items", "keys", "extend", "update"}:
             return result | self.access_container(node, owner, receiver, arguments, is_blind)
@@ -812,48 +684,6 @@ class Body:
         self.taints = outer
         return CLEAN if called_name(node) in ORDERING | {"filter"} else result
 
-    def is_blind_call(self, node: ast.Call, has_blind_consumer: bool, is_set_method: bool) -> bool:
-        """Return whether the order of a call's arguments cannot show in its consumer."""
-        name = called_name(node)
-        if name == "broadcast":
-            return not self.flow.observes_sends
-        if name in ("map", "filter") and has_blind_consumer and node.args:
-            # Several iterables are paired by position.
-            return not (node.args[2:] or self.flow.has_effects(call_of(node.args[0], [], node)))
-        if name in PASSING:
-            return has_blind_consumer
-        if name not in ORDERING:
-            return name in ORDER_BLIND or (name == "update" and is_set_method)
-        if name != "sum" and node.args[1:]:  # the arguments themselves are compared
-            return False
-        # With a key, members may tie. A sum of sequences concatenates them.
-        starts = node.args[1:] if name == "sum" else []
-        if any(keyword.arg == "key" for keyword in node.keywords) or not all(
-            isinstance(start, ast.Constant) for start in starts
-        ):
-            return False
-        return not (self.flow.may_tie and name != "sum") and not self.may_be_inexact(node)
-
-    def may_be_inexact(self, node: ast.Call) -> bool:
-        """Return whether floats or the like may occur in the values that an aggregate gets."""
-        values = getattr(node.args[0], "elt", node.args[0]) if node.args else node
-        if isinstance(values, ast.Compare) or called_name(values) == "len":
-            return False
-        is_sum = called_name(node) == "sum"
-        variables = stored_names(node)
-        table = node.args[0].value if node.args and type(node.args[0]) is ast.Subscript else None
-        for part in ast.walk(node):
-            known = [] if getattr(part, "id", None) in variables else self.known(part)
-            match part:
-                case ast.Div() | ast.Constant(float()) | ast.Name("float"):
-                    known = [0.0]
-                case _ if part is table:  # its entries are not compared with one another
-                    known = [entry for value in known for _, entry in contents(value)]
-            # Equal floats are interchangeable in a sort, so there only mixed values count.
-            if any(is_inexact(v) and (is_sum or type(v) is not float) for v in known):
-                return True
-        return False
-
     def construct(
         self, kind: Any, base: Taint, values: Taints, callees: Iterable[Function]
     ) -> Taint:
@@ -900,25 +730,6 @@ class Body:
             self.store(owner, wrapped(key, KEY) | wrapped(default, VALUE))
         self.iterate(owner, taint)
         return part_at(taint, None) | default
-
-    def is_any_set(self, node: ast.expr, taint: Taint) -> bool:
-        """Return whether an expression with this taint is known to be a set, and not a Counter."""
-        return bool(taint & ANY_SET) and not any(isinstance(v, dict) for v in self.known(node))
-
-    def has_own_method(self, node: ast.expr, name: str) -> bool:
-        """Return whether a method such as `update` is known not to be that of a container."""
-        kinds = [*map(type, self.known(node))]
-        is_own = all(kind in self.flow.classes and name in vars(kind) for kind in kinds)
-        return is_own and bool(kinds)
-
-    def known(self, node: ast.AST) -> list[object]:
-        """Return the values that a constant or an attribute is known to have at the start."""
-        match node:
-            case ast.Name(name) if name in self.scope:
-                return [self.scope[name]]
-            case ast.Attribute(_, name):
-                return [value for key, value in self.flow.known if key == f".{name}"]
-        return []
 
     def enter(
         self, callee: Function, receiver: Taint, arguments: list[Taint], keywords: Taints

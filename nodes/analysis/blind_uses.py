@@ -1,0 +1,167 @@
+"""Tell from the source whether a use of a set is *blind*: it has one result in every order.
+
+A set that is built during a call has only the interpreter's order, so nothing can be learned by
+running the code. A use that is wrongly taken for blind gives a false `holds`; in doubt, it is not.
+"""
+
+from __future__ import annotations
+
+import ast
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import fields, is_dataclass
+from functools import cached_property
+from typing import Any
+
+from roamcheck.nodes.values.sets import PLAIN_SETS
+
+from .origins import module_origin
+from .set_taints import ANY_SET, Taint, contents
+from .set_usage import (
+    called_name,
+    has_effects,
+    stored_names,
+)
+from .syntax_trees import Function, callable_name
+
+ORDERING = {"sorted", "min", "max", "sum"}  # ties and rounding reveal the order
+DISPLAYING = {"print", "debug", "info", "warning", "error", "exception"}
+COMBINING = {"union", "intersection", "difference", "symmetric_difference"}
+ORDER_BLIND = (  # whatever iterable they get
+    {"set", "frozenset", "len", "any", "all", "bool", "isinstance", "choose"}
+    | {"issubset", "issuperset", "isdisjoint", "note"}
+    | {f"{name}{suffix}" for name in COMBINING for suffix in ("", "_update")}
+    | DISPLAYING
+)
+PASSING = {"list", "tuple", "map", "filter", "iter", "chain", "from_iterable"}  # keep the order
+
+
+def is_inexact(value: Any, depth: int = 3) -> bool:
+    """Return whether a value has parts that may round in a sum, or tie although they differ."""
+    parts = [part for _, part in contents(value)] if depth else []
+    kinds = {*map(type, parts)}
+    if type(value) is float or not kinds.isdisjoint({set, frozenset, *PLAIN_SETS}):
+        return True
+    is_mixed = isinstance(value, Mapping | list) and {bool, int} <= kinds
+    return is_mixed or any(is_inexact(part, depth - 1) for part in parts)
+
+
+def has_partial_order(kind: type) -> bool:
+    """Return whether the instances of a class may differ although neither is less."""
+    if is_dataclass(kind) and getattr(vars(kind).get("__dataclass_params__"), "order", False):
+        return not all(field.compare for field in fields(kind))
+    return not {"__lt__", "__gt__"}.isdisjoint(vars(kind))
+
+
+def call_of(function: ast.expr, arguments: list[ast.expr], place: ast.AST) -> ast.Call:
+    """Return the syntax of a call that a library makes."""
+    return ast.fix_missing_locations(ast.copy_location(ast.Call(function, arguments, []), place))
+
+
+class Definitions:
+    """The functions and classes of a model, and the values that attributes have at the start."""
+
+    def __init__(
+        self, functions: Sequence[Function], constants: Iterable[object], observes_sends: bool
+    ) -> None:
+        self.observes_sends = observes_sends
+        self.attributes: list[tuple[str, object]] = []  # by ".name"
+        self.by_name: dict[str, list[Function]] = {}  # a constructor is under its class's name
+        for function in functions:
+            self.by_name.setdefault(callable_name(function.code), []).append(function)
+        self.classes = [
+            kind
+            for kind in constants
+            if isinstance(kind, type) and module_origin(kind.__module__).is_checked
+        ]
+
+    def has_effects(self, node: ast.AST) -> bool:
+        """Return whether an expression, or a function that it calls, may change an object."""
+        queue = [node]
+        for tree in queue:  # the queue grows during the loop
+            for part in ast.walk(tree):
+                is_place = isinstance(part, ast.Attribute | ast.Subscript)
+                if is_place and not isinstance(part.ctx, ast.Load):  # type: ignore[attr-defined]
+                    return True
+                # A constructor assigns only to its new instance.
+                callees = self.by_name.get(called_name(part), ())
+                trees = (f.tree for f in callees if not f.code.co_name.startswith("__"))
+                queue += [tree for tree in trees if tree not in queue]
+        return any(map(has_effects, queue))
+
+    @cached_property
+    def may_tie(self) -> bool:
+        return any(map(has_partial_order, self.classes))
+
+
+class BlindUses:
+    """Judges the uses in one function, whose constants are in `scope`."""
+
+    def __init__(
+        self, definitions: Definitions, function: Function, scope: Mapping[str, object]
+    ) -> None:
+        self.definitions = definitions
+        self.function = function
+        self.scope = scope
+
+    def is_blind_call(self, node: ast.Call, has_blind_consumer: bool, is_set_method: bool) -> bool:
+        """Return whether the order of a call's arguments cannot show in its consumer."""
+        name = called_name(node)
+        if name == "broadcast":
+            return not self.definitions.observes_sends
+        if name in ("map", "filter") and has_blind_consumer and node.args:
+            # Several iterables are paired by position.
+            return not (
+                node.args[2:] or self.definitions.has_effects(call_of(node.args[0], [], node))
+            )
+        if name in PASSING:
+            return has_blind_consumer
+        if name not in ORDERING:
+            return name in ORDER_BLIND or (name == "update" and is_set_method)
+        if name != "sum" and node.args[1:]:  # the arguments themselves are compared
+            return False
+        # With a key, members may tie. A sum of sequences concatenates them.
+        starts = node.args[1:] if name == "sum" else []
+        if any(keyword.arg == "key" for keyword in node.keywords) or not all(
+            isinstance(start, ast.Constant) for start in starts
+        ):
+            return False
+        return not (self.definitions.may_tie and name != "sum") and not self.may_be_inexact(node)
+
+    def may_be_inexact(self, node: ast.Call) -> bool:
+        """Return whether floats or the like may occur in the values that an aggregate gets."""
+        values = getattr(node.args[0], "elt", node.args[0]) if node.args else node
+        if isinstance(values, ast.Compare) or called_name(values) == "len":
+            return False
+        is_sum = called_name(node) == "sum"
+        variables = stored_names(node)
+        table = node.args[0].value if node.args and type(node.args[0]) is ast.Subscript else None
+        for part in ast.walk(node):
+            known = [] if getattr(part, "id", None) in variables else self.known(part)
+            match part:
+                case ast.Div() | ast.Constant(float()) | ast.Name("float"):
+                    known = [0.0]
+                case _ if part is table:  # its entries are not compared with one another
+                    known = [entry for value in known for _, entry in contents(value)]
+            # Equal floats are interchangeable in a sort, so there only mixed values count.
+            if any(is_inexact(v) and (is_sum or type(v) is not float) for v in known):
+                return True
+        return False
+
+    def is_any_set(self, node: ast.expr, taint: Taint) -> bool:
+        """Return whether an expression with this taint is known to be a set, and not a Counter."""
+        return bool(taint & ANY_SET) and not any(isinstance(v, dict) for v in self.known(node))
+
+    def has_own_method(self, node: ast.expr, name: str) -> bool:
+        """Return whether a method such as `update` is known not to be that of a container."""
+        kinds = [*map(type, self.known(node))]
+        is_own = all(kind in self.definitions.classes and name in vars(kind) for kind in kinds)
+        return is_own and bool(kinds)
+
+    def known(self, node: ast.AST) -> list[object]:
+        """Return the values that a constant or an attribute is known to have at the start."""
+        match node:
+            case ast.Name(name) if name in self.scope:
+                return [self.scope[name]]
+            case ast.Attribute(_, name):
+                return [value for key, value in self.definitions.attributes if key == f".{name}"]
+        return []

@@ -1,0 +1,140 @@
+"""Describe where in a value there are sets, for code that is read instead of run.
+
+A value's *taint* is the set of paths that lead from it to a set. Each step of a path is an
+attribute (".votes"), a MEMBER of a container, or the RESULT of a call. The last says what is there.
+"""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterable, Mapping
+from itertools import islice
+from types import FunctionType, ModuleType
+from typing import Any, TypeAlias
+
+from roamcheck.nodes.values.sets import PLAIN_SETS
+
+from .origins import module_origin
+
+Taint: TypeAlias = frozenset[tuple[str, ...]]
+Taints: TypeAlias = dict[str, Taint]  # by variable, or by ".attribute" of any object
+
+MEMBER = "[]"
+FIRST = ".0"  # of a pair
+SECOND = ".1"
+KEY = ".<key>"  # of what is known to be a dict
+VALUE = ".<value>"
+RESULT = "()"
+STORED = ".<argument>"  # a pseudo attribute: what a call has put into one of its arguments
+BUILT = "built"  # a set that becomes a view once it is stored in a node
+FIXED = "fixed"  # one that never does, such as an instance of a subclass
+VIEW = "view"  # one whose orders are explored
+EMPTY = "empty"  # a default for a missing key, which has one order until it gets a second member
+ADDED = ".<added>"  # a pseudo attribute: whether such defaults have got ONE member, or MANY
+SUBSET = "subset"  # a tuple from `combinations`, which has the order of its set
+TYPE = "type"  # a result of `type`, which for a view is not the built-in class
+CLASS = "class"  # set or frozenset itself
+KEYS = "keys"  # a view of a dict, whose operators build a set
+SENDS = "sends"  # sends or alternatives in a set's order, which a handler may return
+
+CLEAN: Taint = frozenset()
+NEW_SET: Taint = frozenset({(BUILT,)})
+ONE: Taint = frozenset({("one",)})
+MANY: Taint = frozenset({("many",)})
+ANY_SET: Taint = frozenset({(BUILT,), (FIXED,), (VIEW,), (EMPTY,)})
+MAX_PATH = 6
+MAX_MEMBERS = 64  # that are inspected in each constant container
+
+
+def joined(taints: Iterable[Taint]) -> Taint:
+    return CLEAN.union(*taints)
+
+
+def wrapped(taint: Taint, step: str = MEMBER) -> Taint:
+    """Return the taint of a value from which `step` leads to a value with this taint."""
+    return frozenset((step, *path) for path in taint if len(path) < MAX_PATH)
+
+
+def followed(taint: Taint, step: str = MEMBER) -> Taint:
+    """Return the taint of what `step` leads to."""
+    return frozenset(path[1:] for path in taint if path[0] == step)
+
+
+def parts_of(taint: Taint) -> Taint:
+    """Return the taint of any member or attribute, since a NamedTuple's fields are both."""
+    return frozenset(path[1:] for path in taint if path[0] == MEMBER or path[0][0] == ".")
+
+
+def members_of(taint: Taint) -> Taint:
+    """Return the taint of what an iteration gives."""
+    return parts_of(frozenset(path for path in taint if path[0] != VALUE))
+
+
+def values_of(taint: Taint) -> Taint:
+    return followed(taint) | followed(taint, VALUE)
+
+
+def part_at(taint: Taint, index: object) -> Taint:
+    """Return the taint of the member at an index, leaving out the other half of a pair."""
+    other = {0: SECOND, 1: FIRST}.get(index) if type(index) is int else None
+    return parts_of(frozenset(path for path in taint if path[0] not in (other, KEY)))
+
+
+def renamed(taint: Taint, old: str, new: str) -> Taint:
+    """Return a taint in which the sets of one kind are of another."""
+    return frozenset((*path[:-1], new) if path[-1] == old else path for path in taint)
+
+
+def type_of(taint: Taint) -> Taint:
+    """Return the taint of the class of a value with this taint."""
+    sets = renamed(taint & ANY_SET, EMPTY, BUILT)
+    return wrapped(sets, RESULT) | ({(TYPE,), (CLASS,)} if sets else {(TYPE,)})
+
+
+def is_set(taint: Taint) -> bool:
+    return (BUILT,) in taint or (FIXED,) in taint or (SUBSET,) in taint
+
+
+def holds_set(taint: Taint) -> bool:
+    return any(path[-1] in (BUILT, FIXED, SUBSET, SENDS) and RESULT not in path for path in taint)
+
+
+def taint_of(value: Any, leaf: str | None = None, depth: int = MAX_PATH - 1) -> Taint:
+    """Return the taint of an existing value. `leaf` overrides the kind of its sets."""
+    kind = type(value)
+    if kind is type and issubclass(value, set | frozenset):
+        is_builtin = value in (set, frozenset)
+        return frozenset({(RESULT, BUILT), (CLASS,)} if is_builtin else {(RESULT, FIXED)})
+    taint = frozenset({(VIEW,)}) if kind in PLAIN_SETS else CLEAN
+    if issubclass(kind, defaultdict) and value.default_factory is set:
+        taint = frozenset({(VALUE, EMPTY)})
+    for key in islice(dict.keys(value), MAX_MEMBERS) if depth and issubclass(kind, dict) else ():
+        taint |= wrapped(taint_of(key, leaf, depth - 1), KEY)
+    if issubclass(kind, set | frozenset) and kind not in PLAIN_SETS and len(value) > 1:
+        # A class node refers to a mutable constant, instead of holding a copy.
+        taint = frozenset({(leaf or (BUILT if kind is frozenset else FIXED),)})
+    for step, part in contents(value) if depth else ():
+        taint |= wrapped(taint_of(part, leaf, depth - 1), step)
+    return taint
+
+
+def contents(value: Any) -> Iterable[tuple[str, Any]]:
+    """Return the attributes of a data object, or the first members of a container, with steps."""
+    kind: Any = type(value)
+    if issubclass(kind, tuple) and hasattr(kind, "_fields"):
+        return zip((f".{name}" for name in kind._fields), value, strict=False)
+    if issubclass(kind, type | FunctionType | ModuleType):
+        return ()
+    if module_origin(kind.__module__).is_checked or kind.__name__ == "SimpleNamespace":
+        slots = [name for base in kind.__mro__ for name in vars(base).get("__slots__", ())]
+        names = [*slots, *getattr(value, "__dict__", ())]
+        return [(f".{name}", getattr(value, name, None)) for name in names if name[:2] != "__"]
+    if issubclass(kind, Mapping):
+        return [(VALUE, part) for part in islice(value.values(), MAX_MEMBERS)]
+    if issubclass(kind, tuple | list | set | frozenset) or kind.__name__ == "deque":
+        return [(MEMBER, part) for part in islice(value, MAX_MEMBERS)]
+    return ()
+
+
+def attributes_in(taints: Taints) -> Taints:
+    return {name: taint for name, taint in taints.items() if taint and name.startswith(".")}

@@ -7,19 +7,22 @@ running the code. A use that is wrongly taken for blind gives a false `holds`; i
 from __future__ import annotations
 
 import ast
-from collections.abc import Iterable, Mapping, Sequence
+from collections import defaultdict
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import fields, is_dataclass
 from functools import cached_property
 from typing import Any
 
 from roamcheck.nodes.values.sets import PLAIN_SETS
 
-from .origins import module_origin
+from .origins import Origin, module_origin, origin_of
 from .set_taints import ANY_SET, Taint, contents
 from .set_usage import (
     called_name,
     has_effects,
+    is_only_looked_up,
     stored_names,
+    uses_of_assigned,
 )
 from .syntax_trees import Function, callable_name
 
@@ -57,6 +60,37 @@ def call_of(function: ast.expr, arguments: list[ast.expr], place: ast.AST) -> as
     return ast.fix_missing_locations(ast.copy_location(ast.Call(function, arguments, []), place))
 
 
+def is_users(function: Function) -> bool:
+    return origin_of(function.namespace) is Origin.USER
+
+
+def is_kept(name: str, node: ast.AST) -> bool:
+    """Return whether a variable is read for more than to raise or to log it."""
+    if isinstance(node, ast.Raise) or called_name(node) in DISPLAYING:
+        return False
+    parts = ast.iter_child_nodes(node)
+    return getattr(node, "id", None) == name or any(is_kept(name, part) for part in parts)
+
+
+def may_tie_under(key: ast.expr) -> bool:
+    """Return whether a sort key may be equal for two members, unlike `lambda p: (load[p], p)`."""
+    match key:
+        case ast.Lambda(ast.arguments(args=[ast.arg(member)]), ast.Tuple(parts)):
+            return member not in map(ast.unparse, parts)
+    return True
+
+
+def single_members(test: ast.expr, first: ast.AST) -> Iterator[ast.expr]:
+    """Yield each `s` in `s.pop()` or `next(iter(s))` that directly follows `len(s) == 1`."""
+    match test:
+        case ast.Compare(ast.Call(ast.Name("len"), [single]), [ast.Eq()], [ast.Constant(1)]):
+            name = ast.unparse(single)
+            value = first if isinstance(first, ast.expr) else getattr(first, "value", None)
+            if value and ast.unparse(value) in (f"{name}.pop()", f"next(iter({name}))"):
+                parts = (part for part in ast.walk(value) if isinstance(part, ast.expr))
+                yield from (part for part in parts if ast.unparse(part) == name)
+
+
 class Definitions:
     """The functions and classes of a model, and the values that attributes have at the start."""
 
@@ -68,6 +102,10 @@ class Definitions:
         self.by_name: dict[str, list[Function]] = {}  # a constructor is under its class's name
         for function in functions:
             self.by_name.setdefault(callable_name(function.code), []).append(function)
+            for decorator in getattr(function.tree, "decorator_list", ()):
+                match getattr(decorator, "func", decorator):
+                    case ast.Attribute(ast.Name(generic), "register"):  # as of `singledispatch`
+                        self.by_name.setdefault(generic, []).append(function)
         self.classes = [
             kind
             for kind in constants
@@ -87,6 +125,13 @@ class Definitions:
                 trees = (f.tree for f in callees if not f.code.co_name.startswith("__"))
                 queue += [tree for tree in trees if tree not in queue]
         return any(map(has_effects, queue))
+
+    @cached_property
+    def reads_errors(self) -> bool:
+        """Whether the user's code may keep the text or the arguments of an exception."""
+        own = (f for fs in self.by_name.values() for f in fs if is_users(f))
+        handlers = (p for f in own for p in ast.walk(f.tree) if isinstance(p, ast.ExceptHandler))
+        return any(handler.name and is_kept(handler.name, handler) for handler in handlers)
 
     @cached_property
     def may_tie(self) -> bool:
@@ -121,7 +166,7 @@ class BlindUses:
             return False
         # With a key, members may tie. A sum of sequences concatenates them.
         starts = node.args[1:] if name == "sum" else []
-        if any(keyword.arg == "key" for keyword in node.keywords) or not all(
+        if any(k.arg in ("key", None) and may_tie_under(k.value) for k in node.keywords) or not all(
             isinstance(start, ast.Constant) for start in starts
         ):
             return False
@@ -135,7 +180,8 @@ class BlindUses:
         is_sum = called_name(node) == "sum"
         variables = stored_names(node)
         table = node.args[0].value if node.args and type(node.args[0]) is ast.Subscript else None
-        for part in ast.walk(node):
+        # The member itself breaks the ties of a key, so the key's other parts cannot show an order.
+        for part in ast.walk(ast.Tuple(node.args)):
             known = [] if getattr(part, "id", None) in variables else self.known(part)
             match part:
                 case ast.Div() | ast.Constant(float()) | ast.Name("float"):
@@ -146,6 +192,53 @@ class BlindUses:
             if any(is_inexact(v) and (is_sum or type(v) is not float) for v in known):
                 return True
         return False
+
+    def is_blindly_consumed(self, node: ast.expr) -> bool:
+        """Return whether only the content is read of a list or dict in the order of a set."""
+        match node:
+            case ast.Call() if node not in self.parents:  # one that a library makes
+                return False
+            case ast.ListComp() | ast.Call(ast.Name("list" | "tuple"), [_]):
+                uses = uses_of_assigned(node, self.parents)
+                return uses is not None and all(map(self.is_blind_argument, uses))
+            case ast.DictComp(key, _, [loop]) if ast.unparse(key) == ast.unparse(loop.target):
+                pass  # the keys are distinct, so no entry replaces another
+            case ast.Call(ast.Attribute(ast.Name("dict"), "fromkeys"), [_] | [_, ast.Constant()]):
+                pass
+            case _:
+                return False
+        return not self.definitions.may_tie and is_only_looked_up(node, self.parents)
+
+    def is_blind_argument(self, use: ast.expr) -> bool:
+        match self.parents[use]:
+            case ast.Call(ast.Name("len" | "set" | "frozenset" | "bool" as name)):
+                return name not in self.definitions.by_name
+            case ast.Compare(_, [ast.In() | ast.NotIn()], [container]):
+                return container is use
+            case ast.If(test) | ast.IfExp(test) | ast.UnaryOp(ast.Not(), test):
+                return test is use
+        return False
+
+    @cached_property
+    def parents(self) -> dict[ast.AST, ast.AST]:
+        root = ast.Module([ast.Expr(self.function.tree)], [])  # type: ignore[arg-type]
+        return {child: node for node in ast.walk(root) for child in ast.iter_child_nodes(node)}
+
+    def is_per_member(self, statement: ast.stmt, member: str) -> bool:
+        """Return whether a statement of a loop only adds or removes the entry of its own member."""
+        match statement:
+            case ast.Delete([ast.Subscript(owner, ast.Name(key))]):  # a list's indices would shift
+                tables = self.known(owner)
+                is_simple = bool(tables) and all(type(t) in (dict, defaultdict) for t in tables)
+            case ast.Expr(
+                ast.Call(ast.Attribute(owner, "add" | "discard" as method), [ast.Name(key)])
+                | ast.Call(ast.Attribute(owner, "pop" as method), [ast.Name(key), ast.Constant()])
+            ):
+                is_simple = method not in self.definitions.by_name
+            case _:
+                return False
+        is_dotted = all(name.isidentifier() for name in ast.unparse(owner).split("."))
+        return is_simple and is_dotted and key == member
 
     def is_any_set(self, node: ast.expr, taint: Taint) -> bool:
         """Return whether an expression with this taint is known to be a set, and not a Counter."""

@@ -14,7 +14,7 @@ from typing import Any, TypeAlias
 
 from roamcheck.nodes.values.sets import PLAIN_SETS
 
-from .origins import module_origin
+from .origins import Origin, module_origin, origin_of
 
 Taint: TypeAlias = frozenset[tuple[str, ...]]
 Taints: TypeAlias = dict[str, Taint]  # by variable, or by ".attribute" of any object
@@ -34,6 +34,7 @@ ADDED = ".<added>"  # a pseudo attribute: whether such defaults have got ONE mem
 SUBSET = "subset"  # a tuple from `combinations`, which has the order of its set
 TYPE = "type"  # a result of `type`, which for a view is not the built-in class
 CLASS = "class"  # set or frozenset itself
+ITERABLE = "iterable"  # an object whose `__iter__` is under test, and may run over a set
 KEYS = "keys"  # a view of a dict, whose operators build a set
 SENDS = "sends"  # sends or alternatives in a set's order, which a handler may return
 
@@ -105,7 +106,11 @@ def taint_of(value: Any, leaf: str | None = None, depth: int = MAX_PATH - 1) -> 
     if kind is type and issubclass(value, set | frozenset):
         is_builtin = value in (set, frozenset)
         return frozenset({(RESULT, BUILT), (CLASS,)} if is_builtin else {(RESULT, FIXED)})
+    if issubclass(kind, type) and has_checked_iterator(value):
+        return frozenset({(RESULT, ITERABLE)})
     taint = frozenset({(VIEW,)}) if kind in PLAIN_SETS else CLEAN
+    if has_checked_iterator(kind):
+        taint |= {(ITERABLE,)}
     if issubclass(kind, defaultdict) and value.default_factory is set:
         taint = frozenset({(VALUE, EMPTY)})
     for key in islice(dict.keys(value), MAX_MEMBERS) if depth and issubclass(kind, dict) else ():
@@ -116,6 +121,11 @@ def taint_of(value: Any, leaf: str | None = None, depth: int = MAX_PATH - 1) -> 
     for step, part in contents(value) if depth else ():
         taint |= wrapped(taint_of(part, leaf, depth - 1), step)
     return taint
+
+
+def has_checked_iterator(kind: type) -> bool:
+    method = next((vars(c)["__iter__"] for c in kind.__mro__ if "__iter__" in vars(c)), None)
+    return type(method) is FunctionType and origin_of(method.__globals__) is Origin.USER
 
 
 def contents(value: Any) -> Iterable[tuple[str, Any]]:

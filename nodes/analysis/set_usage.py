@@ -253,7 +253,7 @@ def is_only_looked_up(table: ast.AST, parents: Parents) -> bool:
             return is_sorted_or_counted(parents[view])
         case ast.Compare(_, [ast.In() | ast.NotIn() | ast.Eq() | ast.NotEq()]), _:
             return True
-    if isinstance(table, ast.Call):  # not a variable, so the recursion ends
+    if not isinstance(table, ast.Name):  # so the recursion ends
         uses = uses_of_assigned(table, parents)
         if uses is not None:
             return all(is_only_looked_up(use, parents) for use in uses)
@@ -453,6 +453,8 @@ def free_names(node: ast.AST, without: ast.For | None = None) -> set[str]:
     """Return the variables that are read outside `without`, and outside loops that bind them."""
     if isinstance(node, ast.Name):
         return {node.id} if isinstance(node.ctx, ast.Load) else set()
+    if isinstance(node, ast.Lambda):
+        return free_names(node.args) | free_names(node.body) - {a.arg for a in node.args.args}
     parts = without.orelse if without and node is without else ast.iter_child_nodes(node)
     names = set[str]().union(*(free_names(part, without) for part in parts))
     loops = [node] if isinstance(node, ast.For) else getattr(node, "generators", ())

@@ -14,11 +14,13 @@ from __future__ import annotations
 import ast
 import builtins
 from collections.abc import Container, Iterable, Sequence
+from copy import copy
 from dataclasses import fields, is_dataclass
 from functools import cached_property
+from inspect import isroutine
 from itertools import zip_longest
 from types import FunctionType, ModuleType
-from typing import Any
+from typing import Any, cast
 
 from roamcheck.nodes.analysis.blind_uses import (
     COMBINING,
@@ -29,16 +31,20 @@ from roamcheck.nodes.analysis.blind_uses import (
     BlindUses,
     Definitions,
     call_of,
+    is_users,
+    single_members,
 )
-from roamcheck.nodes.analysis.origins import Origin, module_origin, origin_of
+from roamcheck.nodes.analysis.origins import Origin, module_origin
 from roamcheck.nodes.analysis.set_taints import (
     ADDED,
+    ANY_SET,
     BUILT,
     CLASS,
     CLEAN,
     EMPTY,
     FIRST,
     FIXED,
+    ITERABLE,
     KEY,
     KEYS,
     MANY,
@@ -74,6 +80,7 @@ from roamcheck.nodes.analysis.set_usage import (
     SET_OPERATORS,
     called_name,
     classify_loop,
+    free_names,
     is_broadcast,
     is_sending,
 )
@@ -86,7 +93,16 @@ MAX_CALL_DEPTH = 12
 # These do not iterate over their arguments. A set is safe with them, but a list of it is not.
 COMPARING = {"discard", "remove", "index", "count", "hash"}
 FORMATTING = {"str", "repr", "ascii", "format", "dumps", "pformat"}
+OPERATOR_METHODS = {
+    ast.BitOr: "or",
+    ast.BitAnd: "and",
+    ast.BitXor: "xor",
+    ast.Sub: "sub",
+    ast.Add: "add",
+}
+SPREAD = "**"  # among the keywords of a call: what `*items` and `**table` may give any parameter
 SHALLOW_MODULES = ("itertools", "collections")
+REVEALING = {"pop", "__iter__", "__repr__", "__str__", "__reduce__"}  # methods of a set
 STORING = {"append", "appendleft", "add", "insert", "setdefault"}
 FETCHING = {"get", "pop", "popleft", "setdefault"}
 
@@ -99,6 +115,10 @@ def makes_empty_set(node: ast.expr) -> bool:
         case ast.Call(_, [inner]) if called_name(node) == "defaultdict":
             return makes_empty_set(inner)
     return isinstance(node, ast.Name) and node.id in ("set", "frozenset")
+
+
+def may_be_unordered(taint: Taint) -> bool:
+    return is_set(taint) or (ITERABLE,) in taint
 
 
 def final_texts(node: ast.expr) -> list[ast.expr]:
@@ -164,7 +184,7 @@ class SetFlow:
     def keep(self, name: str, taint: Taint) -> None:
         """Record that an attribute gets a value, of whose sets later calls see some unchanged."""
         lasting = taint if self.keeps_sets else renamed(taint, BUILT, VIEW)
-        kinds = (FIXED, BUILT, VIEW, EMPTY, CLASS, *[KEYS] * self.keeps_sets)
+        kinds = (FIXED, BUILT, VIEW, EMPTY, CLASS, ITERABLE, *[KEYS] * self.keeps_sets)
         if paths := {path for path in lasting if path[-1] in kinds}:
             self.kept[name] = self.kept.get(name, CLEAN) | paths
 
@@ -243,13 +263,14 @@ class Body:
         self.function = function
         self.taints = taints
         self.depth = depth
-        is_followed = flow.follows_libraries or origin_of(function.namespace) is Origin.USER
+        is_followed = flow.follows_libraries or is_users(function)
         self.callees = flow.definitions.by_name if is_followed else {}
         self.result = CLEAN  # of all that was returned so far
         self.closures: dict[Def, None] = {}
         self.aliases: dict[str, list[str]] = {}  # by variable, those that it was assigned
         self.is_property = not depth and function.code in flow.properties
         self.verdict_texts: list[ast.expr] = []  # these describe a violation, whatever they say
+        self.singles: set[ast.expr] = set()  # sets that were just found to have one member
         self.is_displayed = False  # whether the current expression is an argument of a log call
 
     @cached_property
@@ -287,9 +308,22 @@ class Body:
         for statement, following in zip_longest(statements, statements[1:]):
             match statement, following:
                 case ast.Assign([ast.Name()], ast.JoinedStr()), ast.Raise():
-                    pass  # the order can only affect the error's text
+                    self.visit_error(statement.value)
+                case ast.Assign([ast.Name(name) as target], value), ast.Expr(
+                    ast.Call(ast.Attribute(ast.Name(owner), "sort"), [], keywords)
+                ) if name == owner and (
+                    type(value) is ast.ListComp or called_name(value) == "list"
+                ):
+                    call = call_of(ast.Name("sorted", ast.Load()), [value], value)
+                    call.keywords = keywords
+                    self.assign(target, self.visit(call))
                 case _:
                     self.visit(statement)
+
+    def visit_error(self, node: ast.expr) -> None:
+        """Visit what goes into an exception. Unless it is read, it only describes a failure."""
+        if is_users(self.function) and self.definitions.reads_errors:
+            self.visit(node)
 
     def visit(self, node: ast.AST, is_blind: bool = False) -> Taint:
         """Return the taint of an expression whose consumer may not be given a broadcast."""
@@ -303,6 +337,8 @@ class Body:
         match node:
             case ast.stmt():
                 self.visit_statement(node)
+            case _ if node in self.singles:
+                return wrapped(parts_of(self.visit_result(copy(node))))
             case ast.Name(name):
                 taint = self.taints[name] if name in self.taints else taint_of(self.scope.get(name))
                 if (SUBSET,) in taint and not is_blind:
@@ -341,9 +377,12 @@ class Body:
             case ast.Subscript(value, index):
                 taint, key = self.visit_all([value, index])
                 self.compare(node, key, followed(taint, KEY))
+                if (CLASS,) in taint:  # `set[str]`
+                    return taint
                 if isinstance(index, ast.Slice):
                     return wrapped(parts_of(taint))
-                return part_at(taint, getattr(index, "value", None))
+                item = self.enter_special("__getitem__", taint, [key])
+                return item | part_at(taint, getattr(index, "value", None))
             case ast.BinOp(left, operator, right):
                 return self.visit_operator(left, operator, right)
             case ast.JoinedStr() if node in self.verdict_texts:
@@ -354,6 +393,7 @@ class Body:
                 return joined(map(self.visit_result, values))
             case ast.IfExp(test, body, orelse):
                 self.visit(test, is_blind=True)
+                self.singles.update(single_members(test, body))
                 return self.visit_result(body) | self.visit_result(orelse)
             case ast.Compare(left, [ast.In() | ast.NotIn()], [container]):
                 self.compare(node, self.visit(left), self.visit(container, is_blind=True))
@@ -362,8 +402,12 @@ class Body:
             case ast.NamedExpr(target, value):
                 self.assign(target, taint := self.visit(value))
                 return taint
-            case ast.Lambda(_, body):
-                return wrapped(self.visit(body), RESULT)
+            case ast.Lambda(parameters, body):
+                outer = self.taints
+                self.taints = outer | self.visit_defaults(parameters)
+                taint = self.visit(body)
+                self.taints = outer | attributes_in(self.taints)
+                return wrapped(taint, RESULT)
             case _:
                 self.visit_all(ast.iter_child_nodes(node))
         return CLEAN
@@ -403,6 +447,7 @@ class Body:
                 self.visit_loop(node)
             case ast.If(test, body, orelse):
                 self.visit(test, is_blind=True)
+                self.singles.update(single_members(test, body[0]))
                 self.visit_branches([body, orelse])
             case ast.Try(body, handlers, orelse, finalbody):
                 # An exception may skip any part of the body.
@@ -425,17 +470,28 @@ class Body:
                 self.visit_closure(node)
             case ast.Assert(test):
                 self.visit(test, is_blind=True)
-            case ast.Raise():
-                pass  # the order can only affect the error's text
+            case ast.Raise(error):
+                if error is not None:
+                    self.visit_error(error)
             case _:
                 self.visit_all(ast.iter_child_nodes(node))
 
     def visit_closure(self, node: Def) -> None:
         """Visit a nested function with the present taints of the variables that it captures."""
-        inner = Body(self.flow, self.function, dict(self.taints), self.depth)
+        inner = Body(
+            self.flow, self.function, self.taints | self.visit_defaults(node.args), self.depth
+        )
         inner.is_property = False
         inner.visit_block(node.body)
         self.taints[node.name] = wrapped(inner.result, RESULT)
+
+    def visit_defaults(self, parameters: ast.arguments) -> Taints:
+        positional = reversed([*parameters.posonlyargs, *parameters.args])
+        pairs: list[tuple[ast.arg, ast.expr | None]] = [
+            *zip(positional, reversed(parameters.defaults), strict=False),
+            *zip(parameters.kwonlyargs, parameters.kw_defaults, strict=True),
+        ]
+        return {parameter.arg: self.visit(value) for parameter, value in pairs if value}
 
     def bind_pattern(self, pattern: ast.AST, taint: Taint) -> None:
         if name := getattr(pattern, "name", None):
@@ -463,7 +519,11 @@ class Body:
                 self.visit(node.test, is_blind=True)
             else:
                 source = self.visit_source(node.iter, node.target, is_blind=False)
-                is_blind = is_set(source) and isinstance(node, ast.For) and self.is_blind_loop(node)
+                is_blind = (
+                    may_be_unordered(source)
+                    and isinstance(node, ast.For)
+                    and self.is_blind_loop(node)
+                )
                 self.assign(node.target, self.iterate(node.iter, source, is_blind))
             self.visit_branches([node.body, node.orelse])
             self.taints |= {n: taint | self.taints.get(n, CLEAN) for n, taint in before.items()}
@@ -482,6 +542,9 @@ class Body:
 
     def is_blind_loop(self, loop: ast.For) -> bool:
         """Return whether a loop only searches, counts or sends. Taints the lists that it fills."""
+        member = ast.unparse(loop.target)
+        if all(self.uses.is_per_member(statement, member) for statement in loop.body):
+            return member not in free_names(self.function.tree, without=loop)
         usage = classify_loop(loop, self.function.tree)
         parts = [part for statement in loop.body for part in ast.walk(statement)]
         calls = [
@@ -513,8 +576,12 @@ class Body:
         is_blind = (is_blind and not isinstance(node, ast.DictComp)) or bool(taint)
         for clause in node.generators:
             source = self.visit_source(clause.iter, clause.target, is_blind)
-            is_innocent = is_blind
-            if is_set(source) and is_broadcast(node) and not self.definitions.observes_sends:
+            is_innocent = is_blind or (is_set(source) and self.uses.is_blindly_consumed(node))
+            if (
+                may_be_unordered(source)
+                and is_broadcast(node)
+                and not self.definitions.observes_sends
+            ):
                 taint |= {(SENDS,)}
                 is_innocent = True
             is_innocent = is_innocent and not (
@@ -533,11 +600,20 @@ class Body:
         return taint
 
     def visit_operator(self, left: ast.expr, operator: ast.operator, right: ast.expr) -> Taint:
+        """Return the taint of an operation's result, whether it is built in or the user's."""
+        visit = self.visit_result if isinstance(operator, ast.Add) else self.visit
+        first, second = visit(left), visit(right)
+        taint = self.apply_operator(first, operator, right, second)
+        if (name := OPERATOR_METHODS.get(type(operator))) and not first & ANY_SET:
+            for method in (f"__{name}__", f"__i{name}__"):
+                taint |= self.enter_special(method, first, [second])
+        return taint
+
+    def apply_operator(
+        self, first: Taint, operator: ast.operator, right: ast.expr, second: Taint
+    ) -> Taint:
         if isinstance(operator, ast.Add):  # `items += members` iterates over the members
-            first = self.visit_result(left)
-            second = self.visit_result(right)
             return first | wrapped(self.iterate(right, second)) | (second & {(SENDS,)})
-        first, second = self.visit_all([left, right])
         if isinstance(operator, ast.Mod):
             self.format(right, second)
         if not isinstance(operator, SET_OPERATORS):
@@ -559,7 +635,11 @@ class Body:
         owner = self.visit(node.value)
         if node.attr in ("add", "update"):  # the method may be called anywhere
             self.grow(owner, is_single=False)
-        taint = followed(owner, name)
+        if node.attr in REVEALING:
+            self.iterate(node, owner)
+        taint = followed(owner, name) | wrapped(
+            owner & ANY_SET if node.attr in COMBINING else CLEAN, RESULT
+        )
         if (module := self.resolve(node.value)) is not None and type(module) is ModuleType:
             return taint_of(vars(module).get(node.attr))
         for function in self.callees.get(node.attr, ()):
@@ -584,6 +664,11 @@ class Body:
         name = called_name(node)
         owner = node.func.value if isinstance(node.func, ast.Attribute) else None
         receiver = self.visit_result(owner) if owner else CLEAN
+        if (CLASS,) in receiver and node.args and type(node.args[0]) is not ast.Starred:
+            method = ast.Attribute(node.args[0], name, ast.Load())  # `set.pop(s)` is `s.pop()`
+            return self.visit_call(call_of(method, node.args[1:], node), is_blind)
+        if name in REVEALING - FETCHING:
+            self.iterate(node, receiver, is_blind)
         if (SENDS,) in receiver and name not in ("append", "extend"):
             self.report(node)
         returned = followed(self.visit(node.func) if not owner or not receiver else CLEAN, RESULT)
@@ -591,13 +676,19 @@ class Body:
         kind = self.resolve(node.func)
         if callable(kind) and module_origin(getattr(kind, "__module__", "")) is Origin.STANDARD:
             callees = []
+        if kind is cast and node.args:
+            return self.visit_result(node.args[-1], is_blind)
+        if getattr(kind, "__module__", "") == "_operator" and len(node.args) == 2:
+            for operator, word in OPERATOR_METHODS.items():
+                if name.rstrip("_") == word:
+                    return self.visit_operator(node.args[0], operator(), node.args[1])
         is_set_method = owner is not None and self.uses.is_any_set(owner, receiver)
         if name in ("add", "update", "union") or name.startswith("symmetric_difference"):
             self.grow(receiver, is_single=name == "add")
         # A function of the user's may have any name.
         is_known = is_set_method or not callees or (not owner and name not in self.scope)
         is_blind = is_known and self.uses.is_blind_call(node, is_blind, is_set_method)
-        is_blind |= is_set(returned)
+        is_blind |= is_set(returned) or (is_known and self.uses.is_blindly_consumed(node))
         was_displayed = self.is_displayed
         self.is_displayed |= is_known and name in DISPLAYING
         passes_sends = name in ("Change", "list", "tuple", "extend")
@@ -606,7 +697,11 @@ class Body:
             visit(argument, is_blind and not (position and name == "broadcast"))
             for position, argument in enumerate(node.args)
         ]
-        keywords = {str(keyword.arg): visit(keyword.value) for keyword in node.keywords}
+        keywords = {k.arg: visit(k.value) for k in node.keywords if k.arg}
+        spread = [values_of(visit(k.value)) for k in node.keywords if not k.arg]
+        starred = [i for i, argument in enumerate(node.args) if type(argument) is ast.Starred]
+        if rest := joined([*spread, *arguments[min(starred, default=len(arguments)) :]]):
+            keywords[SPREAD] = rest
         self.is_displayed = was_displayed
         given = joined([*arguments, *keywords.values()])
         if name == "type" and not owner:
@@ -617,9 +712,16 @@ class Body:
         if name in ("replace", "_replace") or field_names(kind) or name == "Change":
             base = arguments[0] if name == "replace" and arguments else receiver
             values = dict(zip(field_names(kind), arguments, strict=False)) | keywords
-            return self.construct(kind, base, {} if name == "Change" else values, callees)
+            if rest := values.pop(SPREAD, CLEAN):
+                values |= {field: values.get(field, CLEAN) | rest for field in field_names(kind)}
+                base |= wrapped(rest)
+            return (
+                self.construct(kind, base, {} if name == "Change" else values, callees) | returned
+            )
         entered = joined(self.enter(callee, receiver, arguments, keywords) for callee in callees)
         result = returned | entered
+        if not callees and not owner and name not in vars(builtins) and not isroutine(kind):
+            result |= self.enter_special("__call__", CLEAN, arguments)
         if callees and (stored := self.taints.pop(STORED, CLEAN)):
             for argument in node.args:
                 self.store(argument, stored)
@@ -627,11 +729,14 @@ class Body:
             return result | wrapped(parts_of(given))
         if name in COMBINING | {"copy", "deepcopy"}:
             is_unbound = owner is None or (not receiver and self.resolve(owner) is not None)
-            builds = owner is not None and self.resolve(owner) in (set, frozenset)
-            return result | receiver | (NEW_SET if builds else given if is_unbound else CLEAN)
+            if (CLASS,) in receiver:  # `set.union(*sets)`
+                return NEW_SET | wrapped(parts_of(given))
+            return result | receiver | (given if is_unbound else CLEAN)
         if owner and callees and self.uses.has_own_method(owner, name):
             return result
         if owner and name in STORING | FETCHING | {"values", "items", "keys", "extend", "update"}:
+            if name == "update":
+                self.store(owner, wrapped(joined(keywords.values()), VALUE))
             return result | self.access_container(node, owner, receiver, arguments, is_blind)
         if name in ("send", "broadcast") and arguments and not callees:
             self.iterate(node, arguments[0], is_blind)  # the receiver gets views of the message
@@ -639,6 +744,7 @@ class Body:
         if callees or name in ORDER_BLIND - {"choose"} | COMPARING:
             return result
         if name == "getattr":
+            self.iterate(node, joined(arguments[:1]))  # the method may be `pop`
             return parts_of(given) | joined(attributes_in(self.taints).values()) | given
         # An unknown function may call its arguments, and return their parts in any shape.
         is_shallow = (  # it iterates over its arguments, but not over their members
@@ -646,11 +752,16 @@ class Body:
             or (not owner and name in vars(builtins))
             or (name != "starmap" and getattr(kind, "__module__", "") in SHALLOW_MODULES)
         )
-        if not is_blind and (is_set(given) if is_shallow else holds_set(given)):
+        self.iterate(node, joined(arguments) if name == "dict" else given, is_blind)
+        # Sets are only partially ordered, so a sort leaves them much as they come.
+        compares_sets = name in ORDERING and members_of(given) & ANY_SET
+        if (compares_sets and is_set(given)) or (holds_set(given) and not (is_blind or is_shallow)):
             self.report(node)
         gets_keys = name in PASSING | ORDERING | {"enumerate", "zip", "reversed"}
         members = members_of(given) if gets_keys else parts_of(given)
-        parts = members | followed(given, RESULT) | values_of(receiver)
+        parts = followed(given, RESULT) | values_of(receiver)
+        if name != "map" or owner:  # `map` gives only what its function returns
+            parts |= members
         if name == "defaultdict" and node.args:
             # Its factory makes ordinary sets in later calls too.
             made = self.visit(call_of(node.args[0], [], node))
@@ -680,7 +791,10 @@ class Body:
                 result |= self.visit(callback.body)
             else:
                 self.taints = outer | {MEMBER: members}
-                result |= self.visit(call_of(callback, [ast.Name(MEMBER)], node))
+                count = 2 if called_name(node) == "reduce" else 1
+                result |= self.visit(
+                    call_of(callback, [ast.Name(MEMBER, ast.Load())] * count, node)
+                )
         self.taints = outer
         return CLEAN if called_name(node) in ORDERING | {"filter"} else result
 
@@ -743,8 +857,11 @@ class Body:
         if names[:1] in (["self"], ["cls"]):
             arguments = [receiver, *arguments]
         bound = dict(zip(names, arguments, strict=False)) | keywords
+        if rest := bound.pop(SPREAD, CLEAN):
+            for name in {*names, *(p.arg for p in parameters.kwonlyargs)} - {"self", "cls"}:
+                bound[name] = bound.get(name, CLEAN) | rest
         if parameters.vararg:
-            bound[parameters.vararg.arg] = wrapped(joined(arguments[len(names) :]))
+            bound[parameters.vararg.arg] = wrapped(joined(arguments[len(names) :]) | rest)
         if parameters.kwarg:
             bound[parameters.kwarg.arg] = wrapped(joined(keywords.values()))
         taints = self.flow.passed(self.taints) | {n: taint for n, taint in bound.items() if taint}
@@ -752,10 +869,19 @@ class Body:
         self.taints |= self.flow.passed(attributes)
         return result
 
+    def enter_special(self, method: str, receiver: Taint, arguments: list[Taint]) -> Taint:
+        """Analyze a call that Python makes without naming it, such as that of `__iter__`."""
+        callees = filter(is_users, self.callees.get(method, ()))
+        return joined(self.enter(callee, receiver, arguments, {}) for callee in callees)
+
     def iterate(self, node: ast.AST, taint: Taint, is_blind: bool = False) -> Taint:
         """Report the iteration if it is over a set, and return the taint of the members."""
         if is_set(taint) and not is_blind:
             self.report(node)
+        if (ITERABLE,) in taint and not is_blind:
+            taint |= self.enter_special("__iter__", taint, [])
+            if (SENDS,) in taint or is_set(taint):
+                self.report(node)
         return members_of(taint)
 
     def format(self, node: ast.expr, taint: Taint) -> None:

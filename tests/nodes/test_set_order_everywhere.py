@@ -12,7 +12,7 @@ import roamcheck
 from roamcheck import ModelError
 
 PRELUDE = """\
-import copy, functools, graphlib, json, logging
+import copy, functools, graphlib, json, logging, operator
 from itertools import chain, combinations, cycle
 from collections import Counter, defaultdict
 from dataclasses import dataclass, field, replace
@@ -186,6 +186,19 @@ WARNED = [
     "return {q[0] for q in combinations(KINDS, 2)}",
     "return sorted(q for q in combinations(KINDS, 2))",
     "return all(p < q for p, q in combinations(KINDS, 2))",
+    "take = set(s).pop",
+    "return set.pop(set(s))",
+    "return list(set(s).__iter__())",
+    "return list(set[str](s))",
+    "def inner(t=set(s)): return list(t)",
+    "return list(Box(**{'items': set(s)}).items)",
+    "x = {}\nx.update(a=set(s))\nreturn list(x['a'])",
+    "return sorted({frozenset('x'), frozenset('y')})[0] == {'x'}",
+    "x = {p: 0 for p in KINDS}; return list(x)",
+    "x = list(KINDS); x.sort(key=len)",
+    "x = [p for p in KINDS]; return len(x), x[0]",
+    "x = [1, 2, 3, 4]\nfor i in {0, 1}: del x[i]",
+    "x = {frozenset(s)}\nif len(x) == 1: return list(x.pop())",
     "return type(s) in (set, frozenset)",
     "kind = s.__class__\nreturn kind is frozenset",
     "return {set: 1, frozenset: 2}.get(type(s))",
@@ -213,6 +226,14 @@ result += [any(set(q) <= s for q in combinations(KINDS, 2)), isinstance(s, (set,
 pairs = type(s)((p, 0) for p in sorted(s))
 table = dict(pairs)
 result += [table["x"], "y" in table, sorted(table.items()), dict(pairs).get("w")]
+result += [min(KINDS, key=lambda p: (TABLE[p], p)), sorted(set.union(*[set(s), set("w")]))]
+result += [list(map(sorted, [KINDS])), len(functools.reduce(operator.or_, [set(s), KINDS]))]
+alive = [p for p in KINDS if p in s]
+marks = {p: TABLE[p] for p in KINDS}
+names = list(KINDS)
+names.sort()
+lengths = {len(p) for p in s}
+result += [len(alive), marks["x"], names, lengths.pop() if len(lengths) == 1 else None]
 count = 0
 for p in KINDS:
     if p in s: count += 1
@@ -367,6 +388,8 @@ HIDES_ORDER = [
     "self.join('x'); self.first = list(self.groups[0])",
     "self.table.setdefault(0, set()).add('x'); self.first = list(self.table[0])",
     "self.groups[0].update(names); self.first = sorted(self.groups[0]), len(self.pending[0])",
+    "for p in self.table.keys() - KINDS: del self.table[p]",
+    "for p in KINDS: self.seen.add(p); self.table.pop(p, None)",
     "self.first = {str: 1, int: 2}[type(names)], type(self.seen).__name__",
 ]
 
@@ -376,6 +399,41 @@ def test_class_node_is_warned_only_if_an_order_may_show(body, check):
     result, file = check(PRELUDE + HANDLER.format(body))
     place = f"{file}:{len(PRELUDE.splitlines()) + 10}"
     assert [place in text for text in result.warnings] == [True] * (body in SHOWS_ORDER)
+
+
+INDIRECT = """
+class Roster:
+    def __init__(self, names): self.names = set(names)
+    def __iter__(self): yield from self.names
+    def __getitem__(self, key): return self.names
+    def __call__(self): return {"x", "y"}
+    def __or__(self, other): return Roster("xy")
+@functools.singledispatch
+def encode(value): return value
+@encode.register(set)
+def _(value): return [*value][0]
+def second(first, other): return list(other)
+"""
+
+
+@pytest.mark.parametrize(
+    ("body", "shows_order"),
+    [
+        ("return [p for p in Roster(s)]", True),
+        ("return list(Roster(s)[0])", True),
+        ("roster = Roster(s)\nreturn list(roster())", True),
+        ("return list((Roster(s) | 0).names)", True),
+        ("return encode(set(s))", True),
+        ("return second(*[0, set(s)])", True),
+        ("return second(**{'first': 0, 'other': set(s)})", True),
+        ("try: raise ValueError(f'{KINDS}')\nexcept ValueError as e: return str(e)", True),
+        ("try: raise ValueError(f'{KINDS}')\nexcept ValueError as e: LOG.info(e)", False),
+        ("return sorted(Roster(s)), len(Roster(s)[0])", False),
+    ],
+)
+def test_set_is_followed_where_no_call_names_its_receiver(body, shows_order, check):
+    result, _ = check(model("class node", body) + INDIRECT)
+    assert ["only one of its orders" in text for text in result.warnings] == [True] * shows_order
 
 
 @pytest.mark.parametrize("iterator", ["cycle(peers)", "iter(peers)", "(p for p in peers)"])

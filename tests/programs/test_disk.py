@@ -328,11 +328,11 @@ def test_states_that_differ_only_on_the_disk_are_kept_apart(change, read, bad, t
 
 
 @pytest.mark.parametrize(
-    ("body", "writes"), [("open('a').read()", False), ("open('a', 'w')", True)]
+    ("mode", "crashes", "is_stated"), [("r", 1, False), ("w", 1, True), ("w", 0, False)]
 )
-def test_the_verdict_states_the_assumption_only_after_a_write(body, writes, tmp_path):
-    code, text = report(program(body), tmp_path)
-    assert (code, "loses no flushed data" in text) == (0, writes)
+def test_only_a_write_and_a_crash_need_the_assumption(mode, crashes, is_stated, tmp_path):
+    code, text = report(program(f"open('a', {mode!r})", options=f"crashes={crashes}"), tmp_path)
+    assert (code, "loses no flushed data" in text) == (0, is_stated)
 
 
 @pytest.mark.parametrize(

@@ -5,8 +5,7 @@ built during the call, or is a constant, is not. This taint analysis follows suc
 variables, attributes, containers and calls, which it resolves by name. A use that it does not
 recognize as free of order is reported.
 
-See `analysis/set_taints.py` for what a taint is, and `analysis/blind_uses.py` for the uses that are
-recognized.
+See `set_taints.py` for what a taint is, and `blind_uses.py` for the recognized uses.
 """
 
 from __future__ import annotations
@@ -22,7 +21,19 @@ from itertools import zip_longest
 from types import FunctionType, ModuleType
 from typing import Any, cast
 
-from roamcheck.nodes.analysis.blind_uses import (
+from roamcheck.nodes.analysis.origins import Origin, module_origin
+from roamcheck.nodes.analysis.set_usage import (
+    SET_OPERATORS,
+    called_name,
+    classify_loop,
+    free_names,
+    is_broadcast,
+    is_sending,
+)
+from roamcheck.nodes.analysis.syntax_trees import Def, Function
+from roamcheck.nodes.analysis.usage import Usage
+
+from .blind_uses import (
     COMBINING,
     DISPLAYING,
     ORDER_BLIND,
@@ -34,8 +45,8 @@ from roamcheck.nodes.analysis.blind_uses import (
     is_users,
     single_members,
 )
-from roamcheck.nodes.analysis.origins import Origin, module_origin
-from roamcheck.nodes.analysis.set_taints import (
+from .reachability import Scan, defaults
+from .set_taints import (
     ADDED,
     ANY_SET,
     BUILT,
@@ -76,18 +87,6 @@ from roamcheck.nodes.analysis.set_taints import (
     values_of,
     wrapped,
 )
-from roamcheck.nodes.analysis.set_usage import (
-    SET_OPERATORS,
-    called_name,
-    classify_loop,
-    free_names,
-    is_broadcast,
-    is_sending,
-)
-from roamcheck.nodes.analysis.syntax_trees import Def, Function
-from roamcheck.nodes.analysis.usage import Usage
-
-from .reachability import Scan, defaults
 
 MAX_CALL_DEPTH = 12
 # These do not iterate over their arguments. A set is safe with them, but a list of it is not.

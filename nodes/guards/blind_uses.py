@@ -13,18 +13,18 @@ from dataclasses import fields, is_dataclass
 from functools import cached_property
 from typing import Any
 
-from roamcheck.nodes.values.sets import PLAIN_SETS
-
-from .origins import Origin, module_origin, origin_of
-from .set_taints import ANY_SET, Taint, contents
-from .set_usage import (
+from roamcheck.nodes.analysis.origins import Origin, module_origin, origin_of
+from roamcheck.nodes.analysis.set_usage import (
     called_name,
     has_effects,
     is_only_looked_up,
     stored_names,
     uses_of_assigned,
 )
-from .syntax_trees import Function, callable_name
+from roamcheck.nodes.analysis.syntax_trees import Function, callable_name
+from roamcheck.nodes.values.sets import PLAIN_SETS
+
+from .set_taints import ANY_SET, Taint, contents
 
 ORDERING = {"sorted", "min", "max", "sum"}  # ties and rounding reveal the order
 DISPLAYING = {"print", "debug", "info", "warning", "error", "exception"}

@@ -12,9 +12,8 @@ from itertools import islice
 from types import FunctionType, ModuleType
 from typing import Any, TypeAlias
 
+from roamcheck.nodes.analysis.origins import Origin, module_origin, origin_of
 from roamcheck.nodes.values.sets import PLAIN_SETS
-
-from .origins import Origin, module_origin, origin_of
 
 Taint: TypeAlias = frozenset[tuple[str, ...]]
 Taints: TypeAlias = dict[str, Taint]  # by variable, or by ".attribute" of any object

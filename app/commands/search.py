@@ -251,7 +251,7 @@ def print_discoveries(result: Result) -> None:
     hits = [(p.discovery, name) for name, p in result.properties.items() if p.discovery]
     rows = [
         (
-            name,
+            result.system.label(name),
             f"{hit.example:,}",
             str(hit.length),
             str(result.traces[name].length),

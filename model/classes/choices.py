@@ -21,6 +21,7 @@ from .merging import MergedSnapshot
 from .table import Derivation, LocalState, Transition, call_key, result_key
 
 T = TypeVar("T")
+MANY_INPUTS = 30
 
 
 class Choice(NamedTuple):
@@ -102,7 +103,7 @@ def runs_between(
     is_known = (
         known and known.previous is start and [call_key(known.call)] == [*map(call_key, calls)]
     )
-    if known and is_known and start.is_deep():
+    if known and is_known and is_deep(start):
         for run in runs(end, start, known.call, only=known.script):
             result = run.result
             if isinstance(result, Transition) and (not run.choices or messages(result) == seen):
@@ -117,6 +118,14 @@ def runs_between(
         ]
     paths = [p for p in paths if end.digest in (p[1].state.digest, p[1].state.unordered_digest)]
     return [path for path in paths if messages(path[1]) == seen] or paths
+
+
+def is_deep(state: LocalState) -> bool:
+    """Return whether it takes many inputs to build an opaque node in this state."""
+    ancestor: LocalState | None = state
+    for _ in range(MANY_INPUTS):
+        ancestor = ancestor.derivation.previous if ancestor and ancestor.derivation else None
+    return ancestor is not None and state.kind.__runtime__.is_opaque
 
 
 def messages(result: Transition) -> Counter[str]:

@@ -19,8 +19,7 @@ from __future__ import annotations
 
 import gc
 import weakref
-from collections.abc import Callable, Iterable, Iterator
-from contextlib import contextmanager
+from collections.abc import Callable, Iterable
 from functools import cached_property, partial
 from typing import TYPE_CHECKING, Any, NamedTuple
 
@@ -49,7 +48,6 @@ if TYPE_CHECKING:
 MIN_RUNS_PER_COLLECTION = 64
 MAX_RUNS_PER_COLLECTION = 32_768
 INTERVAL_GROWTH = 16
-MANY_INPUTS = 30
 MAX_VALUE_LENGTH = 120  # in an error
 NOT_REPEATABLE = (
     "does something else when it runs again: a node may depend on nothing but itself and its input"
@@ -166,13 +164,6 @@ class LocalState:
             except NodeFailure:
                 raise not_repeatable(self.definition, call) from None
         return node
-
-    def is_deep(self) -> bool:
-        """Return whether it takes many inputs to build an opaque node in this state."""
-        state: LocalState | None = self
-        for _ in range(MANY_INPUTS):
-            state = state.derivation.previous if state and state.derivation else None
-        return state is not None and self.kind.__runtime__.is_opaque
 
     def keep_spare(self, node: Node) -> None:
         self.spares.append(Spare(weakref.ref(node), count_collections()))
@@ -493,18 +484,6 @@ def change_text(old: str, new: str) -> str:
         end = start + MAX_VALUE_LENGTH // 2
         old, new = ("…" * (start > 0) + x[start:end] + "…" * (end < len(x)) for x in (old, new))
     return f"{old} → {new}"
-
-
-@contextmanager
-def keeping_spares() -> Iterator[None]:
-    """Stop the automatic collections: after each, a step must repeat all inputs of its node."""
-    was_collecting = gc.isenabled()
-    gc.disable()
-    try:
-        yield
-    finally:
-        if was_collecting:
-            gc.enable()
 
 
 def count_collections() -> int:

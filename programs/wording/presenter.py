@@ -6,11 +6,11 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from typing import Any
 
 from roamcheck.checker.core.presenter.presenter import NodePresenter, node_lines
+from roamcheck.checker.core.support.collector import gc_disabled
 from roamcheck.checker.core.traces.connection_events import served_request
 from roamcheck.checker.core.traces.connection_names import ConnectionNames
 from roamcheck.checker.core.traces.trace import Trace, TraceStep
 from roamcheck.checker.core.wording.changes import SlotChange, slot_runtime, state_runtime
-from roamcheck.model.classes.table import keeping_spares
 from roamcheck.model.compiler.dialling import sends_of
 from roamcheck.model.interface import State, Value
 from roamcheck.nodes.errors import HandlerError
@@ -72,7 +72,8 @@ class ProgramPresenter(NodePresenter):
             return [*task_changes(step)]
 
     def join(self, trace: Trace, steps: Sequence[Iterable[str]]) -> str:
-        with self.rerunning(), keeping_spares():
+        # After a collection, a step must repeat all inputs of its node.
+        with self.rerunning(), gc_disabled(may_collect=False):
             return super().join(trace, [*folded(trace, steps)])
 
     def tasks(self, trace: Trace, position: int) -> Sequence[Mapping[str, Any]]:

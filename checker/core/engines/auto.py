@@ -15,14 +15,18 @@ from typing import TYPE_CHECKING, Any
 from roamcheck.checker.core.search.context import NO_CONTEXT, SearchContext
 from roamcheck.checker.core.support.interrupts import defer_interrupts
 from roamcheck.checker.core.support.options import UNREDUCED, EngineOptions
-from roamcheck.checker.core.verdicts.verdict import RECURRENCE_KINDS, Exploration, Progress
+from roamcheck.checker.core.verdicts.verdict import (
+    RECURRENCE_KINDS,
+    Exploration,
+    Progress,
+)
 from roamcheck.checker.core.wording.changes import state_runtime
 from roamcheck.model.interface import Model
 from roamcheck.nodes.errors import RebuildModel
 from roamcheck.nodes.records import record
 
+from . import is_reducible
 from .memoized.engine import MemoizedSearch, task
-from .memoized.partial_order import is_reducible
 
 if TYPE_CHECKING:
     from .compiled.checkpoint import Checkpoint

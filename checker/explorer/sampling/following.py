@@ -13,8 +13,9 @@ from roamcheck.checker.core.engines.memoized.predicate_memo import PredicateMemo
 from roamcheck.checker.core.live.executor import Unrepeatable
 from roamcheck.checker.core.live.networks import NetworkExecutor
 from roamcheck.checker.core.networks.builder import NetworkBuilder
+from roamcheck.checker.core.support.collector import gc_disabled
 from roamcheck.checker.core.support.options import NUMBERED_STEPS
-from roamcheck.model.classes.table import call_key, keeping_spares
+from roamcheck.model.classes.table import call_key
 from roamcheck.model.interface import State
 from roamcheck.model.network import network_runtime
 from roamcheck.nodes.snapshot import is_snapshot
@@ -97,7 +98,7 @@ class StepFollower:
         self.chosen = chosen
         self.has_raised = False  # whether an outcome has; the graph omits those after it
 
-    @keeping_spares()
+    @gc_disabled(may_collect=False)  # after a collection, a step repeats all inputs of its node
     def follow(self, live: LiveRun, max_steps: int | None = None, checked_from: int = 0) -> Run:
         """Return the run, up to its first violation or exception. Raises Diverges.
 

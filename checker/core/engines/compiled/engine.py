@@ -11,7 +11,7 @@ from weakref import proxy
 
 import numpy as np
 
-from roamcheck.checker.core.engines.memoized.partial_order import is_reducible
+from roamcheck.checker.core.engines import is_reducible
 from roamcheck.checker.core.search.context import NO_CONTEXT, SearchContext
 from roamcheck.checker.core.search.reference import StopSearch
 from roamcheck.checker.core.support.collector import gc_disabled

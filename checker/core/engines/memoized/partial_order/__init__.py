@@ -34,20 +34,5 @@ For a path to a quiescent state the second case is impossible, since T's node st
 change that state. All quiescent states are therefore found, at their true depth.
 
 The argument does not cover liveness, state constraints or step constraints; see
-`is_reducible`.
+`engines.is_reducible`.
 """
-
-from roamcheck.checker.core.verdicts.verdict import LIVENESS_KINDS
-from roamcheck.model.interface import Model
-
-
-def is_reducible(model: Model) -> bool:
-    """Return whether partial-order reduction preserves the model's verdicts.
-
-    Under a state constraint, a skipped order could be the only one that stays inside it. Guards
-    read slots outside the footprints, from which independence is derived.
-    """
-    if model.constraints or any(step.constraints for step in model.steps):
-        return False
-    has_liveness = any(p.kind in LIVENESS_KINDS for p in model.properties)
-    return model.semantics.declares_independence or not has_liveness

@@ -5,8 +5,9 @@ from dataclasses import dataclass, replace
 import pytest
 
 from roamcheck import ALL, LATER, Crash, Network, Node, Tell
+from roamcheck.checker.core.engines import is_reducible
 from roamcheck.checker.core.engines.memoized.engine import MemoizedSearch
-from roamcheck.checker.core.engines.memoized.partial_order import attempt, is_reducible
+from roamcheck.checker.core.engines.memoized.partial_order import attempt
 from roamcheck.checker.core.engines.memoized.partial_order import reduced_search as search
 from roamcheck.checker.core.networks.system import NetworkSystem
 from roamcheck.checker.core.verdicts.verdict import path_of

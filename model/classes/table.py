@@ -156,14 +156,19 @@ class LocalState:
             state = state.derivation.previous
         else:  # no ancestor is thawable, so the history begins with __init__
             node = allocate(self.definition.kind)
-        for previous, call, script in reversed(history):
+        if history:
+            # Their lines have been recorded already, and to watch them is slow.
+            with self.kind.__runtime__.stepping():
+                recorded(None, self.repeat, node, reversed(history))
+        return node
+
+    def repeat(self, node: Node, history: Iterable[Derivation]) -> None:
+        for previous, call, script in history:
             timers = () if previous is None else previous.timers
             try:
-                # Its lines have been recorded already, and to watch them is slow.
-                recorded(None, ScriptedCall(self.definition, node, timers, script).run, call)
+                ScriptedCall(self.definition, node, timers, script).run(call)
             except NodeFailure:
                 raise not_repeatable(self.definition, call) from None
-        return node
 
     def keep_spare(self, node: Node) -> None:
         self.spares.append(Spare(weakref.ref(node), count_collections()))

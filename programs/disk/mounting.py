@@ -10,6 +10,7 @@ from typing import Any
 from roamcheck.nodes.guards.external import external_name
 from roamcheck.nodes.runtime import Reader
 from roamcheck.programs.redirection import Redirections, native_change, unredirected
+from roamcheck.programs.runtime.refusals import RUNNING
 
 from . import files  # noqa: F401  # it adds `open` to the calls
 from .callers import is_called_by_program
@@ -36,7 +37,10 @@ def stand_in(original: Any, replacement: Any) -> ModuleType:
         # A method would leave its frame on the stack, from which the barrier tells who is calling.
         @property
         def __call__(self) -> Any:
-            return replacement if is_called_by_program() else original
+            effects: Any = RUNNING.effects
+            # `stepping` holds the redirections even if the model has asked for the real files.
+            has_disk = effects is not None and effects.definition.guards.has_disks
+            return replacement if has_disk and is_called_by_program() else original
 
     return StandIn(__name__)
 

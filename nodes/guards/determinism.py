@@ -108,8 +108,9 @@ REFLECTING_NAMES = {"attrgetter", "getattr", "methodcaller", "vars", "__dict__",
 class Traits:
     """What the code in a scan may do. `update` takes in what the scan has found since."""
 
-    def __init__(self, scan: Scan) -> None:
+    def __init__(self, scan: Scan, modules: frozenset[str]) -> None:
         self.scan = scan
+        self.modules = modules  # the packages that repeatable code may use besides
         self.is_predictable = True  # whether all that it uses is known to be pure
         self.is_repeatable = True  # whether it is known to be pure as far as the hook cannot tell
         self.names: set[str] = set()  # the globals and attributes that it mentions
@@ -127,7 +128,7 @@ class Traits:
             for value in islice(scan.visited.values(), self.values_seen, None):
                 if not is_predictable(value):
                     self.is_predictable = False
-                    self.is_repeatable &= is_repeatable(value)
+                    self.is_repeatable &= is_repeatable(value, self.modules)
         if id(sys) in scan.visited:  # judged each time, since new code brings new names
             members = (self.names & vars(sys).keys()) - HARMLESS_IN_SYS
             self.is_repeatable &= not members and self.names.isdisjoint(REFLECTING_NAMES)
@@ -183,7 +184,7 @@ def is_predictable(value: Any) -> bool:
     return top_level(module) in PURE_MODULES or module_origin(module) is Origin.DIAGNOSTIC
 
 
-def is_repeatable(value: Any) -> bool:
+def is_repeatable(value: Any, modules: frozenset[str]) -> bool:
     """Return whether repeatable code may use a value that is not predictable."""
     kind = type(value)
     if kind in REPEATABLE_TYPES or value is sys:
@@ -195,7 +196,8 @@ def is_repeatable(value: Any) -> bool:
     if kind is type and (value in REPEATABLE_TYPES or value is MappingProxyType):
         return True
     is_definition = issubclass(kind, type | ModuleType | FunctionType | BuiltinFunctionType)
-    return is_definition and module_name(value) in REPEATABLE_MODULES
+    module = module_name(value) if is_definition else ""
+    return module in REPEATABLE_MODULES or top_level(module) in modules
 
 
 def is_pure_import(name: str) -> bool:

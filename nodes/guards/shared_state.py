@@ -42,6 +42,8 @@ class SharedState:
     names, so that states refer to them and do not copy them.
     """
 
+    modelled: frozenset[str] = frozenset()  # the packages that a runtime makes deterministic
+
     def __init__(
         self,
         kinds: Iterable[object],
@@ -52,7 +54,7 @@ class SharedState:
         self.harmless = tuple(harmless)
         self.references = references
         self.scan = Scan(self.is_harmless)
-        self.traits = Traits(self.scan)
+        self.traits = Traits(self.scan, self.modelled)
         # What caches hold differs between runs, so it is scanned apart and never gets a name.
         self.results = Scan(self.is_harmless, follows_code=False)
         self.cached: dict[int, Cache] = {}  # the user's cached functions, by address of their code

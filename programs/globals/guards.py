@@ -36,6 +36,14 @@ class OwningGuards(ProgramGuards):
         references.property_globals = self.properties
         references.step_classes = StepClasses(references)
 
+    def should_repeat(self) -> bool:
+        """Also doubt sets, whose order may depend on addresses, and clocks that are not served."""
+        references: Any = self.shared.references
+        if super().should_repeat() or self.names_sets or references.hashes.has_met_order:
+            return True
+        self.live_watch.review_scan()
+        return self.live_watch.needs_hook
+
     def live_run(self, execute: Callable[[], T]) -> T:
         return self.live_watch.run(execute)
 

@@ -35,6 +35,7 @@ from roamcheck.nodes.guards.watches import (
     native_base,
     touched,
 )
+from roamcheck.nodes.runtime import runtime_of
 from roamcheck.programs.runtime.discarded import COPIES
 from roamcheck.programs.runtime.refusals import RUNNING
 
@@ -64,7 +65,10 @@ class OwnGlobals(SharedState):
     A program's versions are in `Loop.globals`, by *label*: a name that any process gives alike.
     """
 
-    def __init__(self, *arguments: Any) -> None:
+    def __init__(self, kinds: list[object], *arguments: Any) -> None:
+        self.modelled = frozenset({"asyncio", "_asyncio"})
+        if all(runtime_of(kind).has_event_loop for kind in kinds):  # others get the real clock
+            self.modelled |= {"time"}
         self.owned: dict[str, Global] = {}  # by label
         self.keys: set[tuple[int, str | None]] = set()  # the targets' addresses, and the names
         self.changers = defaultdict[str, set[str]](set)  # by label, the nodes that changed it
@@ -77,7 +81,7 @@ class OwnGlobals(SharedState):
         self.missing_modules: dict[tuple[str, ...], str] = {}  # see `import_unless_missing`
         self.modules = len(sys.modules)  # when the changes of imports were last accepted
         self.unswappable: list[Watch] = []  # those with a change that no program can own
-        super().__init__(*arguments)
+        super().__init__(kinds, *arguments)
         if not self.is_harmless(Environment.label):
             self.own(Environment.label, Environment())
 

@@ -55,6 +55,7 @@ class ProgramGuards(Guards):
         # A model that declares files harmless has asked for the real ones.
         self.has_disks = os.name == "posix" and not any(map(names_real_files, self.declared))
         self.has_written = False  # whether a program has changed its disk
+        self.names_sets = False  # whether a program has run code that may use a set
 
     # ---- calls -----------------------------------------------------------------------------------
 
@@ -87,6 +88,7 @@ class ProgramGuards(Guards):
         is_open = effects and ONE_ORDER not in effects.precision.assumed and is_program_code(frame)
         if is_open and may_use_set(frame, type(effects.node)):
             effects.precision.assume(effects.name, ONE_ORDER)
+            self.names_sets = True
         if effects is None:
             super().enter(frame)
         elif str(frame.f_globals.get("__name__")).startswith(INSTALLATION_MODULES):

@@ -32,7 +32,7 @@ from .runtime import PLAIN_RUNTIME, Runtime, Surroundings
 from .sends import Close, Note, Open, ResetTimer, Send, connection_error
 from .snapshot import Packet
 from .timing import Precision
-from .values.identity import attributes, canonical
+from .values.identity import attributes, canonical, is_atomic
 
 T = TypeVar("T")
 DEFAULT_SECONDS = 1
@@ -270,7 +270,7 @@ def handler_effects(method: str, also_allowed: Collection[str] = ()) -> Effects:
     `method` is the `Node` method that asks, for the error message. Constructors, `timers` and
     `actions` may not have effects, unless their event is in `also_allowed`.
     """
-    effects = CURRENT.get()
+    effects = CURRENT.value
     if effects is None:
         raise ModelError(NOT_IN_HANDLER.format(method))
     if effects.event in WITHOUT_EFFECTS and effects.event not in also_allowed:
@@ -311,7 +311,7 @@ def has_handler(kind: type[Node], event: str) -> bool:
 def bound_handler(node: Node, event: str) -> Any:
     """Return the handler that Python would call, or None. Data of the same name is passed over."""
     kind = type(node)
-    if not has_method(kind, event):
+    if not callable(getattr(kind, event, None)):
         return None
     if callable(handler := getattr(node, event)):
         return handler
@@ -330,8 +330,6 @@ def names_attributes(value: object, stored: Collection[str]) -> bool:
 def note_stored_handlers(effects: Effects, node: Node) -> None:
     """Warn of a handler that only the instance has: its class decides which events a node gets."""
     stored = vars(node)
-    if HANDLER_NAMES.isdisjoint(stored):
-        return
     for event in sorted(HANDLER_NAMES.intersection(stored)):
         if has_method(type(node), event) or not callable(stored[event]):
             continue
@@ -351,11 +349,11 @@ def require_plain_method(effects: Effects, result: object) -> None:
 def with_effects(effects: Effects, event: str, function: Callable[..., T], *arguments: Any) -> T:
     """Call a function, recording in `effects`. A refusal wins over any other result."""
     effects.event = event
-    token = CURRENT.set(effects)
+    outer, CURRENT.value = CURRENT.value, effects
     try:
         return traced(function, *arguments)
     finally:
-        CURRENT.reset(token)
+        CURRENT.value = outer
         if effects.refusal is not None:
             raise ModelError(effects.refusal) from None
 
@@ -397,24 +395,22 @@ def initialize(
     return {name: initial[name] for name in kind.durable if name in before}
 
 
-def run_handler(
-    effects: Effects, node: Node, event: str, arguments: Iterable[Any], connection: int = 0
-) -> bool:
+def run_handler(effects: Effects, node: Node, call: HandlerCall, arguments: Sequence[Any]) -> bool:
     """Call a handler, and return False if it defers the event. Its exceptions propagate.
 
-    `effects` records its sends and timers. `connection` is passed only to a handler that has a
-    parameter of that name.
+    `effects` records its sends and timers. `arguments` are live copies of those in `call`.
     """
-    arguments = tuple(arguments)
-    if event == "act":
-        arguments = (with_effects(effects, "actions", lambda: original(effects, node, *arguments)),)
-    call = HandlerCall(effects.name, event, arguments, connection)
+    event = call.event
+    if event == "act" and not is_atomic(arguments[0]):
+        arguments = (with_effects(effects, "actions", original, effects, node, *arguments),)
     handler = call.bind(bound_handler(node, event))
-    if event == "timeout":
-        effects.timers.pop(arguments[0], None)  # a timer fires once
-    effects.running = tuple(effects.timers)
+    if effects.timers:
+        if event == "timeout":
+            effects.timers.pop(arguments[0], None)  # a timer fires once
+        effects.running = tuple(effects.timers)
     result = with_effects(effects, event, handler, *arguments)
-    note_stored_handlers(effects, node)
+    if not HANDLER_NAMES.isdisjoint(vars(node)):
+        note_stored_handlers(effects, node)
     if result is not None and result is not LATER:
         require_plain_method(effects, result)
         effects.refuse("returns a value: change self and call self.send; return None or LATER")
@@ -438,25 +434,22 @@ def original(effects: Effects, node: Node, action: Any) -> Any:
 def call_query(effects: Effects, node: Node, query: str) -> Iterable[Any]:
     method = bound_handler(node, query)
     result = () if method is None else method()
-    if isinstance(result, str) or not isinstance(result, Iterable):
+    if type(result) is not list and (isinstance(result, str) or not isinstance(result, Iterable)):
         effects.refuse(f"must return a list, got {result!r}")
     return result
 
 
-def run_query(effects: Effects, node: Node, query: str) -> list[Any]:
+def list_query(effects: Effects, node: Node, query: str) -> list[Any]:
     """Return the node's packed "actions", or all its "timers" as (name, seconds) pairs."""
-
-    def listed() -> list[Any]:
-        result = call_query(effects, node, query)
-        items = take_bounded(result, f"{query}()", "items")
-        if query == "actions":
-            return [*map(effects.pack, items)]
-        if not all(isinstance(name, str) for name in items):
-            effects.refuse(f"must return names or {{name: seconds}}, got {items!r}")
-        timers = result if isinstance(result, Mapping) else dict.fromkeys(items, DEFAULT_SECONDS)
-        return sorted({**timers, **effects.timers}.items())
-
-    return with_effects(effects, query, listed)
+    result = call_query(effects, node, query)
+    if not (items := take_bounded(result, f"{query}()", "items")) and not effects.timers:
+        return items
+    if query == "actions":
+        return [*map(effects.pack, items)]
+    if not all(isinstance(name, str) for name in items):
+        effects.refuse(f"must return names or {{name: seconds}}, got {items!r}")
+    timers = result if isinstance(result, Mapping) else dict.fromkeys(items, DEFAULT_SECONDS)
+    return sorted({**timers, **effects.timers}.items())
 
 
 def is_record(node: Any) -> bool:

@@ -12,11 +12,11 @@ from __future__ import annotations
 
 import re
 from collections import Counter
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from contextlib import suppress
 from functools import cached_property
 from operator import attrgetter, is_
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from roamcheck.model.compiler.guards import function_moves, property_functions
 from roamcheck.model.compiler.validation import may_restart
@@ -27,6 +27,9 @@ from roamcheck.nodes.guards.reachability import Scan
 from roamcheck.nodes.guards.watches import Watch, touched
 
 from .packets import is_immutable
+
+if TYPE_CHECKING:
+    from .calls import ScriptedCall
 
 READS_ORIGINAL = (
     "{} changes its copy of a constructor argument ({}), but a property, move or frozen node reads"
@@ -128,12 +131,15 @@ class ArgumentGuard:
     def select(self, watches: list[Watch], paths: Paths) -> Copies:
         return [(watch, paths[path]) for watch in watches if (path := path_of(watch)) in paths]
 
-    def run(self, name: str, node: Node, paths: Paths | None, arguments: Any, call: Any) -> Any:
-        """Return the result of `call()`, and the paths to the copies after it.
+    def watch(self, run: ScriptedCall, arguments: Any) -> Callable[[], Paths] | None:
+        """Return what to call after a run, which gives the paths to the copies; None if none exist.
 
-        `paths` are those before it. `arguments` are the constructor's, if that is what runs.
+        `run.copies` are those before it. `arguments` are the constructor's, if that is what runs.
         """
-        paths = self.anywhere if paths is None else paths
+        node = run.node
+        run.copies = paths = self.anywhere if run.copies is None else run.copies
+        if arguments is None and not paths and not self.lost_change:
+            return None
         self.has_restarted |= arguments is not None and bool(vars(node))
         holders = {path.partition("[")[0] for path in paths}
         before = [part_at(node, path) for path in holders]
@@ -141,25 +147,28 @@ class ArgumentGuard:
         copies = self.select(around, paths)
         if arguments is not None:
             copies += self.watch_arguments(*arguments)
-        result = call()
-        changed = set(touched(around) if arguments is None else (watch for watch, _ in copies))
-        for watch, warning in copies:
-            # Each restart repeats what `__init__` does to an argument.
-            if watch in changed and (arguments is None or warning is not RESET):
-                self.report(name, watch, warning)
-        if self.has_restarted and self.lost_change:
-            self.warn(RESET, self.lost_change)
-        if arguments is None:
-            after = (part_at(node, path) for path in holders)
-            has_moved = changed or not all(map(is_, before, after))
-            # To scan a program takes too long, and its handlers hold what it was given anyway.
-            if not (has_moved and copies) or self.kind.__runtime__.is_opaque:
-                return result, paths
-        warnings = {id(watch.target): warning for watch, warning in copies}
-        found = (watch for watch in data_watches("", node) if id(watch.target) in warnings)
-        paths = {path_of(watch): warnings[id(watch.target)] for watch in found}
-        self.anywhere = self.anywhere | paths
-        return result, paths
+
+        def find_copies() -> Paths:
+            changed = set(touched(around) if arguments is None else (watch for watch, _ in copies))
+            for watch, warning in copies:
+                # Each restart repeats what `__init__` does to an argument.
+                if watch in changed and (arguments is None or warning is not RESET):
+                    self.report(run.name, watch, warning)
+            if self.has_restarted and self.lost_change:
+                self.warn(RESET, self.lost_change)
+            if arguments is None:
+                after = (part_at(node, path) for path in holders)
+                has_moved = changed or not all(map(is_, before, after))
+                # To scan a program takes too long, and its handlers hold what it was given anyway.
+                if not (has_moved and copies) or self.kind.__runtime__.is_opaque:
+                    return paths
+            warnings = {id(watch.target): warning for watch, warning in copies}
+            found = (watch for watch in data_watches("", node) if id(watch.target) in warnings)
+            moved = {path_of(watch): warnings[id(watch.target)] for watch in found}
+            self.anywhere = self.anywhere | moved
+            return moved
+
+        return find_copies
 
     def report(self, name: str, watch: Watch, warning: str) -> None:
         """Leave a warning if node `name` has changed this copy."""

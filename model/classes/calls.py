@@ -10,22 +10,22 @@ from __future__ import annotations
 
 import sys
 import warnings
-from collections.abc import Callable, Collection, Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from functools import cached_property, partial
 from os.path import basename
 from traceback import clear_frames, walk_tb
 from typing import TYPE_CHECKING, Any, NamedTuple, TypeVar
 
 from roamcheck.nodes.analysis.origins import OWN_PROGRAMS
-from roamcheck.nodes.analysis.usage import Usage
 from roamcheck.nodes.class_node import (
     CONSTRUCTION,
     Effects,
     Node,
     initialize,
+    list_query,
     refers_to,
     run_handler,
-    run_query,
+    with_effects,
 )
 from roamcheck.nodes.errors import HandlerError, ModelError, pass_interruption
 from roamcheck.nodes.guards.purity import Guards
@@ -36,11 +36,11 @@ from roamcheck.nodes.objects.references import References
 from roamcheck.nodes.outcomes import HandlerCall
 from roamcheck.nodes.runtime import Surroundings
 from roamcheck.nodes.timing import Precision
-from roamcheck.nodes.values.identity import attributes
+from roamcheck.nodes.values.identity import attributes, is_atomic
 from roamcheck.nodes.values.set_order import order_error
-from roamcheck.nodes.values.sets import ScriptedOrders
+from roamcheck.nodes.values.sets import ORDERS, ScriptedOrders
 
-from .packets import Packer, is_atomic, is_immutable
+from .packets import Packer, is_immutable
 
 if TYPE_CHECKING:
     from .arguments import ArgumentGuard, Paths
@@ -103,7 +103,7 @@ def place_of(error: BaseException) -> str:
     return f"{type(error).__name__} at {location}"
 
 
-class ScriptedCall(Effects):
+class ScriptedCall(Effects, ScriptedOrders):
     """One run of a handler on the live object `node`, with its choices fixed by `script`.
 
     The script has the index of the option to take at each choice; later choices take option 0. A
@@ -117,7 +117,8 @@ class ScriptedCall(Effects):
     def __init__(
         self, definition: NodeDefinition, node: Node, timers: Timers, script: Script
     ) -> None:
-        super().__init__(definition.name, timers)
+        Effects.__init__(self, definition.name, timers)
+        ScriptedOrders.__init__(self)
         self.definition = definition
         self.node = node
         self.script = script
@@ -127,9 +128,6 @@ class ScriptedCall(Effects):
         self.surroundings = definition.surroundings
         self.widths: list[int] = []  # the number of options at each choice
         self.order_choices: set[int] = set()  # the positions of those that pick a set order
-        # The iterations over sets for which an order was chosen; see `SetOrders.loops`.
-        self.set_loops: Collection[tuple[str, Usage, int]] = ()
-        self.sampled_loops: Collection[tuple[str, Usage]] = ()  # those that get only some orders
 
     def pack(self, message: Any) -> Any:
         """Return an immutable copy of a message or action. The guards do not watch the copying."""
@@ -183,42 +181,33 @@ class ScriptedCall(Effects):
         `is_guarded`, calls of clocks, randomness and I/O are refused. Raises NodeFailure for an
         exception in the user's code, and ModelError for misuse.
         """
-        definition = self.definition
-        # Turns each iteration over a set into calls of `pick_order`. As an attribute, it would
-        # close a cycle, and the node would stay in memory until a garbage collection.
-        orders = ScriptedOrders(self.pick_order, self.sort_key, definition.guards.paused)
+        definition, guards, node = self.definition, self.definition.guards, self.node
+        is_new = call.event in CONSTRUCTION  # the constructor runs, at launch or on a restart
         try:
-            is_new = call.event in CONSTRUCTION  # the constructor runs, at launch or on a restart
             packed = (definition.arguments,) if is_new else call.arguments
             arguments = [*map(definition.packer.for_handler, packed)]
-
-            def invoke() -> Any:
-                if is_new:
-                    args, keywords = arguments[0]
-                    if type(self.node) is not definition.kind:  # a restart undoes a change of class
-                        self.node.__class__ = definition.kind
-                    return initialize(self, self.node, args, dict(keywords))
-                if call.event in QUERIES:
-                    return run_query(self, self.node, call.event)
-                return run_call(self, self.node, call, arguments)
-
-            def execute() -> Any:
-                with definition.stubs:
-                    ordered = partial(orders.run, invoke)
-                    return definition.guards.run(ordered, self.refuse) if is_guarded else ordered()
-
+            find_copies = None
             if is_guarded and (guard := definition.argument_guard):
-                given = arguments[0] if is_new else None
-                result, self.copies = guard.run(self.name, self.node, self.copies, given, execute)
-            else:
-                result = execute()
+                find_copies = guard.watch(self, arguments[0] if is_new else None)
+            run = RUNNERS.get(call.event) or (run_handler if call.cut is None else run_cut_handler)
+            with definition.stubs:
+                outer, ORDERS.value = ORDERS.value, self
+                try:
+                    if is_guarded:
+                        result = guards.run(run, self.refuse, self, node, call, arguments)
+                    else:
+                        result = run(self, node, call, arguments)
+                finally:
+                    ORDERS.value = outer
+            if find_copies:
+                self.copies = find_copies()
             if is_new:
                 # `result` has the initial values that a restart replaced by durable ones.
                 self.require_unshared(result)
         except MemoryError:  # a limit of the checker, not a bug in the handler
             raise
         except ModelError as error:
-            raise ModelError(self.definition.guards.refusal or f"{call}: {error}") from None
+            raise ModelError(guards.refusal or f"{call}: {error}") from None
         except BaseException as error:
             pass_interruption(error)
             # A variable may be a coroutine that the exception kept from being awaited.
@@ -226,9 +215,6 @@ class ScriptedCall(Effects):
                 clear_frames(error.__traceback__)  # they would keep the live node alive
             raise NodeFailure(call, error) from error
         finally:
-            if orders.loops:
-                self.set_loops = orders.loops
-                self.sampled_loops = orders.sampled()
             if is_guarded and self.precision.needed:  # which also voids an exception
                 self.precision.verify()
         return True if is_new else result  # a constructor cannot defer
@@ -255,12 +241,26 @@ class ScriptedCall(Effects):
                 yield (*taken[:position], option)
 
 
-def run_call(effects: Effects, node: Node, call: HandlerCall, arguments: list[Any]) -> bool:
-    """As `run_handler`, for a call that a crash may cut short."""
-    if call.cut is None:
-        return run_handler(effects, node, call.event, arguments, call.connection)
-    handle = partial(run_handler, effects, node, call.event, arguments, call.connection)
-    return effects.unguarded(cut_calls).run_until_cut(effects, node, call.cut, handle)  # type: ignore[no-any-return]
+def run_constructor(effects: Any, node: Node, call: HandlerCall, arguments: list[Any]) -> Any:
+    """As `initialize`. The only argument has those of `NodeDefinition`, unpacked."""
+    args, keywords = arguments[0]
+    if type(node) is not effects.definition.kind:  # a restart undoes a change of class
+        node.__class__ = effects.definition.kind
+    return initialize(effects, node, args, dict(keywords))
+
+
+def run_query(effects: Effects, node: Node, call: HandlerCall, arguments: list[Any]) -> Any:
+    return with_effects(effects, call.event, list_query, effects, node, call.event)
+
+
+def run_cut_handler(effects: Effects, node: Node, call: HandlerCall, arguments: list[Any]) -> Any:
+    """As `run_handler`, for a call that a crash cuts short."""
+    handle = partial(run_handler, effects, node, call, arguments)
+    return effects.unguarded(cut_calls).run_until_cut(effects, node, call.cut, handle)
+
+
+# By event, what takes the place of `run_handler`.
+RUNNERS = dict.fromkeys(CONSTRUCTION, run_constructor) | dict.fromkeys(QUERIES, run_query)
 
 
 def cut_calls() -> Any:
@@ -275,21 +275,26 @@ def is_mutable(value: object) -> bool:
     return not (is_immutable(value) or callable(value) or type(value) is object)
 
 
-def all_choices(call: HandlerCall, run: Callable[[Script], tuple[ScriptedCall, T]]) -> Sequence[T]:
+def all_choices(
+    call: HandlerCall,
+    run: Callable[[Script], tuple[ScriptedCall, T]],
+    first: tuple[ScriptedCall, T],
+    overlaps: bool = True,
+) -> Sequence[T]:
     """Run a handler once for each sequence of its choices, and return all the results.
 
     `run(script)` takes the option to pick at each of the first choices. It returns the finished
     run, which knows the options it passed over, and a result, which is None if the handler deferred
-    (returned LATER). Raises ModelError if there are too many runs, or if the order of a set decides
-    whether the handler must defer.
+    (returned LATER). `first` is that of the empty script. Raises ModelError if there are too many
+    runs, or if the order of a set decides whether the handler must defer.
     """
     scripts: list[Script] = [()]
     results = []
     runs = []
     for script in scripts:  # the list grows during the loop
-        finished, result = run(script)
-        if not finished.widths and not script:  # most handlers make no choice
-            return [result]
+        finished, result = run(script) if script else first
+        for position in () if overlaps else finished.overlap_choices:
+            finished.widths[position] = 1  # which leaves no other option to try
         results.append(result)
         picks = script + (0,) * (len(finished.widths) - len(script))
         runs.append(ChoicePath(picks, finished.order_choices, defers=result is None))

@@ -61,7 +61,7 @@ def runs(
         assert isinstance(effects, RecordedCall)
         return effects, None if result is None else Run(effects.choices, result, derivation)
 
-    results = all_choices(call, run) if only is None else [run(only)[1]]
+    results = all_choices(call, run, run(())) if only is None else [run(only)[1]]
     return [each for each in results if each is not None]
 
 

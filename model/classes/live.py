@@ -11,20 +11,12 @@ from contextlib import contextmanager, nullcontext, suppress
 from functools import partial
 from typing import Any, NamedTuple, TypeVar
 
-from roamcheck.nodes.class_node import (
-    CONSTRUCTION,
-    Effects,
-    Node,
-    allocate,
-    initialize,
-    run_query,
-)
+from roamcheck.nodes.class_node import CONSTRUCTION, Effects, Node, allocate, run_handler
 from roamcheck.nodes.errors import HandlerError, ModelError, RebuildModel, pass_interruption
-from roamcheck.nodes.handlers import QUERIES
 from roamcheck.nodes.objects.freezing import Form, freeze
 from roamcheck.nodes.outcomes import HandlerCall
 
-from .calls import NodeDefinition, Script, run_call
+from .calls import RUNNERS, NodeDefinition, Script, run_cut_handler
 from .savepoint import Savepoint
 
 T = TypeVar("T")
@@ -134,7 +126,7 @@ class LiveNode:
         return effects
 
     def query(self, name: str) -> list[Any]:
-        """Return the result of `run_query`."""
+        """Return the result of `list_query`."""
         return [*self.invoke(LiveCall(self, first_option), HandlerCall(self.definition.name, name))]
 
     def invoke(self, effects: LiveCall, call: HandlerCall) -> Any:
@@ -158,18 +150,13 @@ class LiveNode:
                 effects.precision.verify()
 
     def dispatch(self, effects: LiveCall, call: HandlerCall) -> Any:
-        packer = self.definition.packer
-        if call.event in QUERIES:
-            return run_query(effects, self.node, call.event)
-        if call.event in CONSTRUCTION:
-            # `sets={}` gives ordinary sets: only the checker explores iteration orders.
-            args, keywords = packer.for_handler(self.definition.arguments, sets={})
-            if type(self.node) is not self.definition.kind:  # undo a change of class
-                self.node.__class__ = self.definition.kind
-            initialize(effects, self.node, args, dict(keywords))
-            return True
-        arguments = [packer.for_handler(value, sets={}) for value in call.arguments]
-        return run_call(effects, self.node, call, arguments)
+        is_new = call.event in CONSTRUCTION
+        packed = (self.definition.arguments,) if is_new else call.arguments
+        # `sets={}` gives ordinary sets: only the checker explores iteration orders.
+        arguments = [self.definition.packer.for_handler(value, sets={}) for value in packed]
+        run = RUNNERS.get(call.event) or (run_handler if call.cut is None else run_cut_handler)
+        result = run(effects, self.node, call, arguments)
+        return True if is_new else result
 
     def form(self) -> Form:
         """Return the frozen form of as much of the state as can be read."""

@@ -30,11 +30,12 @@ from roamcheck.nodes.objects.references import References
 from roamcheck.nodes.runtime import Surroundings
 from roamcheck.nodes.snapshot import ObjectLayer
 from roamcheck.nodes.timing import Precision
+from roamcheck.nodes.values.identity import is_atomic
 from roamcheck.nodes.values.set_order import sample_warning
 
 from .calls import NodeDefinition
 from .merging import Merger
-from .packets import Packer, is_atomic
+from .packets import Packer
 from .table import LocalState, LocalStateTable
 from .views import Views
 

@@ -27,7 +27,6 @@ from .calls import NodeFailure
 from .table import (
     LocalState,
     LocalStateTable,
-    Transition,
     call_key,
     freeze_node,
     node_paths,
@@ -41,9 +40,8 @@ class MergedSnapshot(Snapshot):
     """The immutable value that stands for a class node in a global state.
 
     Its `variants` are the exact node states that it covers. If `is_merged`, these may be several
-    that differ only in dict order, and `merger` checks that they all behave alike. `reactions`
-    memoizes the results of handler calls. `watchers` evaluate properties again when a variant is
-    added.
+    that differ only in dict order, and `merger` checks that they all behave alike. The states
+    memoize the results. A new variant repeats `calls`, and `watchers` evaluate properties again.
     """
 
     def __init__(self, merger: Merger, digest: str, state: LocalState) -> None:
@@ -54,8 +52,7 @@ class MergedSnapshot(Snapshot):
         self.kind = state.kind
         self.unretrieved = state.unretrieved
         self.is_merged = merger.merges(state.definition.kind)
-        # By `call_key`: the call, and its results, which all variants must share.
-        self.reactions: dict[str, tuple[HandlerCall, tuple[Any, ...]]] = {}
+        self.calls: dict[str, HandlerCall] = {}  # by `call_key`; those that this build has made
         self.watchers: dict[Hashable, Callable[[], object]] = {}  # called for each new variant
 
     def restore(self) -> Any:
@@ -114,6 +111,8 @@ class MergedSnapshot(Snapshot):
         if self.has_failed:
             return [(self, ())]
         results = self.merger.react(self, call)
+        if len(results) == 1 and type(results[0]) is tuple:  # the usual single outcome
+            return [*results]
         # Only the events in MAY_BRANCH may be nondeterministic.
         if len(results) > 1 and call.event not in MAY_BRANCH:
             raise order_error(call, "but must have a single result")
@@ -137,7 +136,10 @@ class MergedSnapshot(Snapshot):
 
     def query(self, event: str) -> tuple[Any, ...]:
         """Return the items that "timers" or "actions" lists. Raises HandlerError."""
-        items = self.merger.react(self, HandlerCall(self.name, event))
+        if event in self.calls and not self.merger.obligations:
+            items = self.variants[0].reactions[event]
+        else:
+            items = self.merger.react(self, HandlerCall(self.name, event))
         # A query that raised has its failure as the only item.
         if items and isinstance(items[0], NodeFailure):
             raise HandlerError(items[0].call, items[0].error)
@@ -192,10 +194,10 @@ class Merger:
             else:
                 snapshot.variants.append(state)
                 # Queue, for the new variant, each property evaluation (`watchers`) and handler call
-                # (`reactions`) that the snapshot has already answered.
+                # that the snapshot has already answered.
                 self.obligations += snapshot.watchers.values()
                 self.obligations += [
-                    partial(self.compare, state, *known) for known in snapshot.reactions.values()
+                    partial(self.compare, snapshot, state, call) for call in snapshot.calls.values()
                 ]
             self.by_state[state] = snapshot
         return self.by_state[state]
@@ -205,12 +207,13 @@ class Merger:
         key = call_key(call)
         # The first variant supplies the results. The others are queued for comparison with it, and
         # `discharge` runs that queue.
-        if (known := snapshot.reactions.get(key)) is None:
-            known = snapshot.reactions[key] = call, self.results(snapshot.variants[0], call)
+        results = self.results(snapshot.variants[0], call, key)
+        if key not in snapshot.calls:
+            snapshot.calls[key] = call
             for state in snapshot.variants[1:]:
-                self.obligations.append(partial(self.compare, state, *known))
-        self.discharge()
-        _, results = known
+                self.obligations.append(partial(self.compare, snapshot, state, call))
+        if self.obligations:
+            self.discharge()
         return results
 
     def discharge(self) -> None:
@@ -220,16 +223,13 @@ class Merger:
             self.obligations[last]()
             del self.obligations[last]
 
-    def results(self, state: LocalState, call: HandlerCall) -> tuple[Any, ...]:
+    def results(self, state: LocalState, call: HandlerCall, key: str) -> tuple[Any, ...]:
         """Return one variant's distinct results, in an order that all variants share.
 
         A result is a (snapshot, sends) pair, a failure, or an item that `timers` or `actions`
         lists. May request a rebuild without merging.
         """
-        try:
-            results = self.run_handler(state, call)
-        except NodeFailure as failure:
-            return (failure,)
+        results = self.run_handler(state, call, key)
         if call.event in QUERIES:
             return results
         outcomes = []
@@ -238,9 +238,11 @@ class Merger:
         for result in results:
             if isinstance(result, NodeFailure):
                 failures[result.place] = result
-            else:
-                outcomes.append((self.snapshot(result.state), result.sends))
-                hides_step = hides_step or self.hides_step(state, call, result)
+                continue
+            snapshot = self.by_state.get(result.state) or self.snapshot(result.state)
+            outcomes.append((snapshot, result.sends))
+            if snapshot is self.by_state[state] and result.state is not state:
+                hides_step = hides_step or hides_fair_step(state, call, result.sends)
         for snapshot, _ in outcomes:
             if snapshot.kind is not state.kind:
                 self.allow_change(state.kind, snapshot.kind)
@@ -263,29 +265,25 @@ class Merger:
             if is_gained and event not in self.learned.gained_handlers:
                 raise RebuildWith(Learned(gained_handlers=frozenset({event})))
 
-    def hides_step(self, state: LocalState, call: HandlerCall, result: Transition) -> bool:
-        """Return whether a fair step may change only the order, and so pass for quiescence.
-
-        If the state changes but its snapshot does not, the step would look like one that does
-        nothing. That matters for a timeout, and for a handler that sends to its own node or whose
-        sends other handlers may observe.
-        """
-        # Nothing is hidden if the state is unchanged, or if its snapshot changes too.
-        if result.state is state or self.by_state[result.state] is not self.by_state[state]:
-            return False
-        if call.event == "timeout" or observes_sends(state.definition, state.kind):
-            return True
-        # A message is a plain tuple (receiver, message), and `call.name` is the node itself.
-        sends = map(as_pair, result.sends)
-        return any(type(send) is tuple and send[0] == call.name for send in sends)
-
-    def compare(self, state: LocalState, call: HandlerCall, expected: tuple[Any, ...]) -> None:
-        """Request a rebuild without merging if a variant reacts unlike the snapshot's first.
-
-        `expected` has the results of `call` in that first variant.
-        """
-        if result_keys(self.results(state, call)) != result_keys(expected):
+    def compare(self, snapshot: MergedSnapshot, state: LocalState, call: HandlerCall) -> None:
+        """Request a rebuild without merging if a variant reacts unlike the snapshot's first."""
+        key = call_key(call)
+        expected = self.results(snapshot.variants[0], call, key)
+        if result_keys(self.results(state, call, key)) != result_keys(expected):
             keep_order(state)
+
+
+def hides_fair_step(state: LocalState, call: HandlerCall, sends: tuple[Any, ...]) -> bool:
+    """Return whether a step that changes only the order is fair, and would pass for quiescence.
+
+    If the state changes but its snapshot does not, the step would look like one that does nothing.
+    That matters for a timeout, and for a handler that sends to its own node or whose sends other
+    handlers may observe.
+    """
+    if call.event == "timeout" or observes_sends(state.definition, state.kind):
+        return True
+    # A message is a plain tuple (receiver, message), and `call.name` is the node itself.
+    return any(type(send) is tuple and send[0] == call.name for send in map(as_pair, sends))
 
 
 def result_keys(results: tuple[Any, ...]) -> set[str]:

@@ -13,10 +13,8 @@ from roamcheck.nodes.objects.references import References
 from roamcheck.nodes.objects.text import format_form
 from roamcheck.nodes.objects.thawing import thaw
 from roamcheck.nodes.snapshot import Packet
-from roamcheck.nodes.values.identity import attributes
+from roamcheck.nodes.values.identity import attributes, is_atomic
 from roamcheck.nodes.values.sets import CHOICE_SETS
-
-ATOMS = frozenset({str, int, bool, bytes, type(None)})
 
 
 class FrozenPacket(Packet):
@@ -94,19 +92,13 @@ class Packer:
             raise ModelError(f"message{error.path} is {error}: send data") from None
 
 
-def is_atomic(value: Any) -> bool:
-    """Return whether a value needs no copy: a scalar, or a plain tuple of such values."""
-    kind = type(value)
-    return kind in ATOMS or (kind is tuple and all(map(is_atomic, value)))
-
-
 def is_immutable(value: Any, constants: Container[int] = ()) -> bool:
     """Return whether a value is one that a frozen node could hold and send.
 
     The objects at the addresses in `constants` do not qualify: `is` tells them from their copies.
     """
     kind = type(value)
-    if kind in ATOMS or isinstance(value, Enum) or (kind is float and value == value):  # not NaN
+    if is_atomic(value) or isinstance(value, Enum) or (kind is float and value == value):  # no NaN
         return True
     if id(value) in constants:
         return False

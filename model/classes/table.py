@@ -19,8 +19,9 @@ from __future__ import annotations
 
 import gc
 import weakref
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Sequence
 from functools import cached_property, partial
+from itertools import chain
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from roamcheck.model.compiler.channels import sort_key
@@ -253,13 +254,13 @@ class LocalStateTable:
         for script in effects.alternatives():  # a constructor's only choices are set orders
             _, other = self.run(definition, Derivation(None, call, script), is_guarded=False)
             if result_key(other) != result_key(result):
-                self.sampled.update(place for place, _, _ in effects.set_loops)
+                self.sampled.update(place for place, _, _ in effects.loops)
                 break
         return result.state
 
-    def react(self, state: LocalState, call: HandlerCall) -> tuple[Any, ...]:
+    def react(self, state: LocalState, call: HandlerCall, key: str = "") -> tuple[Any, ...]:
         """Return a handler's Transitions and NodeFailures, or the items that a query lists."""
-        key = call_key(call)
+        key = key or call_key(call)
         if (known := state.reactions.get(key)) is None:
             run = self.query if call.event in QUERIES else self.handle
             known = state.reactions[key] = run(state, call)
@@ -269,46 +270,50 @@ class LocalStateTable:
         self, state: LocalState, call: HandlerCall, overlaps: bool = True
     ) -> tuple[Transition | NodeFailure, ...]:
         """Run a handler with each sequence of choices, and return the results that do not defer."""
-
-        def run(script: Script) -> tuple[ScriptedCall, Transition | NodeFailure | None]:
-            effects, result = self.run_twice(state.definition, state, call, script)
-            for position in () if overlaps else effects.overlap_choices:
-                effects.widths[position] = 1  # which leaves no other option to try
-            return effects, result
-
         self.sampled_folds.clear()
-        results = all_choices(call, run)
+        effects, result = first = self.run_twice(state.definition, state, call, ())
+        if not effects.widths:  # most handlers make no choice
+            return () if result is None else (result,)
+        run = partial(self.run_twice, state.definition, state, call)
+        results = all_choices(call, run, first, overlaps)
         self.has_branched |= len(results) > 1
         if self.sampled_folds and len({*map(result_key, results)}) > 1:
             self.sampled |= self.sampled_folds
         return tuple(filter(None, results))
 
     def query(self, state: LocalState, call: HandlerCall) -> tuple[Any, ...]:
-        """Call `timers` or `actions` under every set order. Raises NodeFailure, ModelError.
+        """Call `timers` or `actions` under every set order. Raises ModelError.
 
         Returns the (name, seconds) pairs, which must be the same in every order, or the actions
-        that any order lists.
+        that any order lists. A query that raises has its NodeFailure as the only item.
         """
-        definition = state.definition
         # Without the method, the timers are those that handlers have set, and there is no action.
         if not callable(getattr(state.kind, call.event, None)):
             return state.timers if call.event == "timers" else ()
         node = state.restore(chooses_set_order=True)
-
-        def run(script: Script) -> tuple[ScriptedCall, list[Any]]:
-            effects = ScriptedCall(definition, node, state.timers, script)
-            items = effects.run(call, is_guarded=True)
-            self.after_run(effects, call)
-            return effects, items
-
-        results = all_choices(call, run)
+        try:
+            effects, items = first = self.run_query(state, node, call, ())
+            results: Sequence[list[Any]] = [items]
+            if effects.widths:
+                results = all_choices(call, partial(self.run_query, state, node, call), first)
+        except NodeFailure as failure:
+            return (failure,)
         if (change := state.describe_change(node)) is not None:
             raise ModelError(f"{call} changes the node: {change}; it may only look")
         if call.event == "actions":
-            return distinct(sorted((item for items in results for item in items), key=sort_key))
-        if any(items != results[0] for items in results):
+            actions = [*chain(*results)]
+            return distinct(sorted(actions, key=sort_key)) if actions[1:] else tuple(actions)
+        if results.count(items) < len(results):
             raise order_error(call, "but must have a single result")
-        return tuple(results[0])
+        return tuple(items)
+
+    def run_query(
+        self, state: LocalState, node: Node, call: HandlerCall, script: Script
+    ) -> tuple[ScriptedCall, list[Any]]:
+        effects = ScriptedCall(state.definition, node, state.timers, script)
+        items = effects.run(call, is_guarded=True)
+        self.after_run(effects, call)
+        return effects, items
 
     def run_twice(
         self,
@@ -353,7 +358,7 @@ class LocalStateTable:
         """Check that a guarded run changed no shared state, and note if it skipped set orders."""
         effects.definition.guards.after_call(call)
         # Where the result of a fold or a broadcast depends on the order, the sample shows it.
-        for place, usage in effects.sampled_loops:
+        for place, usage in effects.sampled() if effects.loops else ():
             (self.sampled if usage is Usage.UNKNOWN else self.sampled_folds).add(place)
 
     def run(
@@ -364,23 +369,12 @@ class LocalStateTable:
         runner: type[ScriptedCall] = ScriptedCall,
     ) -> tuple[ScriptedCall, Transition | NodeFailure | None]:
         """Restore a node, run a handler and freeze the result, which is None for LATER."""
-        if definition.kind.__runtime__.is_opaque:
-            with definition.kind.__runtime__.uncollected():
-                return self.run_and_freeze(definition, derivation, is_guarded, runner)
-        self.runs += 1
-        if self.runs >= self.runs_per_collection and not gc.isenabled():
+        is_opaque = definition.kind.__runtime__.is_opaque
+        self.runs += not is_opaque
+        if self.runs >= self.runs_per_collection and not (is_opaque or gc.isenabled()):
             self.collect_garbage()
-        return self.run_and_freeze(definition, derivation, is_guarded, runner)
-
-    def run_and_freeze(
-        self,
-        definition: NodeDefinition,
-        derivation: Derivation,
-        is_guarded: bool,
-        runner: type[ScriptedCall],
-    ) -> tuple[ScriptedCall, Transition | NodeFailure | None]:
         state, call, script = derivation
-        node = allocate(definition.kind) if state is None else state.restore(chooses_set_order=True)
+        node = allocate(definition.kind) if state is None else state.rebuild(chooses_set_order=True)
         effects = runner(definition, node, () if state is None else state.timers, script)
         if is_guarded and state is not None and definition.argument_guard:
             effects.copies = state.copies
@@ -403,8 +397,8 @@ class LocalStateTable:
         # Nothing sees the order of sends to different nodes, so make it canonical.
         if len(sends) > 1 and not observes_sends(definition, type(node)):
             sends = FIFO.normalize(sends, across_receivers=True)
-        timers = tuple(sorted(effects.timers.items()))
-        hashes = definition.references.hashes
+        timers = tuple(sorted(effects.timers.items())) if effects.timers else ()
+        hashes = effects.references.hashes
         known = hashes and len(hashes.twins)
         frozen = freeze_node(definition, node, call)
         if hashes and len(hashes.twins) != known:  # this copy has a set in the order of addresses
@@ -415,7 +409,7 @@ class LocalStateTable:
         if (definition.name, after.kind) not in self.validated:
             self.validate(definition, node)
             self.validated.add((definition.name, after.kind))
-        if definition.kind.__runtime__.is_opaque and after.derivation == derivation:
+        if is_opaque and after.derivation == derivation:
             after.keep_spare(node)
         return effects, Transition(after, sends)
 
@@ -563,6 +557,8 @@ def node_paths(
 
 def call_key(call: HandlerCall) -> str:
     """Return the key under which the reaction to a call is memoized."""
+    if call.event in QUERIES:
+        return call.event
     return f"{call.event}{identity(call.arguments)}{call.connection}{call.cut}"
 
 

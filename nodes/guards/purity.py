@@ -11,7 +11,7 @@ from __future__ import annotations
 import gc
 import sys
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
-from functools import partial
+from functools import cached_property, partial
 from random import Random
 from types import CodeType, FrameType
 from typing import TYPE_CHECKING, Any, NoReturn, TypeVar
@@ -79,6 +79,7 @@ class Guards:
         self.shared = self.shared_class(self.kinds, harmless, references, roots)
         self.executed: dict[int, CodeType] = {}  # the code that has run under the hook, by address
         self.is_hooked = False  # whether `run` has installed the profile hook
+        self.refuse_call: Any = None  # the `refuse` of that run
         self.runs = 0  # counted by `should_repeat`
         self.address_use: str | None = None  # where the user's code first called `id`
         self.stale_cache: str | None = None  # see `inspect_cache_key`
@@ -99,25 +100,25 @@ class Guards:
         is_cleared = self.shared.traits.is_repeatable and not may_change
         return not (is_cleared and runs > REPEATED_CALLS and runs % REPEAT_INTERVAL)
 
-    def run(self, function: Callable[[], T], refuse: Callable[[str], object]) -> T:
-        """Return `function()`. Calls `refuse(reason)` if it uses a clock, randomness or I/O."""
+    def run(self, function: Callable[..., T], refuse: Callable[[str], object], *args: object) -> T:
+        """Return `function(*args)`. Calls `refuse(reason)` at a clock, randomness or I/O."""
         previous: Any = sys.getprofile()
-        was_hooked = self.is_hooked
+        outer = self.is_hooked, self.refuse_call
         was_collecting = gc.isenabled()
         try:
             gc.disable()  # the finalizers of unrelated objects must not run under the hook
-            self.is_hooked = True
-            install_hook(self.make_hook(refuse))
-            return function()
+            self.is_hooked, self.refuse_call = True, refuse
+            install_hook(self.hook)
+            return function(*args)
         finally:
             sys.setprofile(None)
-            self.is_hooked = was_hooked
+            self.is_hooked, self.refuse_call = outer
             if was_collecting:
                 gc.enable()
-            if hasattr(previous, "enable") and not callable(previous):
-                previous.enable()  # cProfile installs a C function, which setprofile cannot restore
-            elif callable(previous):
+            if callable(previous):
                 sys.setprofile(previous)
+            elif hasattr(previous, "enable"):
+                previous.enable()  # cProfile installs a C function, which setprofile cannot restore
 
     def live_run(self, execute: Callable[[], T]) -> T:
         """Return `execute()`, which builds live nodes and runs them. It may be called again."""
@@ -134,8 +135,9 @@ class Guards:
         finally:
             install_hook(hook)
 
-    def make_hook(self, refuse: Callable[[str], object]) -> Hook:
-        """Return a profile hook that scans code on its first call, and refuses external calls."""
+    @cached_property
+    def hook(self) -> Hook:
+        """A profile hook that scans code on its first call, and refuses external calls."""
         executed = self.executed
         cached = self.shared.cached
 
@@ -149,7 +151,7 @@ class Guards:
                 if function.__name__ in SUSPECT_NAMES:
                     name = external_call(frame, function)
                     if name and (reason := self.objection(frame, name)):
-                        refuse(reason)
+                        self.refuse_call(reason)
                     elif not name and function.__name__ in ("random", "getrandbits"):
                         self.note_draw(frame, getattr(function, "__self__", None))
                 elif function is id and self.address_use is None and is_protocol_code(frame):

@@ -229,6 +229,12 @@ def is_copy(first: Any, second: Any) -> bool:
     return identity(first) == identity(second)
 
 
+def is_atomic(value: Any) -> bool:
+    """Return whether a value needs no copy: a scalar, or a plain tuple of such values."""
+    kind = type(value)
+    return kind in PLAIN or kind is bytes or (kind is tuple and all(map(is_atomic, value)))
+
+
 def distinct(values: Iterable[T]) -> tuple[T, ...]:
     """Return the values in order, without repetitions."""
     return tuple({identity(value): value for value in values}.values())

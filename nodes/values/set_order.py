@@ -25,7 +25,7 @@ from .identity import (
     is_standard,
     node_identity,
 )
-from .sets import CHOICE_SETS, PLAIN_SETS, SetOrders
+from .sets import CHOICE_SETS, ORDERS, PLAIN_SETS, SetOrders
 
 T = TypeVar("T")
 MAX_ORDERS = 120  # all orders of five members
@@ -60,7 +60,15 @@ class Schedule(SetOrders):
         self.origins: dict[int, tuple[Any, int]] = {}
         self.iterated: set[tuple[str, int]] = set()  # the encoding and origin of each set
 
-    def pick(self, count: int) -> int:
+    def run(self, call: Callable[[], T]) -> T:
+        """Return `call()`, with views iterating in these orders."""
+        token = ORDERS.set(self)
+        try:
+            return call()
+        finally:
+            ORDERS.reset(token)
+
+    def pick_order(self, count: int) -> int:
         position = len(self.widths)
         self.widths.append(count)
         return self.choices[position] % count if position < len(self.choices) else 0

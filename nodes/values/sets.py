@@ -45,7 +45,7 @@ class SetOrders(ABC):
         self.loops: set[tuple[str, Usage, int]] = set()
 
     @abstractmethod
-    def pick(self, count: int) -> int:
+    def pick_order(self, count: int) -> int:
         """Make a nondeterministic choice below `count`."""
 
     @abstractmethod
@@ -66,14 +66,6 @@ class SetOrders(ABC):
     def unguarded(self, function: Callable[..., T], *arguments: Any) -> T:
         """Call a function that reads source files, which the purity guards must not see."""
         return function(*arguments)
-
-    def run(self, call: Callable[[], T]) -> T:
-        """Return `call()`, with views iterating in these orders."""
-        token = ORDERS.set(self)
-        try:
-            return call()
-        finally:
-            ORDERS.reset(token)
 
     def iterate(
         self, source: Any, members: list[Any], caller: FrameType, is_loop: bool
@@ -128,34 +120,13 @@ class SetIterator:
                 self.source = None  # as in Python, the set may change from now on
                 raise StopIteration
             orders = ORDERS.get()
-            chosen.append(rest.pop(orders.pick(len(rest)) if orders else 0))
+            chosen.append(rest.pop(orders.pick_order(len(rest)) if orders else 0))
         self.position += 1
         return chosen[self.position - 1]
 
 
 class ScriptedOrders(SetOrders):
-    """The orders during one run of a class node's handler, which supplies the three functions."""
-
-    def __init__(
-        self,
-        pick: Callable[[int], int],
-        sort_key: Callable[[Any], str],
-        unguarded: Callable[..., Any],
-    ) -> None:
-        super().__init__()
-        self.script_pick = pick
-        self.frozen_key = sort_key
-        self.pause_guards = unguarded
-
-    def pick(self, count: int) -> int:
-        return self.script_pick(count)
-
-    def sort_key(self, member: Any) -> str:
-        return self.frozen_key(member)
-
-    def unguarded(self, function: Callable[..., T], *arguments: Any) -> T:
-        result: T = self.pause_guards(function, *arguments)
-        return result
+    """The orders during one run of a class node's handler."""
 
     def key(self, source: Any, members: list[Any]) -> Hashable:
         # With the members in the key, a set that has changed gets a new order.
@@ -164,7 +135,7 @@ class ScriptedOrders(SetOrders):
     def arrange(self, members: list[Any]) -> tuple[list[Any], list[Any]]:
         if len(members) <= MAX_PERMUTED:
             return [], members
-        start = self.pick(len(members) + 1)
+        start = self.pick_order(len(members) + 1)
         return (members[::-1] if start == len(members) else members[start:] + members[:start]), []
 
     def sampled(self) -> set[tuple[str, Usage]]:

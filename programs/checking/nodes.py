@@ -15,7 +15,6 @@ from roamcheck.model.classes.table import (
     Derivation,
     LocalState,
     LocalStateTable,
-    call_key,
 )
 from roamcheck.nodes.class_node import Blueprint, Node
 from roamcheck.nodes.errors import ModelError
@@ -50,18 +49,21 @@ BUILT_PROGRAMS: WeakKeyDictionary[Blueprint, dict[str, BuiltProgram]] = WeakKeyD
 
 
 class ProgramTable(LocalStateTable):
-    def react_without_overlaps(self, state: LocalState, call: HandlerCall) -> tuple[Any, ...]:
+    def react_without_overlaps(
+        self, state: LocalState, call: HandlerCall, key: str
+    ) -> tuple[Any, ...]:
         """Like `react`, but leave out the outcomes in which a loop pauses."""
         if call.event in QUERIES:
             return self.react(state, call)
-        key = f"{call_key(call)} without overlaps"
+        key = f"{key} without overlaps"
         if key not in state.reactions:
             state.reactions[key] = self.handle(state, call, overlaps=False)
         return state.reactions[key]
 
     def run(self, definition: NodeDefinition, *rest: Any, **options: Any) -> Any:
         definition.references.globals.accept_imports()
-        return super().run(definition, *rest, **options)
+        with definition.kind.__runtime__.uncollected():
+            return super().run(definition, *rest, **options)
 
     def intern(
         self, definition: NodeDefinition, node: Node, *rest: Any, **options: Any

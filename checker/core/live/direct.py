@@ -14,7 +14,6 @@ from typing import TYPE_CHECKING, Any
 
 from roamcheck.model.classes.calls import Script
 from roamcheck.model.classes.live import Chooser, InputLog, LiveCall, reporting_failures
-from roamcheck.model.classes.packets import is_atomic
 from roamcheck.model.compiler.channels import Removal, sort_key
 from roamcheck.model.compiler.faults.capacity import Capacity
 from roamcheck.model.compiler.faults.crashes import Crashes
@@ -32,7 +31,7 @@ from roamcheck.nodes.outcomes import LATER, HandlerCall, Outcome
 from roamcheck.nodes.sends import ResetTimer
 from roamcheck.nodes.snapshot import is_snapshot
 from roamcheck.nodes.timing import PATIENT_CLOCK
-from roamcheck.nodes.values.identity import ExactTuple
+from roamcheck.nodes.values.identity import ExactTuple, is_atomic
 
 from .known_states import KnownObjects
 from .live_nodes import LiveState

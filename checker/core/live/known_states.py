@@ -16,10 +16,10 @@ from typing import Any
 
 from roamcheck.model.classes.live import Chooser, InputLog, LiveNode
 from roamcheck.model.classes.lowering import ClassNodes
-from roamcheck.model.classes.packets import is_atomic
 from roamcheck.model.network import network_runtime
 from roamcheck.nodes.objects.freezing import Form, UnsupportedState, freeze
 from roamcheck.nodes.objects.thawing import thaw
+from roamcheck.nodes.values.identity import is_atomic
 
 from .executor import Unrepeatable
 from .live_nodes import LiveObjects, LiveState

@@ -16,13 +16,14 @@ from typing import Any
 
 from roamcheck.model.classes.live import Chooser, InputLog, LiveNode, reporting_failures
 from roamcheck.model.classes.lowering import ClassNodes, pack_moves
-from roamcheck.model.classes.packets import Packer, is_atomic
+from roamcheck.model.classes.packets import Packer
 from roamcheck.model.network import Network
 from roamcheck.nodes.class_node import Blueprint
 from roamcheck.nodes.objects.references import References
 from roamcheck.nodes.outcomes import HandlerCall, Outcome
 from roamcheck.nodes.segments import Segment
 from roamcheck.nodes.snapshot import ObjectLayer, PropertyCall, Snapshot, unpack
+from roamcheck.nodes.values.identity import is_atomic
 from roamcheck.nodes.values.sets import CHOICE_SETS
 
 from .executor import Unrepeatable

@@ -22,6 +22,7 @@ class ChosenOutcomes:
     def __init__(self, merger: Merger) -> None:
         self.table = merger.table
         self.scripts: dict[tuple[str, str], Script] = {}  # of the next step, by node and call
+        self.chosen: dict[tuple[LocalState, str], tuple[Any, ...]] = {}  # what the table lacks
         self.has_omitted = False
 
     @classmethod
@@ -45,8 +46,9 @@ class ChosenOutcomes:
                     self.scripts[entry.call.name, call_key(entry.call)] = (*script,)
                     entry = entry.earlier
 
-    def __call__(self, state: LocalState, call: HandlerCall) -> tuple[Any, ...]:
-        key = call_key(call)
+    def __call__(self, state: LocalState, call: HandlerCall, key: str) -> tuple[Any, ...]:
+        if (state, key) in self.chosen:
+            return self.chosen[state, key]
         script = self.scripts.get((call.name, key))
         if script is None or key in state.reactions:
             return self.table.react(state, call)
@@ -54,6 +56,7 @@ class ChosenOutcomes:
         results = () if result is None else (result,)
         if effects.widths:
             self.has_omitted = self.table.has_branched = True
+            self.chosen[state, key] = results
         else:
             state.reactions[key] = results
         return results

@@ -6,7 +6,7 @@ import pytest
 
 from roamcheck import Network, Node, Tell, check
 from roamcheck.checker.core.engines.memoized import memo_tables, predicate_memo
-from roamcheck.model.classes import table, views
+from roamcheck.model.classes import views
 from roamcheck.model.compiler import projections
 from roamcheck.nodes.objects import thawing, traversal
 
@@ -164,7 +164,7 @@ def projection_puts_all_values_in_one_class(patch):
 
 
 def memo_of_handlers_ignores_the_message(patch):
-    patch.setattr(table, "call_key", lambda call: call.event)
+    patch.setattr(merging, "call_key", lambda call: call.event)
     moves = [Tell("n", "a"), Tell("n", "x")]
     return Network({"n": Log()}, may=moves, at_most=1, always=[has_no_x])
 

@@ -9,6 +9,7 @@ different results become alternative outcomes.
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
+from dataclasses import replace
 from functools import partial
 from typing import Any
 
@@ -32,6 +33,7 @@ from .handlers import MAY_BRANCH, handler_error
 from .outcomes import HandlerCall, Outcome, take_bounded
 from .recording import traced
 from .sends import FIFO, SendOrder
+from .snapshot import Digested, unpack
 
 
 def handler_outcomes(where: HandlerCall, node: Any, order: SendOrder = FIFO) -> list[Outcome]:
@@ -42,6 +44,8 @@ def handler_outcomes(where: HandlerCall, node: Any, order: SendOrder = FIFO) -> 
     An outcome is (next node, sends). `where` has the event and its arguments. `order` says which
     orders of sends the network can tell apart.
     """
+    if where.arguments and isinstance(where.arguments[-1], Digested):  # a class node's message
+        where = replace(where, arguments=(*map(unpack, where.arguments),))
     arguments = where.arguments
     handler = where.bind(getattr(node, where.event))
     guard = MutationGuard(node, arguments)

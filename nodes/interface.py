@@ -62,7 +62,7 @@ from .sends import Note as Note
 from .sends import Open as Open
 from .sends import ResetTimer as ResetTimer
 from .sends import Send as Send
-from .snapshot import Digested, is_snapshot, node_class, unpack
+from .snapshot import Digested, is_snapshot, node_class
 from .values.identity import (
     encoders,
     identity,
@@ -79,7 +79,7 @@ Answer: TypeAlias = N | tuple[N, Sends] | None
 @serialized_as("Place")
 @dataclass(frozen=True, slots=True, eq=False)
 class NodeState:
-    """A node with its current neighbours and crash status. Drivers call it through `react`."""
+    """A node with its current neighbours and crash status. Drivers call it through `respond`."""
 
     node: Any
     links: frozenset[str]
@@ -119,17 +119,25 @@ class NodeState:
         connection: int = 0,
         run: Runner | None = None,
     ) -> tuple[tuple[NodeState, Any], ...]:
-        """Call the handler for `event` and return each outcome as (next state, sends).
+        """As `respond`, for the handler `event` of the node named `me`."""
+        return self.respond(HandlerCall(me, event, arguments, connection), known, order, run)
 
-        An empty result means LATER. `me` is the node's name, and `known` lists its potential
-        neighbours. Raises ModelError for an invalid return value, and HandlerError if the handler
-        raises.
+    def respond(
+        self,
+        where: HandlerCall,
+        known: Collection[str] | None,
+        order: SendOrder,
+        run: Runner | None = None,
+    ) -> tuple[tuple[NodeState, Any], ...]:
+        """Call a handler, and return each outcome as (next state, sends).
 
-        `order` says which orders of sends the network can tell apart. `connection` is passed to a
-        handler that asks for it. Sends to unlinked peers are passed to `returned` within this call.
-        `run` replaces `node_outcomes` as the way to call a handler.
+        An empty result means LATER. `known` lists the node's potential neighbours. Raises
+        ModelError for an invalid return value, and HandlerError if the handler raises.
+
+        `order` says which orders of sends the network can tell apart. Sends to unlinked peers are
+        passed to `returned` within this call. `run` replaces the usual way to call a handler.
         """
-        where = HandlerCall(me, event, arguments, connection)
+        event = where.event
         before = self.node
         links = self.links
         # Without an optional handler, the event is consumed and changes nothing.
@@ -143,14 +151,20 @@ class NodeState:
         # Sends to unlinked peers call `returned` one by one, so their mutual order is observable.
         if known is not None and len(known) != len(links) and method_of(before, "returned"):
             order = SendOrder(order.is_fifo, {*order.observed, *({*known} - links)})
-        for node, sends in (run or node_outcomes)(where, before, order):
+        is_frozen = not isinstance(before, Digested)
+        if run is not None:
+            results = run(where, before, order)
+        elif is_frozen:
+            results = frozen_calls().handler_outcomes(where, before, order)
+        else:
+            results = before.outcomes(where)
+        for node, sends in results:
             if type(node) is not type(before):
                 kind = type(before).__name__
                 raise ModelError(f"{where} returned {node!r}; expected a {kind} or ({kind}, sends)")
             try:
-                # States must be hashable. Only on failure is the mutable part located, for the
-                # message.
-                hash((node, sends))
+                # States must be hashable. Only on failure is the mutable part located.
+                hash((node, sends) if is_frozen else sends)
             except TypeError:
                 from .answers import require_hashable
 
@@ -247,16 +261,6 @@ def frozen_calls() -> Any:
     from . import frozen_calls as module
 
     return module
-
-
-def node_outcomes(call: HandlerCall, node: Any, order: SendOrder) -> list[Outcome]:
-    """Return the outcomes of a handler of either kind of node."""
-    if is_snapshot(node):
-        return node.outcomes(call)
-    if call.arguments and isinstance(call.arguments[-1], Digested):  # a class node's message
-        call = replace(call, arguments=(*map(unpack, call.arguments),))
-    outcomes: list[Outcome] = frozen_calls().handler_outcomes(call, node, order)
-    return outcomes
 
 
 def encode_node_state(state: NodeState) -> str:

@@ -2,12 +2,15 @@
 
 from __future__ import annotations
 
-from contextvars import ContextVar
 from typing import Protocol
+
+from .per_thread import PerThread
 
 
 class CodeGuards(Protocol):
     """What is known about the code of the running call; see `functions.FunctionGuards`."""
+
+    sampled_sets: set[str]
 
     @property
     def can_unfreeze(self) -> bool: ...
@@ -17,7 +20,7 @@ class CodeGuards(Protocol):
     def warn(self, text: str) -> None: ...
 
 
-ACTIVE: ContextVar[CodeGuards | None] = ContextVar("guards", default=None)
+ACTIVE = PerThread[CodeGuards]()
 
 
 def warn(text: str) -> None:

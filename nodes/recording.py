@@ -171,16 +171,17 @@ def recorded(recorder: Recorder | None, function: Callable[..., T], *args: Any) 
     """Call a function, and let `recorder` record the handlers that it runs."""
     if recorder and recorder.watches and not (recorder.uses_settrace or recorder.monitored):
         recorder.start_monitoring()
-    token = ACTIVE.set(recorder)
+    outer = ACTIVE.value
+    ACTIVE.value = recorder
     try:
         return function(*args)
     finally:
-        ACTIVE.reset(token)
+        ACTIVE.value = outer
 
 
 def traced(function: Callable[..., T], *args: Any) -> T:
     """Call a function that runs a handler. Without `sys.monitoring`, only such calls are seen."""
-    recorder = ACTIVE.get()
+    recorder = ACTIVE.value
     if recorder is None or not (recorder.uses_settrace and recorder.watches):
         return function(*args)
     native_tracer = recorder.native_tracer

@@ -167,7 +167,7 @@ def appended_resets(
     node `name`. Each reset is (name, "reset_timer", (timer name,)).
     """
     for event, *arguments in calls:
-        node, sends = layout.react_deterministically(name, node, event, *arguments)
+        node, sends = layout.react_deterministically(name, node, event, tuple(arguments))
         yield from ((name, "reset_timer", (s.name,)) for s in sends if isinstance(s, ResetTimer))
 
 

@@ -29,19 +29,14 @@ from .layout import NodeLayout, SlotName
 
 OUTCOME_CACHE_SIZE = 100_000  # per action
 FAIRNESS_CACHE_SIZE = 2_000  # per action
-EFFECT_CACHE_SIZE = 20_000  # per model
 NO_DEFERRAL = "no receiver in this step returns LATER"
 SlotValues = Mapping[SlotName, Any]  # the slots that a step reads
 Act = Callable[[SlotValues, Any], Iterable[Outcome | Disabled]]
 Outcomes = tuple[Outcome | Disabled, ...]
-EffectCache = dict[Hashable, Effects]
 
 
 class NodeAction(BranchingAction):
-    """An action of a system of nodes, implemented by `act`.
-
-    With a `cache`, one engine can take over from another without running the action again.
-    """
+    """An action of a system of nodes, implemented by `act`."""
 
     def __init__(
         self,
@@ -51,7 +46,6 @@ class NodeAction(BranchingAction):
         footprint: Footprint,
         limit: int,
         keys: tuple[Hashable, Hashable],
-        cache: EffectCache | None,
     ) -> None:
         """Wrap `act`, a function from (slot values by name, message) to possible outcomes.
 
@@ -60,9 +54,8 @@ class NodeAction(BranchingAction):
         `limit` is the number of steps allocated to the action, one per outcome; more outcomes than
         that force a rebuild of the model.
 
-        `cache` stores results for the whole model, or is None. The two `keys` identify this action
-        there: the first when it runs with `footprint`, the second when it runs with a smaller
-        footprint that was chosen for one state.
+        The two `keys` identify this action in the engines' tables: the first when it runs with
+        `footprint`, the second when it runs with a smaller footprint that was chosen for one state.
         """
         self.layout = layout
         self.name = name
@@ -70,7 +63,6 @@ class NodeAction(BranchingAction):
         self.footprint = footprint
         self.limit = limit
         self.key, self.narrowed_key = keys
-        self.cache = cache
         # By input, the fairness key of each outcome.
         self.known_fairness_keys: dict[Hashable, list[Hashable]] = {}
 
@@ -82,18 +74,19 @@ class NodeAction(BranchingAction):
 
     def run(self, reads: Iterable[Slot], message: object, values: Sequence[Value]) -> Outcomes:
         """Call `act` on these slot values. No outcome at all means that a receiver deferred."""
-        names = self.layout.names
-        wrap = self.layout.wrap_node
+        layout = self.layout
+        names = layout.names
         slots = {}
         for k, slot in enumerate(reads):
-            # `act` takes slots by name, and nodes as the objects on which handlers are called.
-            slots[names[slot]] = wrap(names[slot], values[k])
-        if (checks := self.layout.step_checks) is None:
+            slots[names[slot]] = values[k]
+        if layout.wraps_nodes:
+            slots = {name: layout.wrap_node(name, value) for name, value in slots.items()}
+        if layout.step_checks is None:
             outcomes = tuple(self.act(slots, message))
         else:
-            outcomes = tuple(checks.run(self.act, slots, message))
-        if self.layout.cut_offs is not None:
-            self.layout.cut_offs.add(self.narrowed_key, self.name, outcomes)
+            outcomes = tuple(layout.step_checks.run(self.act, slots, message))
+        if layout.cut_offs is not None:
+            layout.cut_offs.add(self.narrowed_key, self.name, outcomes)
         return outcomes or (Disabled(NO_DEFERRAL),)
 
     def outcomes_in(self, context: StepContext) -> Outcomes:
@@ -150,52 +143,36 @@ class NodeAction(BranchingAction):
         """Return, for each outcome, its writes and sends, its exception, or why it is disabled.
 
         `values` are those of `footprint.reads`, and `message` is the one being delivered, if any.
-        `footprint` is the action's own, or a smaller one for this state, which is cached under
-        `narrowed_key`.
+        `footprint` is the action's own, or a smaller one for this state.
         """
-        cache = self.cache
-        reads = footprint.reads
-        if cache is not None:
-            owner = self.key if reads == self.footprint.reads else self.narrowed_key
-            key = owner, input_key(reads, footprint.emptiness_only, message, values)
-            if (known := cache.get(key)) is not None:
-                return known
-        effects = [
-            outcome if isinstance(outcome, Disabled) else self.effect(outcome, footprint, values)
-            for outcome in self.run(reads, message, values)
-        ]
-        if cache is not None and len(cache) < EFFECT_CACHE_SIZE:  # a new search needs the oldest
-            cache[key] = effects
-        return effects
-
-    def effect(
-        self, outcome: Outcome, footprint: Footprint, values: Sequence[Value]
-    ) -> Effect | Exception:
-        """Return what an outcome changes, or the exception that its step raises.
-
-        `values` are the old values of `footprint.reads`. `is_declared` becomes false if the outcome
-        overwrites a slot that it may only test for emptiness, or appends to an undeclared one.
-        """
-        if outcome.error is not None:
-            return outcome.error
         layout = self.layout
-        writes = []
-        sends = []
-        is_declared = True
-        for k, slot in enumerate(footprint.reads):
-            new = layout.unwrap_node(outcome.values[layout.names[slot]])
-            # The dequeue has changed the slot `takes`, so even its old value is a write.
-            if new is not values[k] or slot == footprint.takes:
-                writes.append((slot, new))
-                is_declared &= slot not in footprint.emptiness_only
-        for name, messages in outcome.appended.items():
-            # No footprint contains -1, so an unknown name counts as undeclared.
-            slot = layout.slot.get(name, -1)
-            sends.append((slot, tuple(messages)))
-            is_declared &= slot in footprint.appends
-        if not is_declared:
-            return FootprintError(f"{self.name} touches a slot that it does not declare")
-        return Effect(writes, sends)
+        names = layout.names
+        effects: list[Effect | Disabled | Exception] = []
+        for outcome in self.run(footprint.reads, message, values):
+            if isinstance(outcome, Disabled):
+                effects.append(outcome)
+                continue
+            after, appended, _, _, error, _ = outcome
+            writes = []
+            sends = []
+            is_declared = True
+            for k, slot in enumerate(footprint.reads):
+                new = after[names[slot]]
+                if layout.wraps_nodes:
+                    new = layout.unwrap_node(new)
+                # The dequeue has changed the slot `takes`, so even its old value is a write.
+                if new is not values[k] or slot == footprint.takes:
+                    writes.append((slot, new))
+                    is_declared &= slot not in footprint.emptiness_only
+            for name in appended:
+                # No footprint contains -1, so an unknown name counts as undeclared.
+                slot = layout.slot.get(name, -1)
+                sends.append((slot, tuple(appended[name])))
+                is_declared &= slot in footprint.appends
+            if error is None and not is_declared:
+                error = FootprintError(f"{self.name} touches a slot that it does not declare")
+            effects.append(Effect(writes, sends) if error is None else error)
+        return effects
 
 
 def input_key(

@@ -45,35 +45,25 @@ class Outcome(NamedTuple):
 class StepExecution:
     """A step in progress: the current values of the slots it reads, and its pending appends."""
 
-    def __init__(
-        self,
-        layout: NodeLayout,
-        values: Mapping[SlotName, Any],
-        appended: Mapping[SlotName, Sequence[Any]] | None = None,
-        sync_queue: Sequence[tuple[str, str, Any]] = (),
-        events: Sequence[Event] = (),
-        error: Exception | None = None,
-    ) -> None:
-        """Begin a step on a copy of `values`, the slots (state variables) that it reads, by name.
+    sync_queue: Sequence[tuple[str, str, Any]] = ()  # undelivered messages on synchronous links
+    error: Exception | None = None  # of a handler that raised in this branch only
 
-        `fork` passes the other parameters to continue a step. `appended` holds the items to add to
-        each slot, `sync_queue` (sender, receiver, message) triples, and `events` the handler calls
-        so far, as (node, handler, arguments).
-        """
+    def __init__(self, layout: NodeLayout, values: Mapping[SlotName, Any]) -> None:
+        """Begin a step on a copy of `values`, the slots that it reads, by name."""
         self.layout = layout
-        self.values = dict(values)
+        self.values = {**values}
         self.source = values  # as the step found them
-        self.appended = {name: [*items] for name, items in appended.items()} if appended else {}
-        self.sync_queue = [*sync_queue]  # undelivered messages on synchronous links
-        self.events = [*events]
-        self.error = error  # of a handler that raised in this branch only
+        self.appended: dict[SlotName, list[Any]] = {}
+        self.events: list[Event] = []
 
     def fork(self) -> Self:
         """Return an independent copy, for another nondeterministic branch."""
-        branch = type(self)(
-            self.layout, self.values, self.appended, self.sync_queue, self.events, self.error
-        )
+        branch = type(self)(self.layout, self.values)
         branch.source = self.source
+        branch.appended = {name: [*items] for name, items in self.appended.items()}
+        branch.events = [*self.events]
+        branch.sync_queue = self.sync_queue
+        branch.error = self.error
         return branch
 
     def outcome(self, fairness_key: Hashable = None, is_urgent: bool = False) -> Outcome:
@@ -99,26 +89,28 @@ class StepExecution:
         *arguments: Any,
         settle: bool = True,
         connection: int | None = None,
-    ) -> Iterator[StepExecution]:
-        """Call the node's handler `event`, and yield one execution per possible outcome.
+    ) -> list[StepExecution]:
+        """Call the node's handler `event`, and return one execution per possible outcome.
 
         With `settle`, the messages that are waiting on synchronous links are delivered too.
-        `connection` is the number of the TCP connection on which the event occurs, if any. Nothing
-        is yielded if the handler defers the event.
+        `connection` is the number of the TCP connection on which the event occurs, if any. There is
+        none if the handler defers the event.
         """
-        outcomes = self.layout.react(
-            node, self.values[node], event, *arguments, connection=connection or 0
-        )
+        outcomes = self.layout.react(node, self.values[node], event, arguments, connection or 0)
         self.record(node, event, arguments, connection)
-        for number, (state, sends) in enumerate(outcomes, 1):
-            branch = self.fork() if number < len(outcomes) else self  # the last needs no copy
+        branches: list[StepExecution] = []
+        remaining = len(outcomes)
+        for state, sends in outcomes:
+            remaining -= 1
+            branch = self.fork() if remaining else self  # the last needs no copy
             branch.values[node] = state
             if sends:
                 branch.send(node, sends)
             if settle and branch.sync_queue:
-                yield from branch.deliver_synchronous()
+                branches += branch.deliver_synchronous()
             else:
-                yield branch
+                branches.append(branch)
+        return branches
 
     def record(
         self, node: str, event: str, arguments: tuple[Any, ...], connection: int | None
@@ -141,7 +133,7 @@ class StepExecution:
             return ()
         self.record(node, event, arguments, connection)
         self.values[node], sends = self.layout.react_deterministically(
-            node, self.values[node], event, *arguments, connection=connection or 0
+            node, state, event, arguments, connection or 0
         )
         return sends  # type: ignore[no-any-return]
 
@@ -165,11 +157,13 @@ class StepExecution:
         its `noted` handler. `Raised` stands for an exception in the handler, and cancels the
         synchronous deliveries that are still pending.
         """
-        if {*map(type, sends)} != {tuple}:  # most handlers send only (receiver, message)
-            self.request_links(node, [send for send in sends if isinstance(send, DIALS)])
+        for send in sends:
+            if type(send) is not tuple:  # most handlers send only (receiver, message)
+                self.request_links(node, [send for send in sends if isinstance(send, DIALS)])
+                break
         for send in sends:
             if type(send) is tuple:
-                self.transmit(node, *send)
+                self.transmit(node, send[0], send[1])
             elif isinstance(send, Send):
                 self.require_numbered_connections(node, send)
                 self.transmit(node, send.to, send.message, send.connection)
@@ -184,7 +178,7 @@ class StepExecution:
                 self.events.append((node, "reset_timer", (send.name,)))
             elif isinstance(send, Raised):
                 self.error = self.error or send.error
-                self.sync_queue = []
+                self.sync_queue = ()
             elif not isinstance(send, DIALS):
                 self.transmit(node, *send)
 
@@ -214,27 +208,28 @@ class StepExecution:
 
     def transmit(self, node: str, to: str, message: Any, connection: int | None = None) -> None:
         """Put a message on its channel, or return it to the sender if the link is down."""
+        layout = self.layout
+        channel = node, to
         if not self.values[node].linked(to):
             self.return_to_sender(node, to, message)
             return
-        if not self.layout.can_receive(to):
+        if not layout.can_receive(to):
             raise ModelError(f"{node} sends {message!r} to {to}, which has no method `receive`")
         # Monitors see every send. Appending (handler, *arguments) to a node calls that handler.
-        for monitor in self.layout.monitors:
+        for monitor in layout.monitors:
             self.append(monitor, ("sent", node, to, message))
         # A synchronous link delivers within this step, unless it has failed and the sender has not
         # noticed yet (the HALF_OPEN flag).
-        is_synchronous = (node, to) in self.layout.policy.synchronous
-        if is_synchronous and not self.values.get((HALF_OPEN, node, to)):
+        if channel in layout.policy.synchronous and not self.values.get((HALF_OPEN, node, to)):
             if to in self.values:
-                self.sync_queue.append((node, to, message))
+                self.sync_queue = (*self.sync_queue, (node, to, message))
             else:  # a receiver that never replies need not be read by the step
                 self.append(to, ("receive", node, message))
-        elif (node, to) in self.layout.slot:  # otherwise the message is lost
-            self.put_on_channel((node, to), message, connection)
+        elif channel in layout.slot:  # otherwise the message is lost
+            self.put_on_channel(channel, message, connection)
 
     def put_on_channel(self, channel: Channel, message: object, connection: int | None) -> None:
-        self.append(channel, message)
+        self.appended.setdefault(channel, []).append(message)
 
     def deliver_synchronous(self) -> Iterator[StepExecution]:
         """Deliver the messages on synchronous links in order, and yield each resulting branch.

@@ -81,6 +81,7 @@ class NodeLayout(ABC):
     programs: frozenset[str] = frozenset()  # the nodes whose TCP connections are sockets
     connections: float = 1  # as in `Network`
     late_accepts = False  # likewise
+    wraps_nodes = False  # whether slots need `wrap_node`
     calls_start = True  # on a node that a change has reset
     # Only an exhaustive check of a network sets these two, to report what it never reached.
     recorder: Recorder | None = None
@@ -128,7 +129,12 @@ class NodeLayout(ABC):
 
     @abstractmethod
     def react(
-        self, node_name: str, state: NodeState, event: str, *arguments: Any, connection: int = 0
+        self,
+        node_name: str,
+        state: NodeState,
+        event: str,
+        arguments: tuple[Any, ...],
+        connection: int = 0,
     ) -> tuple[tuple[NodeState, Any], ...]:
         """Call one of a node's handlers, and return each of its possible outcomes.
 
@@ -162,10 +168,15 @@ class NodeLayout(ABC):
         """Return a node's state after a restart."""
 
     def react_deterministically(
-        self, node_name: str, state: NodeState, event: str, *arguments: Any, connection: int = 0
+        self,
+        node_name: str,
+        state: NodeState,
+        event: str,
+        arguments: tuple[Any, ...],
+        connection: int = 0,
     ) -> tuple[NodeState, Any]:
         """Return a handler's only outcome. Raises ModelError if it has several."""
-        outcomes = self.react(node_name, state, event, *arguments, connection=connection)
+        outcomes = self.react(node_name, state, event, arguments, connection)
         if len(outcomes) != 1:
             raise ModelError(
                 f"{node_name}.{event} has {len(outcomes)} alternative outcomes, but only start,"
@@ -181,8 +192,9 @@ class NodeLayout(ABC):
         """
         state = before = self.wrap_node(name, value)
         resets = []
-        for event, *arguments in calls:
-            state, sends = self.react_deterministically(name, state, event, *arguments)
+        for call in calls:
+            event = call[0]
+            state, sends = self.react_deterministically(name, state, event, call[1:])
             if not sends:
                 continue
             if not all(isinstance(send, ResetTimer) for send in sends):

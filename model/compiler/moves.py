@@ -122,7 +122,7 @@ def action_steps(factory: StepFactory, node: str) -> Iterator[Step]:
             yield Disabled(f"{node} is running and lists an action")
         for action in actions:
             try:
-                branches = [*layout.begin_step(slots).call_branching(node, "act", action)]
+                branches = layout.begin_step(slots).call_branching(node, "act", action)
             except HandlerError as error:  # the other actions are still possible
                 # An outcome that changes and appends nothing, and whose step raises the error.
                 yield Outcome(slots, {}, action, error=error)

@@ -38,7 +38,6 @@ from roamcheck.nodes.timing import PATIENT_CLOCK
 from roamcheck.nodes.values.identity import distinct, identity
 from roamcheck.nodes.values.set_order import SkippedOrders
 
-from .branching import EffectCache
 from .budget import BudgetCost, depends_on_fairness
 from .execution import Outcome, StepExecution
 from .faults.base import Fault
@@ -66,14 +65,7 @@ class NetworkCompiler(NetworkLayout):
         super().__init__(net, learned)
         self.deferred_timers: dict[str, str] = {}  # by node, a peer timer that waited for a message
         self.has_sampled_starts = False  # see `StartOrders.is_sampled`
-        # The effects of each action, by its input. They survive a rebuild that only adds steps.
-        self.effect_cache: EffectCache = {}
-        self.factory = StepFactory(
-            self,
-            learned,
-            keeps_delivered=self.keeps_delivered,
-            effect_cache=self.effect_cache,
-        )
+        self.factory = StepFactory(self, learned, self.keeps_delivered)
 
     def fault_types(self) -> Iterable[type[Fault]]:
         return used_faults(self.net)
@@ -315,15 +307,10 @@ class NetworkCompiler(NetworkLayout):
     def with_more_steps(self, model: Model, learned: Learned) -> Model:
         """Return this compiler's `model` with the steps that a BranchLimitExceeded asked for.
 
-        They change no state or effect, so the slots, initial states and cached effects are kept.
+        They change no state or effect, so the slots and initial states are kept.
         """
         self.learned = learned
-        self.factory = StepFactory(
-            self,
-            learned,
-            keeps_delivered=self.keeps_delivered,
-            effect_cache=self.effect_cache,
-        )
+        self.factory = StepFactory(self, learned, self.keeps_delivered)
         hints = replace(model.hints, dynamic_footprints=self.factory.dynamic_footprints)
         return replace(model, steps=tuple(self.steps()), hints=hints)
 

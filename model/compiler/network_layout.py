@@ -36,11 +36,10 @@ from roamcheck.nodes.outcomes import HandlerCall
 from roamcheck.nodes.recording import DIAL_DROPPED, recorded
 from roamcheck.nodes.runtime import runtime_of, shared_runtime
 from roamcheck.nodes.sends import SendOrder
-from roamcheck.nodes.snapshot import is_snapshot, node_class, unpack
+from roamcheck.nodes.snapshot import Digested, is_snapshot, node_class, unpack
 from roamcheck.nodes.values.identity import (
     encode_tuple,
     identity,
-    memoize,
     node_identity,
 )
 
@@ -65,7 +64,7 @@ from .layout import (
 from .validation import flatten_moves, frozen_findings, require_node, validate_network
 
 T = TypeVar("T")
-MAX_REACTIONS = 10_000  # memoized handler calls
+MAX_REACTIONS = 20_000  # memoized handler calls
 MONITOR_EVENTS = {"sent", "arrived", "noted"}
 DIAL_EVENTS = ("opened", "open_failed", "link_up")
 WAITING_RECONNECT = "waiting reconnect"  # a pseudo event in `events_seen`
@@ -99,8 +98,8 @@ class NetworkLayout(NodeLayout):
         self.duplicates = FaultBudget(net, "duplicates")
         self.disconnects = FaultBudget(net, "disconnects")
         self.crashes = FaultBudget(net, "crashes")
-        # Memoized handler calls: by input, each outcome as (new state, sends).
-        self.reactions: dict[tuple[object, ...], tuple[tuple[NodeState, Any], ...]] = {}
+        # By input: each (new state, sends) of a frozen node's handler, or the answer to a query.
+        self.reactions: dict[tuple[object, ...], Any] = {}
         # For each one-time move, `predecessors` has the index of the move that it must follow.
         self.moves, self.predecessors = flatten_moves(net.moves)
         self.events_seen: set[tuple[str, str]] = set()  # (node, handler), defined or not
@@ -368,7 +367,12 @@ class NetworkLayout(NodeLayout):
         }
 
     def react(
-        self, node_name: str, state: NodeState, event: str, *arguments: Any, connection: int = 0
+        self,
+        node_name: str,
+        state: NodeState,
+        event: str,
+        arguments: tuple[Any, ...],
+        connection: int = 0,
     ) -> tuple[tuple[NodeState, Any], ...]:
         """Call the node's handler `event`, and return each outcome as (new state, sends).
 
@@ -376,28 +380,26 @@ class NetworkLayout(NodeLayout):
         connection. Results are memoized by the exact value of the inputs.
         """
         self.events_seen.add((node_name, event))
-        # Handlers cannot see timer countdowns, so drop them and share the cached result.
-        state = state.with_clocks() if state.clocks else state
-        has_dialling = self.policy.has_dialling
-        key = node_name, event, has_dialling, connection, identity(state), encode_tuple(arguments)
-        if (outcomes := self.reactions.get(key)) is not None:
-            return outcomes
-        if len(self.reactions) >= MAX_REACTIONS:
-            self.reactions.clear()
+        if state.clocks:  # handlers cannot see these, so drop them and share the memoized result
+            state = state.with_clocks()
+        is_frozen = not isinstance(state.node, Digested)  # a class node has its own memo and guards
+        if is_frozen:
+            inputs = identity(state), encode_tuple(arguments), connection
+            key = node_name, event, self.policy.has_dialling, inputs
+            if (outcomes := self.reactions.get(key)) is not None:
+                return outcomes  # type: ignore[no-any-return]
         if event == "noted" and is_return(unpack(arguments[0])):
             self.events_seen.add((node_name, NOTED_RETURN))
-        react = partial(
-            state.react,
-            node_name,
-            event,
-            *arguments,
-            known=self.possible_peers[node_name],
-            order=self.send_orders[node_name],
-            connection=connection,
-        )
+        call = HandlerCall(node_name, event, arguments, connection)
+        known = self.possible_peers[node_name]
+        order = self.send_orders[node_name]
         try:
-            where = HandlerCall(node_name, event, arguments)
-            outcomes = self.reactions[key] = self.guarded(where, state, react)
+            if not is_frozen:
+                return recorded(self.recorder, state.respond, call, known, order)
+            guarded = self.guards.steps.call
+            outcomes = recorded(
+                self.recorder, guarded, call, identity, state.respond, call, known, order
+            )
         except RecursionError:
             # A send to a disconnected peer calls `returned` at once, which recurses if it resends.
             if not self.has_handler(node_name, "returned"):
@@ -406,56 +408,41 @@ class NetworkLayout(NodeLayout):
                 f"{node_name}.returned keeps resending to a disconnected peer, so the message"
                 " bounces forever; store it until the link is up"
             ) from None
-        return outcomes
-
-    def guarded(self, where: object, state: NodeState, call: Callable[[], T]) -> T:
-        """Return the result of a call on a node. A class node brings its own guards."""
-        if is_snapshot(state.node):
-            return recorded(self.recorder, call)
-        result: T = recorded(self.recorder, self.guards.steps.call, where, identity, call)
-        return result
+        if len(self.reactions) >= MAX_REACTIONS:
+            self.reactions.clear()
+        self.reactions[key] = outcomes
+        return outcomes  # type: ignore[no-any-return]
 
     def query(self, event: str, ask: Callable[[NodeState], T], state: NodeState) -> T:
-        where = f"{type(state.node).__name__}.{event}()"
-        return self.guarded(where, state, partial(ask, state))
-
-    @cached_property
-    def timers_of(self) -> Callable[[NodeState], Any]:
-        return memoize(partial(self.query, "timers", call_timers), MAX_REACTIONS)
+        """Return the memoized answer of a node's "timers" or "actions", which `ask` calls."""
+        if state.clocks:
+            state = state.with_clocks()
+        key = None, event, identity(state)
+        if (answer := self.reactions.get(key)) is None:
+            if isinstance(state.node, Digested):
+                answer = recorded(self.recorder, ask, state)
+            else:
+                where = f"{type(state.node).__name__}.{event}()"
+                guarded = self.guards.steps.call
+                answer = recorded(self.recorder, guarded, where, identity, ask, state)
+            if len(self.reactions) >= MAX_REACTIONS:
+                self.reactions.clear()
+            self.reactions[key] = answer
+        return answer  # type: ignore[no-any-return]
 
     def timers(self, state: Any) -> Mapping[str, float]:
         """Return a node's active timers, in seconds by name. A crashed node has none."""
-        has_timers = state.up and method_of(state.node, "timers") is not None
-        try:
-            # `with_clocks()` drops the countdowns, so that more states share a cached result.
-            timers = self.timers_of(state.with_clocks()) if has_timers else {}
-        except BaseException as error:
-            pass_interruption(error)
-            where = f"{type(state.node).__name__}.timers()"
-            raise handler_error(where, state.node.timers, (), error) from error
-        if not isinstance(timers, Mapping) or not all(isinstance(name, str) for name in timers):
-            kind = type(state.node).__name__
-            raise ModelError(f"{kind}.timers() must return {{name: seconds}}, got {timers!r}")
-        return timers
-
-    @cached_property
-    def actions_of(self) -> Callable[[NodeState], tuple[Any, ...]]:
-        return memoize(partial(self.query, "actions", call_actions), MAX_REACTIONS)
+        return self.query("timers", active_timers, state)
 
     def actions(self, state: Any) -> tuple[Any, ...]:
         """Return what the node's `actions()` lists; nothing if it is down or has no `act`."""
-        try:
-            return self.actions_of(state) if state.up and method_of(state.node, "act") else ()
-        except BaseException as error:
-            pass_interruption(error)
-            where = f"{type(state.node).__name__}.actions()"
-            raise handler_error(where, state.node.actions, (), error) from error
+        return self.query("actions", listed_actions, state)
 
     def restarted_state(self, name: str, state: Any, origin: RestartOrigin | None = None) -> Any:
         """Return the result of the node's `restart`, or its value in initial state `origin`."""
         if method_of(state.node, "restart") is None:
             return replace(state, node=self.initial_nodes[origin.index if origin else 0][name])
-        restarted, sends = self.react_deterministically(name, state, "restart")
+        restarted, sends = self.react_deterministically(name, state, "restart", ())
         if sends:
             raise ModelError(f"{name}.restart() must not send, got {list(sends)}; use start()")
         return restarted
@@ -592,6 +579,37 @@ class NetworkLayout(NodeLayout):
             SlotSpec(slot_label(name), self.append_function(name, append), nonempty_guard(name))
             for name in self.names
         )
+
+
+def active_timers(state: NodeState) -> Mapping[str, float]:
+    """Return the result of a running node's `timers()`. Raises HandlerError, ModelError."""
+    node = state.node
+    if not state.up or method_of(node, "timers") is None:
+        return {}
+    try:
+        timers = call_timers(state)
+    except BaseException as error:
+        pass_interruption(error)
+        raise handler_error(f"{type(node).__name__}.timers()", node.timers, (), error) from error
+    if type(timers) is dict or isinstance(timers, Mapping):
+        for name in timers:
+            if not isinstance(name, str):
+                break
+        else:
+            return timers
+    raise ModelError(
+        f"{type(node).__name__}.timers() must return {{name: seconds}}, got {timers!r}"
+    )
+
+
+def listed_actions(state: NodeState) -> tuple[Any, ...]:
+    """Return the result of a running node's `actions()`. Raises HandlerError, ModelError."""
+    node = state.node
+    try:
+        return call_actions(state) if state.up and method_of(node, "act") else ()
+    except BaseException as error:
+        pass_interruption(error)
+        raise handler_error(f"{type(node).__name__}.actions()", node.actions, (), error) from error
 
 
 def uses_sockets(node: object) -> bool:

@@ -29,7 +29,7 @@ from roamcheck.nodes.recording import DUPLICATED, LINK_DOWN, RECEIVER_DOWN
 from roamcheck.nodes.values.identity import ExactTuple, distinct, memoize
 
 from .branching import Act as Act
-from .branching import EffectCache, NodeAction, Outcomes
+from .branching import NodeAction, Outcomes
 from .branching import SlotValues as SlotValues
 from .channels import Arrival, Removal
 from .execution import Outcome, StepExecution
@@ -75,7 +75,6 @@ class StepFactory:
     """Creates steps over a layout, and collects their dynamic footprints.
 
     With `keeps_delivered`, a message stays on one of the `set_channels` and can be delivered again.
-    With an `effect_cache`, the steps of an unordered channel share their effects on a message.
     """
 
     def __init__(
@@ -83,7 +82,6 @@ class StepFactory:
         layout: NodeLayout,
         learned: Learned = NOTHING_LEARNED,
         keeps_delivered: bool = False,
-        effect_cache: EffectCache | None = None,
     ) -> None:
         self.layout = layout
         self.policy = layout.policy
@@ -93,7 +91,6 @@ class StepFactory:
         self.dynamic_footprints: dict[StepKey, tuple[Slot, DynamicFootprint]] = {}
         # The protocol actions that serve a slot, from which timed mode derives its deadlines.
         self.actions: list[Action] = []
-        self.effect_cache = effect_cache
         # How often each (action, arguments) was used, which keeps cache keys distinct.
         self.labels: Counter[StepKey] = Counter()
 
@@ -134,7 +131,7 @@ class StepFactory:
         self.labels[action, arguments] += 1
         key = f"{action}{arguments}{self.labels[action, arguments]}"
         keys = key, narrowed_key or key
-        branching = NodeAction(self.layout, action, act, footprint, limit, keys, self.effect_cache)
+        branching = NodeAction(self.layout, action, act, footprint, limit, keys)
         ends = tuple(value for _, value in arguments[:2])  # the channel of a loss or delivery
         is_fair_loss = action == "lose" and ends in self.policy.unlimited_losses and not is_twin
         # A message's class does not depend on its position in an unordered channel.
@@ -364,8 +361,8 @@ class StepFactory:
             picked = dynamic_footprint(number, slots[channel])
             return [picked] if isinstance(picked, Disabled) else act(slots, picked.message)
 
-        # The effect on a message does not depend on its position, so all steps share one cache.
-        shared_key = None if self.effect_cache is None else f"{action}{channel}"
+        # The effect on a message does not depend on its position, so all steps share one table.
+        shared_key = None if self.policy.is_fifo else f"{action}{channel}"
         accesses = [*reads, channel], [*appends, channel]
         for number in range(limit):
             ends = (("from", channel[0]), ("to", channel[1]), ("which", str(number + 1)))

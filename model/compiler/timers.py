@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
 from functools import cache
 
@@ -11,14 +11,11 @@ from roamcheck.model.interface import Disabled, Footprint, Step, StepKind
 from roamcheck.nodes.errors import HandlerError
 from roamcheck.nodes.interface import NodeState
 from roamcheck.nodes.timing import ELAPSE, JOB, PATIENT_CLOCK, PAUSED
-from roamcheck.nodes.values.identity import memoize
 
 from .execution import Outcome
 from .layout import Accesses, Channel, NodeLayout, SlotName
 from .network_layout import NetworkLayout
 from .steps import Cost, SlotValues, StepFactory
-
-TIMER_CACHE_SIZE = 1_000  # states of one node
 
 
 def expire(layout: NodeLayout, slots: SlotValues, node: str, timer: str) -> list[Outcome]:
@@ -93,7 +90,7 @@ class UntimedTimeouts:
         # The slots that the node's handlers may read, and append to.
         self.reads, self.appends = self.layout.handler_accesses(node)
         self.cached_footprint = cache(self.footprint)
-        self.timers = memoize(self.layout.timers, TIMER_CACHE_SIZE)
+        self.waiting = cache(self.unmet_condition)
 
     def steps(self, cost: Cost | None = None) -> Iterator[Step]:
         """Return the steps that fire the node's timers, each charging `cost` if it is given.
@@ -138,7 +135,7 @@ class UntimedTimeouts:
 
     def dynamic_footprint(self, state: NodeState) -> Footprint | Disabled:
         """Return the footprint that reads only the channels of peers with an active timer."""
-        if timers := self.timers(state):
+        if timers := self.layout.timers(state):
             return self.cached_footprint(*filter(timers.__contains__, self.channels))
         return self.no_timer(state)
 
@@ -148,7 +145,9 @@ class UntimedTimeouts:
     def is_busy(self, slots: SlotValues, timer: str) -> bool:
         """Return whether the timer names a peer with a message in flight, and report it if so."""
         channels = self.channels.get(timer)
-        is_busy = bool(channels and any(map(self.layout.begin_step(slots).has_traffic, channels)))
+        if channels is None:
+            return False
+        is_busy = any(map(self.layout.begin_step(slots).has_traffic, channels))
         if timer == PATIENT_CLOCK and not is_busy:
             is_busy = any(self.is_underway(slots, name) for name in self.underway)
         if is_busy:
@@ -158,25 +157,30 @@ class UntimedTimeouts:
     def is_underway(self, slots: SlotValues, name: SlotName) -> bool:
         """Return whether this loopback has a message, or this program a paused loop or a job."""
         if isinstance(name, str):
-            return any(timer.startswith((PAUSED, JOB)) for timer in self.timers(slots[name]))
+            return any(timer.startswith((PAUSED, JOB)) for timer in self.layout.timers(slots[name]))
         return bool(slots[name])
 
-    def act(self, slots: SlotValues, _: object) -> Iterator[Outcome | Disabled]:
-        """Yield the outcomes of each timer that may fire, or else the condition that is not met."""
+    def act(self, slots: SlotValues, _: object) -> Sequence[Outcome | Disabled]:
+        """Return the outcomes of each timer that may fire, or else the unmet condition."""
         node = self.node
-        timers = self.timers(slots[self.node])
+        timers = self.layout.timers(slots[node])
         # A timer is busy if it names a peer with a message in flight. Early steps fire exactly the
         # busy timers, and normal steps the others.
-        ready = [name for name in timers if self.is_busy(slots, name) == self.is_early]
-        if outcomes := [each for name in ready for each in expire(self.layout, slots, node, name)]:
-            yield from outcomes
-        elif not timers:
-            yield self.no_timer(slots[node])
-        elif ready:  # every handler deferred its timeout
-            yield self.factory.deferral(node, "timeout")
-        elif PATIENT_CLOCK in timers:
-            yield Disabled(f"{'a' if self.is_early else 'no'} message is in flight")
-        elif self.is_early:
-            yield Disabled(f"a message is in flight between {node} and a peer that it awaits")
-        else:
-            yield Disabled(f"no message is in flight between {node} and {' or '.join(timers)}")
+        ready = []
+        for name in timers:
+            if self.is_busy(slots, name) == self.is_early:
+                ready.append(name)
+        if not ready:
+            return [self.waiting(*timers) if timers else self.no_timer(slots[node])]
+        outcomes: list[Outcome | Disabled] = []
+        for name in ready:
+            outcomes += expire(self.layout, slots, node, name)
+        return outcomes or [self.factory.deferral(node, "timeout")]
+
+    def unmet_condition(self, *timers: str) -> Disabled:
+        """Return why none of these active timers may fire."""
+        if PATIENT_CLOCK in timers:
+            return Disabled(f"{'a' if self.is_early else 'no'} message is in flight")
+        if self.is_early:
+            return Disabled(f"a message is in flight between {self.node} and a peer that it awaits")
+        return Disabled(f"no message is in flight between {self.node} and {' or '.join(timers)}")

@@ -200,6 +200,8 @@ class World(NodeLayout):
 
     # ---- nodes -----------------------------------------------------------------------------------
 
+    wraps_nodes = True
+
     def wrap_node(self, name: SlotName, value: Any) -> Any:
         """Wrap a broker's or client's local state as a node; other slots are unchanged."""
         return party(value, self.family) if name in self.nodes else value
@@ -216,7 +218,12 @@ class World(NodeLayout):
         return StepExecution(self, values)
 
     def react(
-        self, node_name: str, state: Any, event: str, *arguments: Any, connection: int = 0
+        self,
+        node_name: str,
+        state: Any,
+        event: str,
+        arguments: tuple[Any, ...],
+        connection: int = 0,
     ) -> tuple[tuple[Any, Any], ...]:
         """Call a handler directly: the bundled nodes are deterministic and need no validation.
 

@@ -4,15 +4,16 @@ from __future__ import annotations
 
 from abc import abstractmethod
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from functools import cached_property
-from typing import Any, Protocol
+from typing import Any, Protocol, TypeVar
 
 from roamcheck.model.compiler.execution import StepExecution
 from roamcheck.model.compiler.layout import Channel, NodeLayout, SlotName
 from roamcheck.model.compiler.network_compiler import NetworkCompiler
-from roamcheck.nodes.interface import NodeState, call_actions, call_timers
+from roamcheck.nodes.interface import NodeState
 from roamcheck.nodes.sends import Close, Send
 from roamcheck.nodes.snapshot import Snapshot
+
+T = TypeVar("T")
 
 
 class RandomSource(Protocol):
@@ -94,19 +95,19 @@ class LiveLayout(SocketLayout):
     """A layout that memoizes nothing, because a live object must see every call."""
 
     def react(
-        self, node_name: str, state: NodeState, event: str, *arguments: Any, connection: int = 0
+        self,
+        node_name: str,
+        state: NodeState,
+        event: str,
+        arguments: tuple[Any, ...],
+        connection: int = 0,
     ) -> tuple[tuple[NodeState, Any], ...]:
         """Call the handler `event`, after emptying the cache of earlier calls' results."""
         self.reactions.clear()
-        return super().react(node_name, state, event, *arguments, connection=connection)
+        return super().react(node_name, state, event, arguments, connection)
 
-    @cached_property
-    def timers_of(self) -> Callable[[NodeState], Any]:
-        return call_timers
-
-    @cached_property
-    def actions_of(self) -> Callable[[NodeState], tuple[Any, ...]]:
-        return call_actions
+    def query(self, event: str, ask: Callable[[NodeState], T], state: NodeState) -> T:
+        return ask(state.with_clocks())
 
 
 def node_classes(layout: NodeLayout) -> set[Any]:

@@ -145,7 +145,7 @@ class NodeRunner:
         if not self.state.up:  # a crashed node drops it
             return empty_output()
         execution = self.begin_step({})
-        branches = [*execution.call_branching(self.name, event, *arguments, connection=connection)]
+        branches = execution.call_branching(self.name, event, *arguments, connection=connection)
         if not branches:
             return None
         return self.commit(choose(branches) if len(branches) > 1 else branches[0])
@@ -159,7 +159,7 @@ class NodeRunner:
         # With `latency`, a timer fires when it is due, whether or not that has an effect.
         if self.is_timed:
             return self.handle(choose, "timeout", name)
-        branches = [*self.begin_step({}).call_branching(self.name, "timeout", name)]
+        branches = self.begin_step({}).call_branching(self.name, "timeout", name)
         effective = [
             s
             for s in branches

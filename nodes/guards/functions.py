@@ -25,7 +25,7 @@ from roamcheck.nodes.class_node import Node
 from roamcheck.nodes.mutation import ACTIVE
 from roamcheck.nodes.objects.class_layout import is_native
 from roamcheck.nodes.values.identity import SERIAL, is_standard, referent
-from roamcheck.nodes.values.set_order import SAMPLED, sample_warning
+from roamcheck.nodes.values.set_order import sample_warning
 
 from .external import only_varies, uses_files, uses_process
 from .purity import Guards
@@ -114,18 +114,17 @@ class FunctionGuards(Guards):
         compares = not self.may_remember
         if (compares or is_sampled) and shared.frequent:
             self.admit_all(shared.frequent)
-        token = ACTIVE.set(self)
-        orders_token = SAMPLED.set(self.sampled_sets)
+        outer = ACTIVE.value
+        ACTIVE.value = self
         try:
             if is_sampled or not shared.traits.is_predictable:
                 result = self.run(partial(function, *arguments), partial(self.refuse, where))
             else:
                 result = function(*arguments)
         finally:
-            ACTIVE.reset(token)
-            SAMPLED.reset(orders_token)
+            ACTIVE.value = outer
             # Also after an exception: the code may have caught a refusal, or failed because of it.
-            if compares or self.refusal:
+            if self.refusal or (compares and (shared.frequent or shared.deferred)):
                 self.after_call(where)
         has_read = readings < self.readings and readings < REPEATED_READINGS
         if is_recorded or has_read:

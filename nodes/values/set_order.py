@@ -7,7 +7,6 @@ The schedules are enumerated depth first. Stored traces number the outcomes in t
 from __future__ import annotations
 
 from collections.abc import Callable, Container, Hashable, Iterable, Iterator, Mapping
-from contextvars import ContextVar
 from dataclasses import is_dataclass
 from typing import Any, TypeVar
 
@@ -15,6 +14,7 @@ from roamcheck.nodes.analysis.origins import format_places
 from roamcheck.nodes.analysis.usage import Usage
 from roamcheck.nodes.class_caches import on_forget
 from roamcheck.nodes.errors import ModelError
+from roamcheck.nodes.mutation import ACTIVE
 
 from .identity import (
     MUTABLE,
@@ -30,8 +30,6 @@ from .sets import CHOICE_SETS, ORDERS, PLAIN_SETS, SetOrders
 T = TypeVar("T")
 MAX_ORDERS = 120  # all orders of five members
 MAX_CACHED_VIEWS = 10_000
-# Receives the places, as "file:line", at which only some orders of a set were tried.
-SAMPLED: ContextVar[set[str] | None] = ContextVar("sampled", default=None)
 
 
 class Schedule(SetOrders):
@@ -164,8 +162,8 @@ def sample_warning(places: Iterable[str]) -> str:
 
 
 def note_sampled(places: set[str]) -> None:
-    if (sampled := SAMPLED.get()) is not None:
-        sampled |= places
+    if (guards := ACTIVE.value) is not None:
+        guards.sampled_sets |= places
 
 
 def convert_sets(value: Any, target: Mapping[type, type], is_node: bool = False) -> Any:

@@ -46,7 +46,7 @@ from roamcheck.nodes.interface import NodeState, method_of
 from roamcheck.nodes.learned import Learned
 from roamcheck.nodes.outcomes import HandlerCall
 from roamcheck.nodes.runtime import runtime_of
-from roamcheck.nodes.sends import SendOrder
+from roamcheck.nodes.sends import FIFO, SendOrder
 from roamcheck.nodes.snapshot import NO_OBJECTS, ObjectLayer, is_snapshot, node_class, unpack
 from roamcheck.nodes.values.identity import ExactTuple, is_same
 
@@ -131,21 +131,21 @@ class LiveCompiler(NetworkCompiler):
         return self.pick_one(options)
 
     def react(
-        self, node_name: str, state: NodeState, event: str, *arguments: Any, connection: int = 0
+        self,
+        node_name: str,
+        state: NodeState,
+        event: str,
+        arguments: tuple[Any, ...],
+        connection: int = 0,
     ) -> tuple[tuple[NodeState, Any], ...]:
         # The step tries each timer or action in turn. All but the chosen one count as deferred.
         if event in ("timeout", "act") and not is_same(arguments[0], self.trigger[0]):
             return ()
         if self.is_probing and runtime_of(node_class(state.node)).has_event_loop:
             return ((state.with_clocks(), ()),)
-        return state.with_clocks().react(
-            node_name,
-            event,
-            *arguments,
-            known=self.possible_peers[node_name],
-            connection=connection,
-            run=self.call_directly,
-        )
+        call = HandlerCall(node_name, event, arguments, connection)
+        known = self.possible_peers[node_name]
+        return state.with_clocks().respond(call, known, FIFO, self.call_directly)
 
     def call_directly(self, call: HandlerCall, node: Any, order: SendOrder) -> Sequence[Any]:
         """Call a handler once, and return one of its outcomes."""

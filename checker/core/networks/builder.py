@@ -172,8 +172,6 @@ class NetworkBuilder(ModelBuilder):
     def discard_model(self) -> None:
         """Free the engines' tables, since the builder may live on."""
         self.context.cache.clear()
-        if self.compiler is not None:
-            self.compiler.effect_cache.clear()
         self.model = None
 
     def new_compiler(self) -> NetworkCompiler:

@@ -69,7 +69,7 @@ class CutExecution(StepExecution):
         self.values["calls", node, ""] = number + 1
         # With all links up, no send is passed to `returned` yet. `transmit` does that.
         linked = replace(state, links=frozenset(self.layout.possible_peers[node]))
-        results = self.layout.react(node, linked, event, *arguments, connection=connection or 0)
+        results = self.layout.react(node, linked, event, arguments, connection or 0)
         outcomes = [(after.node, sends) for after, sends in results]
         self.record(node, event, arguments, connection)
         point = self.values[PLAN][node]
@@ -90,19 +90,20 @@ class CutExecution(StepExecution):
         *arguments: Any,
         settle: bool = True,
         connection: int | None = None,
-    ) -> Iterator[StepExecution]:
+    ) -> list[StepExecution]:
         if not self.is_planned(node):
-            yield from super().call_branching(
+            return super().call_branching(
                 node, event, *arguments, settle=settle, connection=connection
             )
-        elif not self.values[node].up:
-            yield self
-        else:
-            for state, sends in self.react(node, event, arguments, connection):
-                branch = self.fork()
-                branch.values[node] = state
-                branch.send(node, sends)
-                yield from branch.deliver_synchronous() if settle else [branch]
+        if not self.values[node].up:
+            return [self]
+        branches: list[StepExecution] = []
+        for state, sends in self.react(node, event, arguments, connection):
+            branch = self.fork()
+            branch.values[node] = state
+            branch.send(node, sends)
+            branches += branch.deliver_synchronous() if settle else [branch]
+        return branches
 
     def call_unrouted(
         self, node: str, event: str, *arguments: Any, connection: int | None = None
@@ -242,9 +243,9 @@ class Cuts(Fault):
     def crashed(self, outcome: Outcome, nodes: Iterable[str]) -> list[Outcome]:
         """Return what becomes of an outcome once these nodes, which were cut, have crashed."""
         layout = self.layout
-        execution = layout.execution_class(
-            layout, outcome.values, outcome.appended, events=outcome.events
-        )
+        execution = layout.begin_step(outcome.values)
+        execution.appended = {name: [*items] for name, items in outcome.appended.items()}
+        execution.events = [*outcome.events]
         branches = [execution]
         for node in nodes:
             layout.on_disturbed(RECEIVER_DOWN, node, node)

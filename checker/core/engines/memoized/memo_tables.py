@@ -36,7 +36,7 @@ from roamcheck.model.interface import (
     Value,
 )
 from roamcheck.nodes.records import record
-from roamcheck.nodes.values.identity import ExactTuple, identity
+from roamcheck.nodes.values.identity import ExactTuple, encode_tuple, identity
 
 Row = tuple[Any, ...]  # the id of each slot's value
 T = TypeVar("T")
@@ -209,14 +209,10 @@ class MemoTables:
         key = identity(value)
         value_id = self.value_ids[slot].get(key)
         if value_id is None:
-            self.record_busy(slot, value)
+            self.is_busy.append(self.model.is_busy(slot, value))
             value_id = self.value_ids[slot][key] = len(self.values)
             self.values.append(value)
         return value_id
-
-    def record_busy(self, slot: Slot, value: Value) -> None:
-        """Record whether a newly interned value means pending work, which rules out quiescence."""
-        self.is_busy.append(self.model.is_busy(slot, value))
 
     def is_quiescent(self, row: Row) -> bool:
         """Return whether no variable of the state has pending work."""
@@ -430,21 +426,21 @@ class MemoTables:
         raises the exception when it is applied. Such a result is not cached.
         """
         # The message that the action consumes: the first one in its channel.
-        head = None if footprint.takes is None else self.values[row[footprint.takes]][0]  # type: ignore[index]  # a channel
-        values = [self.values[row[slot]] for slot in footprint.reads]
+        known = self.values
+        head = None if footprint.takes is None else known[row[footprint.takes]][0]  # type: ignore[index]  # a channel
+        values = []
+        for slot in footprint.reads:
+            values.append(known[row[slot]])
         self.evaluated[action.first] += 1
         effects = action.group.evaluate(footprint, head, values)
         if len(effects) > 1:
             # Raises BranchLimitExceeded if the model has fewer steps than outcomes.
             action.group.require_steps(len(effects))
-        # The only outcome is disabled, which is cached as no reactions.
-        elif type(effects[0]) is Disabled and not effects[0].permanent:
-            return table.setdefault(key, ())
-        reactions = []
+        reactions: tuple[Reaction, ...] = ()
         for choice, effect in enumerate(effects):
             try:
                 if isinstance(effect, Effect):
-                    reactions.append(self.make_reaction(choice, effect))
+                    reactions += (self.make_reaction(choice, effect),)
                 elif isinstance(effect, Exception):
                     raise effect.with_traceback(None)
                 elif effect.permanent:
@@ -452,8 +448,8 @@ class MemoTables:
             except Exception as error:  # the earlier outcomes fire first
                 raising_append = (0, ValueCache[int](partial(reraise, error)))
                 return (*reactions, (choice, (), (raising_append,)))
-        result = table[key] = tuple(reactions)
-        return result
+        table[key] = reactions
+        return reactions
 
     def make_reaction(self, choice: int, effect: Effect) -> Reaction:
         """Translate the effect of an action's outcome number `choice` into value ids.
@@ -461,10 +457,13 @@ class MemoTables:
         The result is `choice`, the overwritten slots with their new ids, and the slots that are
         appended to, each with a map from its old id to the new one.
         """
-        changes = [(slot, self.intern(slot, value)) for slot, value in effect.writes]
+        writes, sends = effect
+        changes = []
+        for slot, value in writes:
+            changes.append((slot, self.intern(slot, value)))
         appends = []
-        for slot, messages in effect.sends:
-            if (appended := self.append_results.get(key := (slot, identity(messages)))) is None:
+        for slot, messages in sends:
+            if (appended := self.append_results.get(key := (slot, encode_tuple(messages)))) is None:
                 appended = self.append_results[key] = AppendCache(
                     partial(self.append, slot, messages)
                 )

@@ -52,13 +52,18 @@ class SymmetricCompiler(NetworkCompiler):
         self.action_check = QueryCheck(swaps, "actions", super().actions)
 
     def react(
-        self, node_name: str, state: NodeState, event: str, *arguments: Any, connection: int = 0
+        self,
+        node_name: str,
+        state: NodeState,
+        event: str,
+        arguments: tuple[Any, ...],
+        connection: int = 0,
     ) -> tuple[tuple[NodeState, Any], ...]:
         # Raise ModelError if the handler treats symmetric names differently. That check ignores the
         # timers' clocks, which `with_clocks()` removes.
         call = Call(node_name, state.with_clocks(), event, arguments, connection)
         self.handler_check.verify(call)
-        return super().react(node_name, state, event, *arguments, connection=connection)
+        return super().react(node_name, state, event, arguments, connection)
 
     def timers(self, state: Any) -> Mapping[str, float]:
         self.timer_check.verify(state.with_clocks())
@@ -111,9 +116,7 @@ class HandlerCheck(Equivariance):
         node, state, event, arguments, connection = argument
         try:
             # Call the base class, since the override would start another verification.
-            return NetworkCompiler.react(
-                self.compiler, node, state, event, *arguments, connection=connection
-            )
+            return NetworkCompiler.react(self.compiler, node, state, event, arguments, connection)
         except HandlerError as error:
             return error
 

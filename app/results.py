@@ -7,7 +7,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from functools import partial
 from pathlib import Path
-from typing import Any, NamedTuple
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 from roamcheck.checker.core.results.early import EarlyViolation
 from roamcheck.checker.core.results.result import COLUMNS, Result
@@ -16,7 +16,6 @@ from roamcheck.checker.core.storage.files import FileError, exists, require_writ
 from roamcheck.checker.core.support.output import HandlerOutput, output_shown
 from roamcheck.checker.core.support.text import ITEM, plural, text_width
 from roamcheck.checker.core.traces.folder import TraceFolder
-from roamcheck.checker.core.traces.trace import Trace
 from roamcheck.checker.core.verdicts.exit_code import ExitCode, worst
 from roamcheck.checker.loader import takes_params
 from roamcheck.nodes.errors import RoamcheckError
@@ -24,6 +23,9 @@ from roamcheck.nodes.errors import RoamcheckError
 from . import report
 from .options import refuse, refuse_target, warn_unused
 from .output import print_message
+
+if TYPE_CHECKING:
+    from roamcheck.checker.core.traces.trace import Trace
 
 DEFAULT_FOLDER = "roamcheck-traces"
 

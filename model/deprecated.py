@@ -40,7 +40,7 @@ def former_keywords(*hints: str, **renamed: str) -> Callable[[Class], Class]:
     """
 
     def decorate(cls: Class) -> Class:
-        init = vars(cls)["__init__"]
+        init = cls.__init__  # type: ignore[misc]
         former = {"selector", *hints, *renamed}
 
         @wraps(init)

@@ -5,7 +5,6 @@ from __future__ import annotations
 import dataclasses
 import sys
 from collections.abc import Callable, Mapping
-from difflib import get_close_matches
 from functools import wraps
 from inspect import get_annotations, signature
 from operator import attrgetter
@@ -100,6 +99,8 @@ def being_replaced(caller: FrameType) -> object:
 
 def suggestion(word: str, names: list[str], synonyms: Mapping[str, str]) -> str:
     """Return the field that `word` probably means, or else all of them."""
+    from difflib import get_close_matches
+
     if close := get_close_matches(word, [*names, *synonyms], n=1, cutoff=0.75):
         return f"use {synonyms.get(close[0], close[0])}="
     return f"choose from {', '.join(names)}"

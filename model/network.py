@@ -13,7 +13,7 @@ eventually happens. Losses, duplicates and the entries of `may` need never happe
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
-from dataclasses import KW_ONLY, dataclass, fields
+from dataclasses import KW_ONLY, fields
 from itertools import chain, product
 from math import inf
 from operator import is_
@@ -21,6 +21,7 @@ from types import FunctionType
 from typing import TYPE_CHECKING, Any, TypeAlias
 
 from roamcheck.nodes.class_node import Blueprint
+from roamcheck.nodes.records import record
 from roamcheck.nodes.runtime import Runtime, shared_runtime
 from roamcheck.nodes.values.identity import SERIALIZATION_TAGS, serialized_as
 
@@ -52,7 +53,7 @@ class Move:
 
 
 @serialized_as("Tell")  # stored traces and logs keep its former name
-@dataclass(frozen=True, slots=True)
+@record(frozen=True, slots=True)
 class Inject(Move):
     """Inject a message from the environment. The node receives it with sender None."""
 
@@ -63,7 +64,7 @@ class Inject(Move):
 Tell = Inject  # its former name
 
 
-@dataclass(frozen=True, slots=True)
+@record(frozen=True, slots=True)
 class Walk(Move):
     """Disconnect `who` from `leaves` and connect it to `joins` in one step. Either may be None."""
 
@@ -87,21 +88,21 @@ def LinkDown(who: str, other: str) -> Move:  # noqa: N802
     return Walk(who, leaves=other, joins=None)
 
 
-@dataclass(frozen=True, slots=True)
+@record(frozen=True, slots=True)
 class Crash(Move):
     """Stop a node. Messages that reach it before it restarts are lost."""
 
     who: str
 
 
-@dataclass(frozen=True, slots=True)
+@record(frozen=True, slots=True)
 class Restart(Move):
     """Restart a crashed node."""
 
     who: str
 
 
-@dataclass(frozen=True, slots=True)
+@record(frozen=True, slots=True)
 class Partition(Move):
     """Silently block all messages from group `a` to group `b` and, unless `one_way`, back.
 
@@ -124,13 +125,13 @@ class Partition(Move):
         return [*product(self.a, self.b), *(() if self.one_way else product(self.b, self.a))]
 
 
-@dataclass(frozen=True, slots=True)
+@record(frozen=True, slots=True)
 class Heal(Move):
     """Wait for a `Partition` move, then remove all the partitions that moves have made."""
 
 
 @renamed_fields({"ground": "environment"})
-@dataclass(frozen=True, slots=True)
+@record(frozen=True, slots=True)
 class Change:
     """The effect of a move: links go down together, then links open, then messages are injected.
 
@@ -193,7 +194,7 @@ def change_of(move: Move) -> Change:
 
 
 @renamed_fields({"under_way": "in_flight"})
-@dataclass(frozen=True, slots=True)
+@record(frozen=True, slots=True)
 class Net:
     """The global state, as passed to a property's `net` parameter."""
 
@@ -247,7 +248,7 @@ SYNONYMS = {
 
 
 @renamed_fields(FORMER_KEYWORDS, SYNONYMS)
-@dataclass(frozen=True)
+@record(frozen=True)
 class Network:
     """A model: nodes and links, the environment's moves, fault budgets, and properties.
 

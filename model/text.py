@@ -8,6 +8,7 @@ from dataclasses import is_dataclass
 from enum import Enum
 from typing import Any
 
+from roamcheck.nodes.records import format_record
 from roamcheck.nodes.snapshot import Digested
 from roamcheck.nodes.values.added_fields import stored_fields
 from roamcheck.nodes.values.identity import SCALARS, SERIALIZATION_TAGS, SET, canonical, identity
@@ -54,7 +55,8 @@ def stable_repr(value: Any) -> str:
         return f"frozenset({{{', '.join(sorted(map(stable_repr, value)))}}})"
     if kind is tuple:
         return f"({', '.join(map(stable_repr, value))}{',' if len(value) == 1 else ''})"
-    if is_dataclass(value) and hasattr(kind.__repr__, "__wrapped__"):  # the generated repr
+    is_generated = kind.__repr__ is format_record or hasattr(kind.__repr__, "__wrapped__")
+    if is_generated and is_dataclass(value):
         names = [field.name for field in stored_fields(value) if field.repr]
         inside = ", ".join(f"{name}={stable_repr(getattr(value, name))}" for name in names)
         return f"{kind.__qualname__}({inside})"

@@ -42,7 +42,7 @@ number by which `Send` and `Close` can name one TCP connection.
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterable
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from functools import cache
 from typing import TYPE_CHECKING, Any, ClassVar, TypeAlias, TypeVar
 
@@ -56,6 +56,7 @@ from .outcomes import LATER as LATER
 from .outcomes import REQUESTS, HandlerCall, Outcome
 from .outcomes import Later as Later
 from .recording import record_link_down
+from .records import record
 from .sends import FIFO, SendOrder, as_pair
 from .sends import Close as Close
 from .sends import Note as Note
@@ -77,7 +78,7 @@ Answer: TypeAlias = N | tuple[N, Sends] | None
 
 
 @serialized_as("Place")
-@dataclass(frozen=True, slots=True, eq=False)
+@record(frozen=True, slots=True, eq=False)
 class NodeState:
     """A node with its current neighbours and crash status. Drivers call it through `respond`."""
 
@@ -221,7 +222,7 @@ class NodeState:
         return branches
 
 
-@dataclass(frozen=True, slots=True, eq=False)
+@record(frozen=True, slots=True, eq=False)
 class ClockedState(NodeState):
     """A node state that also tracks timers. Handlers never see this part.
 
@@ -232,7 +233,7 @@ class ClockedState(NodeState):
     clocks: tuple[Any, ...] = ()  # type: ignore[misc]
 
 
-@dataclass(frozen=True, slots=True, eq=False)
+@record(frozen=True, slots=True, eq=False)
 class MarkedState(NodeState):
     """A node state whose latest change has violated a step property. Handlers never see one."""
 

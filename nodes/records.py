@@ -1,19 +1,16 @@
-"""`record`: a `dataclass` that takes a third of the time to define.
+"""`record`: a `dataclass` that takes a fifth of the time to define.
 
 `dataclass` compiles six methods for a frozen class, which for all our classes would take a quarter
 of a small check. Here only `__init__`, `__eq__` and `__hash__` are compiled, since their speed
-matters. The result is a real dataclass, and the tests compare it with the standard one.
-
-It is for the classes that every check defines. Those whose instances reach a handler or a state use
-`dataclass` itself, because the guards and encoders recognize the methods that it generates.
+matters, and each only when it is first used. The result is a real dataclass, and the tests compare
+it with the standard one. It is for the classes that most checks define.
 """
 
 from __future__ import annotations
 
 import sys
 from collections.abc import Callable, Iterator, Sequence
-from dataclasses import MISSING, Field, FrozenInstanceError, dataclass, field, fields
-from functools import cache
+from dataclasses import MISSING, FrozenInstanceError, dataclass, field, fields
 from reprlib import recursive_repr
 from typing import Any, TypeVar, dataclass_transform
 
@@ -23,15 +20,30 @@ FROM_FACTORY = object()  # the default of a parameter whose field has a `default
 
 @dataclass_transform(field_specifiers=(field,))
 def record(
-    *, frozen: bool = False, slots: bool = False, eq: bool = True, kw_only: bool = False
+    *,
+    frozen: bool = False,
+    slots: bool = False,
+    eq: bool = True,
+    repr: bool = True,
+    kw_only: bool = False,
 ) -> Callable[[type[T]], type[T]]:
-    """Like `dataclass`, for a class that has no `InitVar` and extends no frozen dataclass."""
+    """Like `dataclass`, for a class that has no `InitVar`."""
 
-    def define(plain: type[T]) -> type[T]:
-        cls: Any = dataclass(init=False, repr=False, eq=False, slots=slots, kw_only=kw_only)(plain)
+    def define(plain: Any) -> Any:
+        plain.__doc__ = plain.__doc__ or plain.__name__  # `dataclass` is slow to make one up
+        must_freeze = frozen and hasattr(plain, "__dataclass_params__")  # as its base is frozen
+        cls: Any = dataclass(
+            init=False, repr=False, eq=False, frozen=must_freeze, slots=slots, kw_only=kw_only
+        )(plain)
         # From these, `dataclass` tells whether a subclass may be frozen.
-        cls.__dataclass_params__ = params(frozen, slots, eq, kw_only)
-        methods = {"__repr__": format_record, **compiled_methods(cls, frozen, eq)}
+        params = cls.__dataclass_params__
+        params.init, params.repr, params.eq, params.frozen = True, repr, eq, frozen
+        methods: dict[str, Any] = {"__init__": Deferred(cls, "__init__", init_lines)}
+        if repr:
+            methods["__repr__"] = format_record
+        if eq:
+            methods["__eq__"] = Deferred(cls, "__eq__", eq_lines)
+            methods["__hash__"] = Deferred(cls, "__hash__", hash_lines) if frozen else None
         if frozen:
             methods |= frozen_methods(cls)
         if frozen and slots:  # unpickling would otherwise assign to the fields
@@ -39,47 +51,53 @@ def record(
         for name, method in methods.items():
             if vars(cls).get(name) is None:
                 setattr(cls, name, method)
-        result: type[T] = cls
-        return result
+        return cls
 
     return define
 
 
-@cache
-def params(frozen: bool, slots: bool, eq: bool, kw_only: bool) -> object:
-    """Return what `dataclass` notes on a class about these options."""
-    decorate = dataclass(frozen=frozen, slots=slots, eq=eq, kw_only=kw_only)
-    return vars(decorate(type("Sample", (), {"__doc__": "A sample."})))["__dataclass_params__"]
+class Deferred:
+    """Stands for a method until it is first looked up, and then compiles it from its `lines`."""
+
+    def __init__(self, cls: Any, name: str, lines: Callable[[Any], Iterator[str]]) -> None:
+        self.cls, self.name, self.lines = cls, name, lines
+
+    def __get__(self, instance: object, owner: type | None = None) -> Any:
+        cls, name = self.cls, self.name
+        # The method finds the helpers in its closure, so its globals can be the class's module.
+        lines = ["def make(_fields, _set, _from_factory):", *self.lines(cls), f"return {name}"]
+        scope: dict[str, Any] = {}
+        exec("\n ".join(lines), vars(sys.modules[cls.__module__]), scope)
+        method = scope["make"](fields(cls), object.__setattr__, FROM_FACTORY)
+        method.__qualname__ = f"{cls.__qualname__}.{name}"  # for the errors of wrong calls
+        if name == "__init__":
+            types = {member.name: member.type for member in fields(cls) if member.init}
+            method.__annotations__ = types | {"return": None}
+        setattr(cls, name, method)
+        return method.__get__(instance, owner)
 
 
-def compiled_methods(cls: Any, frozen: bool, eq: bool) -> dict[str, Any]:
-    """Return `__init__`, and with `eq` also `__eq__` and `__hash__`."""
-    members = fields(cls)
-    lines = [*init_lines(cls, members, frozen)]
-    if eq:
-        key = "".join(f"self.{member.name}," for member in members if member.compare)
-        lines += [
-            "def __eq__(self, other):",
-            " if other.__class__ is not self.__class__: return NotImplemented",
-            f" return ({key}) == ({key.replace('self.', 'other.')})",
-            f"def __hash__(self): return hash(({key}))" if frozen else "__hash__ = None",
-        ]
-    # The methods find the helpers in their closure, so their globals can be the class's module.
-    source = "\n ".join(["def make(_fields, _set, _from_factory):", *lines, "return locals()"])
-    scope: dict[str, Any] = {}
-    exec(source, vars(sys.modules[cls.__module__]), scope)
-    made = scope["make"](members, object.__setattr__, FROM_FACTORY)
-    init = made["__init__"]
-    init.__qualname__ = f"{cls.__qualname__}.__init__"  # for the errors of wrong calls
-    init.__annotations__ = {m.name: m.type for m in members if m.init} | {"return": None}
-    return {name: method for name, method in made.items() if name.startswith("__")}
+def compared(cls: Any, instance: str) -> str:
+    """Return the source of the tuple by which an instance is compared."""
+    return f"({''.join(f'{instance}.{m.name},' for m in fields(cls) if m.compare)})"
 
 
-def init_lines(cls: type, members: Sequence[Field[Any]], frozen: bool) -> Iterator[str]:
+def eq_lines(cls: Any) -> Iterator[str]:
+    yield "def __eq__(self, other):"
+    yield " if other.__class__ is not self.__class__: return NotImplemented"
+    yield f" return {compared(cls, 'self')} == {compared(cls, 'other')}"
+
+
+def hash_lines(cls: Any) -> Iterator[str]:
+    yield f"def __hash__(self): return hash({compared(cls, 'self')})"
+
+
+def init_lines(cls: Any) -> Iterator[str]:
+    frozen = cls.__dataclass_params__.frozen
     positional = ["self"]
     keywords: list[str] = []
     body = []
-    for index, member in enumerate(members):
+    for index, member in enumerate(fields(cls)):
         name = parameter = value = member.name
         if member.default_factory is not MISSING:
             parameter += "=_from_factory"

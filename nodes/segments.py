@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
 from typing import Literal
 
+from .records import record
 from .sends import Open
 
 Kind = Literal[
@@ -43,7 +43,7 @@ DATA = ("data", "last data")
 PROBE_ANSWERS = ("probe lost", "probe refused")
 
 
-@dataclass(frozen=True, slots=True)
+@record(frozen=True, slots=True)
 class Segment:
     """A message between two kernels. The ports are 0 where the connection implies them."""
 
@@ -56,7 +56,7 @@ class Segment:
         return Segment(kind, source=self.target, target=self.source)
 
 
-@dataclass(frozen=True, slots=True)
+@record(frozen=True, slots=True)
 class Post(Open):
     """A request to deliver a segment for which there is no connection, such as a datagram."""
 

@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable
-from dataclasses import dataclass
 from typing import Any, NamedTuple
 
+from .records import record
 from .values.identity import encode_tuple, encoders, identity
 
 
-@dataclass(frozen=True, slots=True)
+@record(frozen=True, slots=True)
 class Send:
     """A message for one TCP connection. Without `connection`, it is the pair (to, message)."""
 
@@ -18,7 +18,7 @@ class Send:
     connection: int | None = None  # the sender's own number for it
 
 
-@dataclass(frozen=True, slots=True)
+@record(frozen=True, slots=True)
 class Note:
     """A send that calls `noted(word)` on node `to` within the same step.
 
@@ -29,14 +29,14 @@ class Note:
     word: Any
 
 
-@dataclass(frozen=True, slots=True)
+@record(frozen=True, slots=True)
 class Open:
     """A request, listed among the sends, to open a link. It takes effect in a separate step."""
 
     other: str
 
 
-@dataclass(frozen=True, slots=True)
+@record(frozen=True, slots=True)
 class Close:
     """A request, listed among the sends, to close a link. With an `Open`, it is a hand-over."""
 
@@ -56,21 +56,21 @@ class Close:
 encoders[Close] = lambda close: identity(Close) + encode_tuple(close.arguments())
 
 
-@dataclass(frozen=True, slots=True)
+@record(frozen=True, slots=True)
 class ResetTimer:
     """A request, listed among the sends, to restart a running timer from its full duration."""
 
     name: str
 
 
-@dataclass(frozen=True, slots=True)
+@record(frozen=True, slots=True)
 class Raised:
     """Internal: the only send of an outcome in which the handler raised, when it has others."""
 
     error: Exception
 
 
-@dataclass(frozen=True, slots=True)
+@record(frozen=True, slots=True)
 class Cut:
     """Internal: the last send of a handler that a crash has cut short."""
 

@@ -12,8 +12,7 @@ from collections.abc import Hashable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
-from roamcheck.model.compiler.durations import MICROSECONDS
-from roamcheck.model.compiler.faults.ticks import model_tick
+from roamcheck.model.compiler.durations import MICROSECONDS, model_tick
 from roamcheck.model.compiler.layout import NodeLayout
 from roamcheck.model.interface import (
     Disabled,

@@ -10,7 +10,7 @@ from collections import Counter
 from typing import Any, NamedTuple
 
 from roamcheck.model.compiler.channels import Timed
-from roamcheck.model.compiler.faults.ticks import model_tick
+from roamcheck.model.compiler.durations import model_tick
 from roamcheck.model.compiler.layout import NodeLayout, has_tag
 from roamcheck.model.interface import Model, Slot, Step
 from roamcheck.nodes.values.identity import distinct, identity, is_same

@@ -8,7 +8,6 @@ from functools import partial
 from time import monotonic
 from typing import TYPE_CHECKING, NoReturn
 
-from roamcheck.model.compiler.faults.ticks import Scale
 from roamcheck.model.interface import Model
 from roamcheck.nodes.errors import RebuildModel, RoamcheckError
 from roamcheck.nodes.records import record
@@ -47,6 +46,8 @@ from .verdicts.verdict import (
 )
 
 if TYPE_CHECKING:
+    from roamcheck.model.compiler.faults.ticks import Scale
+
     from .refinement import Refinement, WideningWatch
 
 MAX_STATES_TO_SHORTEN = 1_000_000

@@ -16,7 +16,7 @@ from typing import Any, NamedTuple
 
 from roamcheck.checker.core.verdicts.failures import format_error, summarize
 from roamcheck.model.compiler.channels import Removal
-from roamcheck.model.compiler.faults.ticks import model_tick
+from roamcheck.model.compiler.durations import model_tick
 from roamcheck.model.compiler.layout import GROUND, NodeLayout
 from roamcheck.model.interface import (
     Disabled,

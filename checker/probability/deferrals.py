@@ -10,7 +10,7 @@ from collections.abc import Iterable, Iterator
 from contextlib import suppress
 from typing import Any
 
-from roamcheck.model.compiler.faults.ticks import model_tick
+from roamcheck.model.compiler.durations import model_tick
 from roamcheck.model.compiler.layout import Channel, NodeLayout
 from roamcheck.nodes.errors import HandlerError, UsageError
 from roamcheck.nodes.timing import PATIENT_CLOCK

@@ -11,6 +11,7 @@ from typing import Any, Self
 
 from roamcheck.checker.core.loading.projects import model_errors
 from roamcheck.checker.core.loading.watchdog import watch_user_code
+from roamcheck.checker.core.storage.filenames import TraceFiles
 from roamcheck.checker.core.system.system import (
     Deployment,
     ModelBuilder,
@@ -20,7 +21,7 @@ from roamcheck.checker.core.system.system import (
     Uses,
     json_digest,
 )
-from roamcheck.checker.core.traces.trace import Trace, TraceFiles
+from roamcheck.checker.core.traces.trace import Trace
 from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION, format_error
 from roamcheck.checker.core.verdicts.unreached import Caveat, UnfiredMove
 from roamcheck.checker.core.verdicts.verdict import Exploration, NotApplicable, Verdict

@@ -9,7 +9,7 @@ all to have something left. A place that no key covers is reliable.
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from typing import Any, NamedTuple
 
 from roamcheck.model.interface import Disabled
@@ -139,7 +139,7 @@ def key_label(budget: str, key: Any) -> str:
 
 
 @serialized_as("Left")
-@dataclass(frozen=True, slots=True)
+@record(frozen=True, slots=True)
 class NetworkBudget:
     """The indices of the moves that have not happened yet, and the remaining fault budgets."""
 

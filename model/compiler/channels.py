@@ -3,22 +3,23 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from typing import Any, NamedTuple
 
 from roamcheck.model.interface import Value
 from roamcheck.model.text import digest_text
+from roamcheck.nodes.records import record
 from roamcheck.nodes.values.identity import distinct, identity, index_of, memoize
 
 
-@dataclass(frozen=True, slots=True)
+@record(frozen=True, slots=True)
 class Removal:
     """Appended to an unordered channel to remove one copy of `message`."""
 
     message: Any
 
 
-@dataclass(frozen=True, slots=True)
+@record(frozen=True, slots=True)
 class Timed:
     """A message or link request in timed mode, with the ticks until it may and must be served."""
 
@@ -27,7 +28,7 @@ class Timed:
     latest: int
 
 
-@dataclass(frozen=True, slots=True)
+@record(frozen=True, slots=True)
 class Ended:
     """A TCP connection whose end the receiver has not noticed, with what it can still read."""
 
@@ -35,7 +36,7 @@ class Ended:
     messages: tuple[Any, ...]
 
 
-@dataclass(frozen=True, slots=True)
+@record(frozen=True, slots=True)
 class End:
     """A node's end of a TCP connection that it knows."""
 
@@ -44,7 +45,7 @@ class End:
     is_counted: bool = False  # as dialled by this node, towards `Network.connections`
 
 
-@dataclass(frozen=True, slots=True)
+@record(frozen=True, slots=True)
 class Opening:
     """A TCP connection of which a node has yet to learn."""
 

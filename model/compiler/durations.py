@@ -6,6 +6,7 @@ from contextlib import suppress
 from numbers import Number
 from typing import Any
 
+from roamcheck.model.interface import Model
 from roamcheck.nodes.errors import ModelError
 
 MICROSECONDS = 1_000_000  # in a second
@@ -52,3 +53,10 @@ def format_microseconds(*bounds: int) -> str:
     """Return a duration or range in one unit, such as "0–10 ms"."""
     size, unit = next((entry for entry in UNITS if max(bounds) >= entry[0]), UNITS[0])
     return f"{'–'.join(f'{bound / size:.12g}' for bound in dict.fromkeys(bounds))} {unit}"
+
+
+def model_tick(model: Model) -> int | None:
+    """Return a model's tick in microseconds, or None if it is not timed."""
+    # In a timed model the last step is the tick.
+    seconds = dict(model.steps[-1].arguments).get("seconds") if model.steps else None
+    return None if seconds is None else round(float(seconds) * MICROSECONDS)

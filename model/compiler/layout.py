@@ -8,19 +8,19 @@ from __future__ import annotations
 
 from abc import ABC, abstractmethod
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
 from functools import cache
 from typing import Any
 
-from roamcheck.model.interface import Value
+from roamcheck.model.interface import State, Value
 from roamcheck.model.network import Change
 from roamcheck.nodes.errors import ModelError
 from roamcheck.nodes.interface import NodeState, unmarked
 from roamcheck.nodes.learned import NOTHING_LEARNED
 from roamcheck.nodes.recording import Recorder
 from roamcheck.nodes.records import record
+from roamcheck.nodes.runtime import PLAIN_RUNTIME, Runtime, shared_runtime
 from roamcheck.nodes.sends import ResetTimer
-from roamcheck.nodes.snapshot import NO_OBJECTS
+from roamcheck.nodes.snapshot import NO_OBJECTS, Snapshot
 from roamcheck.nodes.values.identity import serialized_as
 
 Channel = tuple[str, str]  # sender, receiver
@@ -38,7 +38,7 @@ LANE = "lane "  # with a number, the tag of the channels of a further lane
 
 
 @serialized_as("Origin")
-@dataclass(frozen=True, slots=True)
+@record(frozen=True, slots=True)
 class RestartOrigin:
     """The index of the initial state to which restarted nodes return."""
 
@@ -321,3 +321,13 @@ def nonempty_guard(name: SlotName) -> str:
         case ("back", u, v):
             return f"a message from {u} to {v} is waiting to be returned"
     return ""
+
+
+def slot_runtime(value: Value) -> Runtime:
+    """Return the runtime of the node in a slot; the plain one for any other value."""
+    node = value.node if isinstance(value, NodeState) else None
+    return node.kind.__runtime__ if isinstance(node, Snapshot) else PLAIN_RUNTIME
+
+
+def state_runtime(state: State) -> Runtime:
+    return shared_runtime(map(slot_runtime, state))

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import os
 import sys
-import sysconfig
 from collections.abc import Iterable, Mapping
 from contextlib import suppress
 from enum import Enum, auto
@@ -14,7 +13,7 @@ from types import CodeType, ModuleType
 from typing import Any
 
 MAX_PLACES = 3  # in one warning
-STANDARD_LIBRARY = sysconfig.get_path("stdlib") + os.sep
+STANDARD_LIBRARY = os.path.dirname(os.__file__) + os.sep
 OWN_PACKAGES = tuple(
     f"roamcheck.{name}."
     for name in (

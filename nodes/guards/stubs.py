@@ -8,7 +8,6 @@ from contextlib import suppress
 from functools import partial
 from importlib import import_module
 from inspect import getattr_static
-from pkgutil import resolve_name
 from types import ModuleType
 from typing import Any, NamedTuple
 
@@ -84,6 +83,8 @@ class Stubs:
     def add_patch(self, path: str, stub: Callable[..., Any]) -> tuple[Any, Any]:
         """Return the function with this dotted name, and what replaces it from now on."""
         # Its table must hold the real types, and a handler might otherwise be the first to need it.
+        from pkgutil import resolve_name
+
         import_module("roamcheck.nodes.objects.library_adapters")
         prefix, _, name = path.rpartition(".")
         try:

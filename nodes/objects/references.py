@@ -16,7 +16,6 @@ import sys
 from collections import Counter, deque
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import AbstractContextManager, nullcontext, suppress
-from dataclasses import dataclass
 from enum import Enum, Flag
 from functools import _lru_cache_wrapper
 from importlib import import_module
@@ -31,6 +30,7 @@ from roamcheck.nodes.analysis.origins import (
     module_origin,
 )
 from roamcheck.nodes.class_node import Node
+from roamcheck.nodes.records import record
 from roamcheck.nodes.runtime import PLAIN_RUNTIME, Hashes, Reader, Runtime
 from roamcheck.nodes.values.identity import SCALARS, canonical, is_standard
 
@@ -44,7 +44,7 @@ MODULE = "module "
 MAX_NAME = 200  # characters; the path to a part of a constant can be arbitrarily long
 
 
-@dataclass(frozen=True, eq=False)
+@record(frozen=True, eq=False)
 class FunctionCode:
     """The parts shared by all closures of one `def` or `lambda`."""
 

@@ -6,8 +6,9 @@ import re
 from collections import deque
 from collections.abc import Iterator
 from contextlib import suppress
-from dataclasses import dataclass
 from types import BuiltinMethodType, CellType, FunctionType, MethodType, MethodWrapperType
+
+from roamcheck.nodes.records import record
 
 from .class_layout import PYTHON_VALUE_MODULES, class_layout, package
 from .forms import (
@@ -45,7 +46,7 @@ PRINTABLE_MODULES = ("datetime", "decimal", "re", "array", *PYTHON_VALUE_MODULES
 BRACKETS = {list: "[{}]", dict: "{{{}}}", set: "{{{}}}", tuple: "({})"}
 
 
-@dataclass(frozen=True)
+@record(frozen=True)
 class Verbatim:
     """Stands for an object in a value that is only displayed, and prints as `text`."""
 

@@ -20,8 +20,8 @@ from typing import Any, cast
 from roamcheck.checker.core.diagnosis.deadline import Deadline
 from roamcheck.checker.core.diagnosis.sizes import fault_of
 from roamcheck.checker.core.traces.elapsed import is_tick
-from roamcheck.checker.core.wording.changes import slot_runtime
 from roamcheck.model.classes.table import LocalState
+from roamcheck.model.compiler.layout import slot_runtime
 from roamcheck.model.interface import Disabled, Model, Step, fire
 from roamcheck.nodes.timing import CLOCK, PATIENT_CLOCK
 from roamcheck.programs.runtime.clock import Clock, Timer

@@ -10,8 +10,9 @@ from roamcheck.checker.core.support.collector import gc_disabled
 from roamcheck.checker.core.traces.connection_events import served_request
 from roamcheck.checker.core.traces.connection_names import ConnectionNames
 from roamcheck.checker.core.traces.trace import Trace, TraceStep
-from roamcheck.checker.core.wording.changes import SlotChange, slot_runtime, state_runtime
+from roamcheck.checker.core.wording.changes import SlotChange
 from roamcheck.model.compiler.dialling import sends_of
+from roamcheck.model.compiler.layout import slot_runtime, state_runtime
 from roamcheck.model.interface import State, Value
 from roamcheck.nodes.errors import HandlerError
 from roamcheck.nodes.interface import Close, NodeState

@@ -8,8 +8,9 @@ from typing import Any
 from roamcheck.checker.core.presenter.choices import handler_calls, sent_by
 from roamcheck.checker.core.presenter.presenter import EVENTS
 from roamcheck.checker.core.traces.trace import Trace, TraceStep
-from roamcheck.checker.core.wording.changes import OVERLAP, PAUSE, SlotChange, slot_runtime
+from roamcheck.checker.core.wording.changes import OVERLAP, PAUSE, SlotChange
 from roamcheck.model.classes.merging import MergedSnapshot
+from roamcheck.model.compiler.layout import slot_runtime
 from roamcheck.model.interface import Model, State
 from roamcheck.nodes.interface import NodeState
 from roamcheck.nodes.outcomes import HandlerCall

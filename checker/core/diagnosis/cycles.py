@@ -26,7 +26,7 @@ from roamcheck.checker.core.results.replay import Execution, execute_step
 from roamcheck.checker.core.traces.elapsed import is_tick
 from roamcheck.checker.core.traces.trace import TraceStep
 from roamcheck.checker.core.verdicts.diagnosis import GrowingCycle
-from roamcheck.checker.core.wording.changes import state_runtime
+from roamcheck.model.compiler.layout import state_runtime
 from roamcheck.model.interface import Disabled, Model, Slot, State, fire
 from roamcheck.model.network import ALL, Network, network_runtime
 from roamcheck.nodes.errors import RebuildModel

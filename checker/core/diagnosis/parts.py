@@ -14,9 +14,9 @@ from typing import Any
 
 from roamcheck.checker.core.traces.links import LinkSlots
 from roamcheck.checker.core.traces.trace import live_node
-from roamcheck.checker.core.wording.changes import slot_runtime
 from roamcheck.checker.core.wording.paths import prefixes
 from roamcheck.model.compiler.channels import payload
+from roamcheck.model.compiler.layout import slot_runtime
 from roamcheck.model.interface import Model, Slot, State
 from roamcheck.nodes.interface import NodeState
 from roamcheck.nodes.segments import DATA, Segment

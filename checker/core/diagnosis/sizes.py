@@ -14,10 +14,9 @@ from roamcheck.checker.core.search.reference import StopSearch
 from roamcheck.checker.core.support.collector import gc_disabled
 from roamcheck.checker.core.verdicts.diagnosis import Factor
 from roamcheck.checker.core.verdicts.verdict import StepFailed
-from roamcheck.checker.core.wording.changes import slot_runtime
 from roamcheck.model.compiler.channels import Ended, Timed
-from roamcheck.model.compiler.durations import format_microseconds
-from roamcheck.model.compiler.faults.ticks import model_tick
+from roamcheck.model.compiler.durations import format_microseconds, model_tick
+from roamcheck.model.compiler.layout import slot_runtime
 from roamcheck.model.interface import Model, Step, StepKind
 from roamcheck.nodes.errors import RebuildModel
 from roamcheck.nodes.interface import NodeState

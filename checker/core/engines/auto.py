@@ -20,7 +20,7 @@ from roamcheck.checker.core.verdicts.verdict import (
     Exploration,
     Progress,
 )
-from roamcheck.checker.core.wording.changes import state_runtime
+from roamcheck.model.compiler.layout import state_runtime
 from roamcheck.model.interface import Model
 from roamcheck.nodes.errors import RebuildModel
 from roamcheck.nodes.records import record

@@ -15,11 +15,11 @@ from typing import TYPE_CHECKING, Any
 from roamcheck.model.classes.calls import Script
 from roamcheck.model.classes.live import Chooser, InputLog, LiveCall, reporting_failures
 from roamcheck.model.compiler.channels import Removal, sort_key
+from roamcheck.model.compiler.durations import model_tick
 from roamcheck.model.compiler.faults.capacity import Capacity
 from roamcheck.model.compiler.faults.crashes import Crashes
 from roamcheck.model.compiler.faults.disconnects import Disconnects
 from roamcheck.model.compiler.faults.partitions import Partitions
-from roamcheck.model.compiler.faults.ticks import model_tick
 from roamcheck.model.compiler.faults.timer_resets import TimerResets
 from roamcheck.model.compiler.layout import HALF_OPEN
 from roamcheck.model.compiler.network_compiler import NetworkCompiler

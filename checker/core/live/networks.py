@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from functools import partial
 from itertools import accumulate
 from random import Random
@@ -45,6 +45,7 @@ from roamcheck.nodes.frozen_calls import call_handler
 from roamcheck.nodes.interface import NodeState, method_of
 from roamcheck.nodes.learned import Learned
 from roamcheck.nodes.outcomes import HandlerCall
+from roamcheck.nodes.records import record
 from roamcheck.nodes.runtime import runtime_of
 from roamcheck.nodes.sends import FIFO, SendOrder
 from roamcheck.nodes.snapshot import NO_OBJECTS, ObjectLayer, is_snapshot, node_class, unpack
@@ -64,7 +65,7 @@ TIMEOUTS = ("timeout", "timeout too early")
 UNSEEN = object()
 
 
-@dataclass(slots=True)
+@record(slots=True)
 class Selector:
     """A quick test of one slot, which fails only if a step is disabled. Its answer is kept."""
 

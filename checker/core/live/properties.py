@@ -6,11 +6,10 @@ from collections.abc import Callable, Hashable, Iterator, Sequence
 from functools import partial
 from itertools import product
 from operator import itemgetter
-from typing import Any, NamedTuple
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 from roamcheck.model.compiler.lazy_net import LazyNet
 from roamcheck.model.compiler.network_compiler import NetworkCompiler
-from roamcheck.model.compiler.node_copies import NodeIdentity
 from roamcheck.model.compiler.projections import PropertyReads
 from roamcheck.model.compiler.properties import (
     PropertyCaller,
@@ -20,12 +19,14 @@ from roamcheck.model.compiler.properties import (
     has_repeats,
     required_parameters,
 )
-from roamcheck.model.compiler.step_properties import StepFunction
 from roamcheck.model.interface import PropertyKind
 from roamcheck.nodes.runtime import runtime_of
 from roamcheck.nodes.snapshot import PropertyCall, is_snapshot, node_class
 
 from .structure import Comparison
+
+if TYPE_CHECKING:
+    from roamcheck.model.compiler.node_copies import NodeIdentity
 
 
 class Function(NamedTuple):
@@ -163,6 +164,8 @@ class DirectStepProperty:
     """A function of `every_step`, called on a real node and on that node before the step."""
 
     def __init__(self, layout: NetworkCompiler, func: PropertyFunction) -> None:
+        from roamcheck.model.compiler.step_properties import StepFunction
+
         self.layout = layout
         self.function = StepFunction(layout, func)
         self.caller = PropertyCaller(layout, func, PropertyKind.EVERY_STEP)

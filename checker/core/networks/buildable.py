@@ -2,22 +2,26 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass, field
+from dataclasses import field
+from typing import TYPE_CHECKING
 
 from roamcheck.checker.core.system.system import (
     ONLY_CHECK,
     System,
 )
-from roamcheck.model.compiler.faults.ticks import Scale, scale_of
 from roamcheck.model.compiler.network_layout import Pairing
 from roamcheck.model.network import Network, network_runtime
 from roamcheck.nodes.errors import (
     UsageError,
 )
+from roamcheck.nodes.records import record
 from roamcheck.nodes.runtime import Runtime
 
+if TYPE_CHECKING:
+    from roamcheck.model.compiler.faults.ticks import Scale
 
-@dataclass(frozen=True, repr=False)
+
+@record(frozen=True, repr=False)
 class BuildableNetwork(System):
     """The part of a `NetworkSystem` that decides which model is built from it."""
 
@@ -33,7 +37,11 @@ class BuildableNetwork(System):
     @property
     def scale(self) -> Scale | None:
         """The unit in which the model counts time; None if it is not timed."""
-        return None if self.network.latency is None else scale_of(self.network, self.learned)
+        if self.network.latency is None:
+            return None
+        from roamcheck.model.compiler.faults.ticks import scale_of
+
+        return scale_of(self.network, self.learned)
 
     @property
     def runtime(self) -> Runtime:

@@ -5,26 +5,25 @@ from __future__ import annotations
 import os
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, nullcontext
-from dataclasses import dataclass, field, replace
+from dataclasses import field, replace
 from functools import partial
 from typing import TYPE_CHECKING, Any, ClassVar, Self
 
 from roamcheck.checker.core.loading.projects import Project
 from roamcheck.checker.core.loading.watchdog import watch_user_code
-from roamcheck.checker.core.presenter.presenter import NodePresenter
+from roamcheck.checker.core.storage.filenames import TraceFiles
 from roamcheck.checker.core.support.output import output_hidden
 from roamcheck.checker.core.support.text import ITEM
 from roamcheck.checker.core.system.system import json_digest
-from roamcheck.checker.core.traces import network_format
-from roamcheck.checker.core.traces.trace import Trace, TraceFiles
+from roamcheck.model.compiler.durations import model_tick
 from roamcheck.model.compiler.faults.registry import fault_model
-from roamcheck.model.compiler.faults.ticks import model_tick, without_widening
 from roamcheck.model.compiler.properties import declared_properties, lambda_location
 from roamcheck.model.compiler.validation import validate_keywords
 from roamcheck.model.interface import Model, PropertyKind
 from roamcheck.model.network import ALL, AT_RANDOM, TERMINATES, Network, network_runtime
 from roamcheck.nodes.errors import UsageError
 from roamcheck.nodes.learned import NOTHING_LEARNED, Learned
+from roamcheck.nodes.records import record
 from roamcheck.nodes.snapshot import Snapshot
 
 from .assumptions import RuntimeFacts, assumed
@@ -33,9 +32,9 @@ from .builder import NetworkBuilder
 from .stored_settings import json_setting, json_value, stored_losses
 
 if TYPE_CHECKING:
+    from roamcheck.checker.core.presenter.presenter import NodePresenter
     from roamcheck.checker.core.system.system import Deployment
-
-    pass
+    from roamcheck.checker.core.traces.trace import Trace
 
 UNNAMED = "network"
 ASSUMPTIONS = ("order", "losses", "duplicates", "early")
@@ -53,7 +52,7 @@ FAULT_OPTIONS = (
 )
 
 
-@dataclass(frozen=True, repr=False)
+@record(frozen=True, repr=False)
 class NetworkSystem(BuildableNetwork):
     """A user's `Network` with the name, parameters and files that it was loaded from."""
 
@@ -185,6 +184,8 @@ class NetworkSystem(BuildableNetwork):
     def without_capacity(self) -> Self:
         """Return the system with unbounded channels and exact durations."""
         if self.network.capacity == ALL:
+            from roamcheck.model.compiler.faults.ticks import without_widening
+
             return replace(self, learned=without_widening(self.learned))
         validate_keywords(self.network)
         return self.assuming(capacity=ALL)
@@ -226,6 +227,8 @@ class NetworkSystem(BuildableNetwork):
 
     @property
     def presenter(self) -> NodePresenter:
+        from roamcheck.checker.core.presenter.presenter import NodePresenter
+
         kind = network_runtime(self.network).subclass(NodePresenter)
         return kind(self.network.describe, self.imports, network=self.network)
 
@@ -251,6 +254,8 @@ class NetworkSystem(BuildableNetwork):
 
 def encode_trace(system: NetworkSystem, trace: Trace) -> str:
     """Return a trace file, with all that `load_recording` needs to build the same steps."""
+    from roamcheck.checker.core.traces import network_format
+
     inputs: dict[str, Any] = {
         "network": system.name,
         "set": dict(system.params),

@@ -8,10 +8,10 @@ from roamcheck.checker.core.traces.elapsed import Microseconds, format_seconds, 
 from roamcheck.checker.core.traces.fates import CUT_OFF, FATE_TEXTS, HELD, discarded_sends
 from roamcheck.checker.core.traces.links import LinkSlots
 from roamcheck.checker.core.traces.trace import TraceStep
-from roamcheck.checker.core.wording.changes import SlotChange, slot_runtime
-from roamcheck.model.compiler.durations import format_microseconds
+from roamcheck.checker.core.wording.changes import SlotChange
+from roamcheck.model.compiler.durations import format_microseconds, model_tick
 from roamcheck.model.compiler.execution import CUT
-from roamcheck.model.compiler.faults.ticks import model_tick
+from roamcheck.model.compiler.layout import slot_runtime
 from roamcheck.model.interface import Model
 from roamcheck.nodes.interface import NodeState
 

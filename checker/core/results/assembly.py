@@ -6,7 +6,6 @@ from collections.abc import Collection, Iterator, Mapping
 from dataclasses import replace
 
 from roamcheck.checker.core.system.system import ModelBuilder
-from roamcheck.checker.core.traces.widened import ImpossibleTiming
 from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
 from roamcheck.checker.core.verdicts.findings import path_to_failure
 from roamcheck.checker.core.verdicts.stats import Stats
@@ -29,7 +28,6 @@ from roamcheck.checker.core.verdicts.verdict import (
 from roamcheck.model.interface import Model
 from roamcheck.nodes.errors import ReplayMismatch
 
-from .replay import Execution, build_trace
 from .result import PropertyResult, Result
 
 
@@ -91,10 +89,14 @@ def make_result(
             assert isinstance(verdict, Unknown)
             verdict = Unknown(f"{verdict.why}: {model.describe_bounds()}")
         trace = None
+        path = path_of(verdict)
+        if path is not None or isinstance(verdict, Suspected):  # otherwise no trace code is loaded
+            from roamcheck.checker.core.traces.widened import ImpossibleTiming
+
+            from .replay import Execution, build_trace
         if isinstance(verdict, Suspected) and model is not None:
             run = Execution(verdict.steps, verdict.initial)
             trace = build_trace(system, model, run, engine=engine, seed=seed)
-        path = path_of(verdict)
         if path is not None and model is not None:
             try:
                 trace = build_trace(system, model, path, name, engine=engine, seed=seed)

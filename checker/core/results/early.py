@@ -8,17 +8,17 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from time import monotonic, process_time
-from typing import TypeAlias
+from typing import TYPE_CHECKING, TypeAlias
 
 from roamcheck.checker.core.system.system import ModelBuilder
-from roamcheck.checker.core.traces.trace import Trace
 from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
 from roamcheck.checker.core.verdicts.findings import Finding, Findings
 from roamcheck.model.interface import Model
 from roamcheck.nodes.errors import ReplayMismatch
 from roamcheck.nodes.records import record
 
-from .replay import build_trace
+if TYPE_CHECKING:
+    from roamcheck.checker.core.traces.trace import Trace
 
 # A search that ends sooner than this leaves its violations to the final report. Processor time
 # makes that independent of the machine's load. The clock is for a search that waits, as on Spark.
@@ -93,6 +93,8 @@ class Announcer:
 
     def confirm(self, finding: Finding, model: Model) -> None:
         """Queue the finding if it replays on `model`. Raises ModelError, RebuildModel."""
+        from .replay import build_trace
+
         if (moved := finding.moved_to(model)) is None:
             return
         # Code that breaks a rule, say by changing a global, may have caused the violation.

@@ -6,8 +6,8 @@
 from __future__ import annotations
 
 from dataclasses import replace
+from typing import TYPE_CHECKING
 
-from roamcheck.checker.core.traces.trace import TraceSource
 from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION, UserCodeError
 from roamcheck.checker.core.verdicts.findings import Finding, Findings
 from roamcheck.checker.core.verdicts.verdict import (
@@ -20,7 +20,8 @@ from roamcheck.checker.core.verdicts.verdict import (
 from roamcheck.model.interface import Model
 from roamcheck.nodes.errors import ModelError, ReplayMismatch
 
-from .replay import build_trace
+if TYPE_CHECKING:
+    from roamcheck.checker.core.traces.trace import TraceSource
 
 
 def with_findings(
@@ -50,6 +51,8 @@ def with_findings(
 
 def confirm(finding: Finding, system: TraceSource, model: Model) -> Finding | None:
     """Return the finding as a path through `model`, or None if it does not replay there."""
+    from .replay import build_trace
+
     if (moved := finding.moved_to(model)) is None:
         return None
     try:

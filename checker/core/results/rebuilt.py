@@ -10,8 +10,8 @@ from roamcheck.checker.core.traces.countdowns import layout_of, without_countdow
 from roamcheck.checker.core.traces.elapsed import is_tick, tick_seconds
 from roamcheck.checker.core.traces.trace import Trace, TraceStep
 from roamcheck.checker.core.verdicts.failures import summarize
-from roamcheck.model.compiler.durations import MICROSECONDS
-from roamcheck.model.compiler.faults.ticks import Scale, model_tick, scale_of
+from roamcheck.model.compiler.durations import MICROSECONDS, model_tick
+from roamcheck.model.compiler.faults.ticks import Scale, scale_of
 from roamcheck.model.interface import Model, State, Step
 from roamcheck.nodes.interface import NodeState
 from roamcheck.nodes.snapshot import Snapshot

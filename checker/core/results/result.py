@@ -11,7 +11,6 @@ from typing import TYPE_CHECKING, Any, Self, TypeAlias
 
 from roamcheck.checker.core.support.text import format_table, text_width, wrap_lines
 from roamcheck.checker.core.system.system import System
-from roamcheck.checker.core.traces.trace import Trace
 from roamcheck.checker.core.verdicts.exit_code import ExitCode
 from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION, format_error, original
 from roamcheck.checker.core.verdicts.stats import Stats
@@ -40,6 +39,7 @@ from roamcheck.nodes.errors import UsageError
 from roamcheck.nodes.records import record
 
 if TYPE_CHECKING:
+    from roamcheck.checker.core.traces.trace import Trace
     from roamcheck.checker.core.verdicts.audit_report import Audit
 
 PropertyName: TypeAlias = str | Callable[..., Any]  # a name, or the property's function

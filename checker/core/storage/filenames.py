@@ -3,7 +3,11 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Callable
 from hashlib import sha256
+from typing import Any
+
+from roamcheck.nodes.records import record
 
 MAX_STEM_BYTES = 200
 LOG_SUFFIX = ".ndjson"
@@ -29,3 +33,14 @@ def _shorten(stem: str) -> str:
     if len(stem.encode()) <= MAX_STEM_BYTES:
         return stem
     return f"{stem[:40]}-{sha256(stem.encode()).hexdigest()[:8]}"
+
+
+@record(frozen=True, kw_only=True)
+class TraceFiles:
+    """How a system's traces are named and written."""
+
+    stem: str | None  # the start of their names; None if traces cannot be saved
+    database_name: str  # the model's subfolder in a Hypothesis example database
+    required_target: str | None  # what `replay` and `validate` need; None: files are self-contained
+    encode: Callable[[Any], str]  # returns the contents of the file for a `Trace`
+    required_protocol: str | None = None  # the variant's file, which they need too

@@ -5,7 +5,7 @@ from __future__ import annotations
 import codecs
 import os
 import stat
-import tempfile
+from contextlib import suppress
 from pathlib import Path
 
 from roamcheck.nodes.errors import UsageError
@@ -63,8 +63,11 @@ def require_writable_folder(folder: Path) -> None:
         nearest_existing = next(
             path for path in (folder.absolute(), *folder.absolute().parents) if path.exists()
         )
-        with tempfile.TemporaryFile(dir=nearest_existing):
-            pass
+        with suppress(AttributeError, OSError):  # Linux can tell without the slow import
+            return os.close(os.open(nearest_existing, os.O_TMPFILE | os.O_WRONLY, 0o600))
+        from tempfile import TemporaryFile
+
+        TemporaryFile(dir=nearest_existing).close()
     except (OSError, ValueError) as error:
         reason = getattr(error, "strerror", None) or error
         raise FileError(
@@ -82,6 +85,8 @@ def require_writable_file(path: Path) -> None:
 
 def write_text(path: Path, text: str) -> None:
     """Replace the file atomically; a pipe or device is written directly. Raises FileError."""
+    import tempfile
+
     try:
         if path.exists() and not path.is_file() and not path.is_dir():
             with path.open("w", encoding="utf-8", errors="backslashreplace") as pipe:

@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
+import os
 import re
-import shutil
 from collections.abc import Callable, Iterable, Mapping, Sequence
+from contextlib import suppress
 from itertools import zip_longest
 from textwrap import wrap
 
@@ -35,7 +36,12 @@ def plural(count: int, noun: str) -> str:
 
 def text_width() -> int:
     """Return the variable COLUMNS, else the terminal's width, else 80, as for a pipe."""
-    return shutil.get_terminal_size().columns
+    # As `shutil.get_terminal_size` does. That module would load three compression libraries.
+    if (columns := os.environ.get("COLUMNS", "").strip()).isdecimal() and int(columns):
+        return int(columns)
+    with suppress(OSError):
+        return os.get_terminal_size(1).columns or 80
+    return 80
 
 
 def without_lists(lines: Iterable[str]) -> list[str]:

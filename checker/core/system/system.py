@@ -20,8 +20,8 @@ from hashlib import sha256
 from typing import TYPE_CHECKING, Any, ClassVar, Self, TypeVar
 
 from roamcheck.checker.core.search.context import NO_CONTEXT, SearchContext
+from roamcheck.checker.core.storage.filenames import TraceFiles
 from roamcheck.checker.core.support.text import without_lists
-from roamcheck.checker.core.traces.trace import Presenter, TraceFiles
 from roamcheck.checker.core.verdicts.unreached import Unreached
 from roamcheck.checker.core.verdicts.verdict import Exploration, Verdict
 from roamcheck.model.compiler.layout import NodeLayout
@@ -32,6 +32,7 @@ from roamcheck.nodes.records import record
 from roamcheck.nodes.runtime import PLAIN_RUNTIME, Runtime
 
 if TYPE_CHECKING:
+    from roamcheck.checker.core.traces.trace import Presenter
     from roamcheck.model.runtime.log import NodeConfig
 
 T = TypeVar("T")

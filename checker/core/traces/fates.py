@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import TYPE_CHECKING, Any, Protocol
 
-from roamcheck.model.compiler.faults.ticks import model_tick
+from roamcheck.model.compiler.durations import model_tick
 from roamcheck.model.interface import State, Step
 from roamcheck.nodes.interface import NodeState
 

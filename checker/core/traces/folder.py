@@ -4,13 +4,15 @@ from __future__ import annotations
 
 from itertools import count
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from roamcheck.checker.core.storage.filenames import safe_stem
 from roamcheck.checker.core.storage.files import FileError, read_text, write_text
 from roamcheck.checker.core.storage.jsonlines import content_lines, parse_object
 
-from .trace import Trace
+if TYPE_CHECKING:
+    from .trace import Trace
+
 
 # The header fields, in either format, that say which model and property a trace belongs to.
 IDENTITY = (

@@ -23,8 +23,7 @@ from math import gcd
 from typing import NamedTuple
 
 from roamcheck.checker.core.verdicts.conflict import Conflict, Duration
-from roamcheck.model.compiler.durations import MICROSECONDS
-from roamcheck.model.compiler.faults.ticks import model_tick
+from roamcheck.model.compiler.durations import MICROSECONDS, model_tick
 from roamcheck.model.interface import Model, State
 
 from .countdowns import Countdowns, ExecutedStep

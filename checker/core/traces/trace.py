@@ -16,21 +16,18 @@ from pathlib import Path
 from textwrap import wrap
 from typing import TYPE_CHECKING, Any, Protocol
 
+from roamcheck.checker.core.storage.filenames import TraceFiles
 from roamcheck.checker.core.storage.files import write_text
 from roamcheck.checker.core.support.text import escape_controls
 from roamcheck.checker.core.verdicts.failures import INDENT, NO_EXCEPTION, summarize, user_frames
-from roamcheck.checker.core.wording.changes import (
-    SlotChange,
-    display_value,
-    slot_runtime,
-    state_runtime,
-)
+from roamcheck.checker.core.wording.changes import SlotChange, display_value
 from roamcheck.checker.core.wording.display import display_violation
 from roamcheck.checker.core.wording.paths import excerpt
 from roamcheck.checker.core.wording.published import message_data, message_kind
 from roamcheck.checker.core.wording.readable import fold, readable
+from roamcheck.model.compiler.durations import model_tick
 from roamcheck.model.compiler.execution import Event
-from roamcheck.model.compiler.faults.ticks import model_tick
+from roamcheck.model.compiler.layout import slot_runtime, state_runtime
 from roamcheck.model.interface import Model, PropertyKind, State, Step, Value
 from roamcheck.model.network import TERMINATES
 from roamcheck.model.text import stable_str
@@ -533,17 +530,6 @@ class Trace:
         footer = [] if self.loop_start is None else [self.repetition]
         footer += [line.removeprefix("   ") for line in self.conclusion()]
         return html_table(self.system.heading(), ("step", "action", "changes"), rows, footer)
-
-
-@record(frozen=True, kw_only=True)
-class TraceFiles:
-    """How a system's traces are named and written."""
-
-    stem: str | None  # the start of their names; None if traces cannot be saved
-    database_name: str  # the model's subfolder in a Hypothesis example database
-    required_target: str | None  # what `replay` and `validate` need; None: files are self-contained
-    encode: Callable[[Trace], str]  # returns the contents of a trace's file
-    required_protocol: str | None = None  # the variant's file, which they need too
 
 
 class TraceSource(Protocol):

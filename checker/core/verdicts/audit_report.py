@@ -2,15 +2,16 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
 from textwrap import wrap
 from typing import Any
+
+from roamcheck.nodes.records import record
 
 WIDTH = 80
 MAX_LINES = 3  # of one step or value
 
 
-@dataclass(frozen=True, slots=True)
+@record(frozen=True, slots=True)
 class Disagreement:
     """An execution, and what differed at its end."""
 
@@ -20,7 +21,7 @@ class Disagreement:
     searched: str
 
 
-@dataclass(frozen=True, slots=True)
+@record(frozen=True, slots=True)
 class Audit:
     """How many steps were executed without the search's shortcuts, and what came of it."""
 

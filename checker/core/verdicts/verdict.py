@@ -7,7 +7,6 @@ indices into the model's initial states and steps, so it is independent of the e
 from __future__ import annotations
 
 from collections.abc import Collection, Container, Iterable, Mapping
-from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 from roamcheck.model.interface import Model, Property, PropertyKind, Step
@@ -79,7 +78,7 @@ class Unknown:
     why: str
 
 
-@dataclass(frozen=True, slots=True)
+@record(frozen=True, slots=True)
 class Mistimed(Unknown):
     """The only path found, of `length` steps through a widened model, has no real times."""
 
@@ -87,7 +86,7 @@ class Mistimed(Unknown):
     length: int
 
 
-@dataclass(frozen=True, slots=True)
+@record(frozen=True, slots=True)
 class Suspected(Unknown):
     """A liveness property did not settle in a long calm phase, which has no known cycle or end.
 

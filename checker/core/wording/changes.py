@@ -7,11 +7,11 @@ from dataclasses import fields, is_dataclass
 from typing import Any
 
 from roamcheck.model.compiler.budget import NetworkBudget
-from roamcheck.model.interface import State, Value
+from roamcheck.model.compiler.layout import slot_runtime
+from roamcheck.model.interface import Value
 from roamcheck.model.text import stable_repr, stable_str
 from roamcheck.nodes.interface import NodeState
 from roamcheck.nodes.records import record
-from roamcheck.nodes.runtime import PLAIN_RUNTIME, Runtime, shared_runtime
 from roamcheck.nodes.snapshot import Snapshot
 from roamcheck.nodes.values.identity import identity, index_of, is_same, node_identity
 
@@ -35,16 +35,6 @@ class SlotChange:
     def __str__(self) -> str:
         text = self.shown or display_change(self.description)
         return text if self.slot.startswith("(") else f"{self.slot}: {text}"
-
-
-def slot_runtime(value: Value) -> Runtime:
-    """Return the runtime of the node in a slot; the plain one for any other value."""
-    node = value.node if isinstance(value, NodeState) else None
-    return node.kind.__runtime__ if isinstance(node, Snapshot) else PLAIN_RUNTIME
-
-
-def state_runtime(state: State) -> Runtime:
-    return shared_runtime(map(slot_runtime, state))
 
 
 def display_value(value: Any) -> str:

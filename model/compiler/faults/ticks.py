@@ -20,8 +20,7 @@ from collections.abc import Iterator
 from dataclasses import replace
 from math import gcd
 
-from roamcheck.model.compiler.durations import MICROSECONDS, format_microseconds, parse_duration
-from roamcheck.model.interface import Model
+from roamcheck.model.compiler.durations import format_microseconds, parse_duration
 from roamcheck.model.network import Network
 from roamcheck.nodes.learned import Learned
 from roamcheck.nodes.records import record
@@ -98,10 +97,3 @@ def round_ticks(at_most: int) -> Iterator[int]:
     for exponent in reversed(range(len(str(at_most)))):
         ticks = (digit * 10**exponent for digit in (5, 2, 1))
         yield from (tick for tick in ticks if tick <= at_most)
-
-
-def model_tick(model: Model) -> int | None:
-    """Return a model's tick in microseconds, or None if it is not timed."""
-    # In a timed model the last step is the tick.
-    seconds = dict(model.steps[-1].arguments).get("seconds") if model.steps else None
-    return None if seconds is None else round(float(seconds) * MICROSECONDS)

@@ -20,8 +20,9 @@ from roamcheck.checker.core.traces.differences import Constraint, solve_differen
 from roamcheck.checker.core.traces.elapsed import is_tick
 from roamcheck.checker.core.traces.timing import Timing, solve
 from roamcheck.checker.core.verdicts.conflict import Conflict
+from roamcheck.model.compiler.durations import model_tick
 from roamcheck.model.compiler.faults import ticks
-from roamcheck.model.compiler.faults.ticks import Scale, model_tick
+from roamcheck.model.compiler.faults.ticks import Scale
 from roamcheck.model.interface import Disabled, fire
 from support.fault_traces import eventful_trace
 from support.oracle.generator import random_network, with_class_nodes

@@ -7,10 +7,11 @@ engines treat those steps as a group, so that the action runs once per distinct 
 from __future__ import annotations
 
 from abc import ABC, abstractmethod
-from collections.abc import Hashable, Sequence
+from collections.abc import Callable, Hashable, Sequence
+from functools import partial
 from itertools import pairwise
 from operator import attrgetter
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 from roamcheck.nodes.learned import Learned, RebuildWith, grown
 from roamcheck.nodes.records import record
@@ -38,14 +39,25 @@ def too_many_outcomes(action: str, outcomes: int, limit: int) -> BranchLimitExce
     return BranchLimitExceeded(Learned(outcomes={action: grown(limit, outcomes)}))
 
 
-class Effect(NamedTuple):
-    """What one outcome does after its message has been dequeued: first writes, then appends."""
+class Translation:
+    """Converts the parts of an effect into what an engine stores. This one keeps the values."""
 
-    writes: Sequence[tuple[Slot, Value]]  # a written value may be the same state as the old one
-    sends: Sequence[tuple[Slot, tuple[SlotItem, ...]]]  # at most one entry per slot
+    def intern(self, slot: Slot, value: Value) -> Any:
+        """Convert a value that is written. It may be the same state as the old one."""
+        return value
+
+    def appender(self, slot: Slot, messages: tuple[SlotItem, ...]) -> Any:
+        """Convert the messages that are appended to a slot."""
+        return messages
 
 
+AS_VALUES = Translation()
+# What one outcome does after its message has been dequeued: its position among the outcomes, then
+# the (slot, value) pairs that it writes, and the (slot, messages) that it appends, once per slot.
+# It is a plain tuple, which Python builds and unpacks fastest.
+Effect = tuple[int, tuple[tuple[Slot, Any], ...], tuple[tuple[Slot, Any], ...]]
 Effects = Sequence[Effect | Disabled | Exception]  # by outcome; its step raises the exception
+Evaluate = Callable[[Footprint, SlotItem | None, Sequence[Value], Translation], Effects]
 
 
 class BranchingAction(ABC):
@@ -64,11 +76,11 @@ class BranchingAction(ABC):
 
     @abstractmethod
     def effects(
-        self, footprint: Footprint, message: SlotItem | None, values: Sequence[Value]
+        self, footprint: Footprint, head: SlotItem | None, values: Sequence[Value], to: Translation
     ) -> Effects:
         """Return each outcome's effect, exception or reason for being disabled.
 
-        `values` are those of `footprint.reads`, and `message` is the one being delivered, if any.
+        `values` are those of `footprint.reads`, and `head` is the message that is dequeued, if any.
         There is at least one result, and there may be more than `limit`.
         """
 
@@ -94,35 +106,35 @@ class StepGroup(NamedTuple):
     # Groups with equal keys have the same cost, and the same effects for a footprint, message and
     # values. That also holds between models that differ only in their number of steps.
     key: Hashable
-
-    def evaluate(
-        self, footprint: Footprint, head: SlotItem | None, values: Sequence[Value]
-    ) -> Effects:
-        """Return the result of step `first + k` at position k. Steps past the end are disabled.
-
-        `values` are those of `footprint.reads`. An exception that is raised here is the first
-        step's. The result does not depend on `size`, so pass its length to `require_steps`.
-        """
-        # An action with several outcomes computes all of them at once.
-        if self.action is not None:
-            return self.action.effects(
-                footprint, footprint.message if head is None else head, values
-            )
-        context = evaluate_step(self.step, footprint, head, values)
-        if isinstance(context, Disabled):
-            return (context,)
-        # The dequeue of `head` has changed the slot `takes`, so even its old value is a write.
-        writes = [
-            (slot, context[slot])
-            for slot, old in zip(footprint.reads, values, strict=True)
-            if context[slot] is not old or slot == footprint.takes
-        ]
-        return (Effect(writes, [*context.sent.items()]),)
+    # Gives the result of step `first + k` at position k; steps past the end are disabled. An
+    # exception is the first step's. The result does not depend on `size`: see `require_steps`.
+    evaluate: Evaluate
 
     def require_steps(self, outcomes: int) -> None:
         """Raise BranchLimitExceeded, as the first step does, if there are too many outcomes."""
         if outcomes > self.size:
             raise too_many_outcomes(self.step.action, outcomes, self.size)
+
+
+def step_effects(
+    step: Step,
+    footprint: Footprint,
+    head: SlotItem | None,
+    values: Sequence[Value],
+    to: Translation,
+) -> Effects:
+    """As `BranchingAction.effects`, for a step that is a group of its own."""
+    context = evaluate_step(step, footprint, head, values)
+    if isinstance(context, Disabled):
+        return (context,)
+    # The dequeue of `head` has changed the slot `takes`, so even its old value is a write.
+    writes = [
+        (slot, to.intern(slot, context[slot]))
+        for slot, old in zip(footprint.reads, values, strict=True)
+        if context[slot] is not old or slot == footprint.takes
+    ]
+    sends = [(slot, to.appender(slot, messages)) for slot, messages in context.sent.items()]
+    return ((0, tuple(writes), tuple(sends)),)
 
 
 def step_groups(model: Model) -> list[StepGroup]:
@@ -140,10 +152,12 @@ def step_groups(model: Model) -> list[StepGroup]:
             # A step whose footprint depends on the state is memoized under a separate key.
             is_narrowed = (step.action, step.arguments) in model.hints.dynamic_footprints
             key = action.narrowed_key if is_narrowed else action.key
-            groups.append(StepGroup(first, action.limit, step, action, key))
+            groups.append(StepGroup(first, action.limit, step, action, key, action.effects))
         else:
             # Steps compare equal whatever they do, but bound methods compare by their object.
-            groups.append(StepGroup(first, 1, step, None, key=step.__str__))
+            groups.append(
+                StepGroup(first, 1, step, None, step.__str__, partial(step_effects, step))
+            )
         first += groups[-1].size
     return groups
 

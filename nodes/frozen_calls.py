@@ -19,6 +19,7 @@ from roamcheck.nodes.values.identity import (
     SET,
     canonical,
     distinct,
+    encode_tuple,
     identity,
     is_copy,
     node_identity,
@@ -30,6 +31,7 @@ from roamcheck.nodes.values.sets import CHOICE_SETS, PLAIN_SETS
 from .answers import format_outcomes, parse_outcomes, require_hashable
 from .errors import HandlerError, ModelError, pass_interruption
 from .handlers import MAY_BRANCH, handler_error
+from .mutation import ACTIVE
 from .outcomes import HandlerCall, Outcome, take_bounded
 from .recording import traced
 from .sends import FIFO, SendOrder
@@ -48,25 +50,28 @@ def handler_outcomes(where: HandlerCall, node: Any, order: SendOrder = FIFO) -> 
         where = replace(where, arguments=(*map(unpack, where.arguments),))
     arguments = where.arguments
     handler = where.bind(getattr(node, where.event))
-    guard = MutationGuard(node, arguments)
-    has_sets = SET in guard.encoding  # the marker of a set, in the encoded node and arguments
+    encoding = node_identity(node) + encode_tuple(arguments)
+    guards = ACTIVE.value  # None outside a network, where no scan vouches for the code
+    may_mutate = guards is None or guards.add_input(encoding)
+    guard = MutationGuard(node, arguments) if may_mutate else None
     known_objects = len(referents)  # the objects seen so far that compare by address
     try:
         outcomes = call_handler(where, handler, arguments, node)
     except HandlerError:
-        guard.verify(where)
-        if has_sets:  # raise the same exception under every hash seed
+        if guard is not None:
+            guard.verify(where)
+        if SET in encoding:  # raise the same exception under every hash seed
             try_orders(call_on_views(where, node))
         raise
-    if guard.is_needed:
+    if guard is not None:
         guard.verify(where)
     # A second call tests determinism. A new lambda or sentinel would differ on each call.
-    should_repeat = guard.should_repeat() or has_new_objects(outcomes, known_objects)
-    if has_sets:
-        outcomes = outcomes_in_any_order(where, node, order, outcomes, should_repeat)
-    elif should_repeat:
+    repeats = guards is None or guards.should_repeat() or has_new_objects(outcomes, known_objects)
+    if SET in encoding:
+        outcomes = outcomes_in_any_order(where, node, order, outcomes, repeats)
+    elif repeats:
         require_repeatable(where, outcomes, call_handler(where, handler, arguments, node))
-    if guard.is_needed:
+    if guard is not None:
         guard.verify(where)
     return outcomes
 

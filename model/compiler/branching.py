@@ -12,7 +12,7 @@ from collections.abc import Callable, Hashable, Iterable, Mapping, Sequence
 from functools import lru_cache
 from typing import Any
 
-from roamcheck.model.effects import BranchingAction, Effect, Effects, too_many_outcomes
+from roamcheck.model.effects import BranchingAction, Effect, Effects, Translation, too_many_outcomes
 from roamcheck.model.interface import (
     Disabled,
     Footprint,
@@ -138,41 +138,47 @@ class NodeAction(BranchingAction):
         return None
 
     def effects(
-        self, footprint: Footprint, message: SlotItem | None, values: Sequence[Value]
+        self, footprint: Footprint, head: SlotItem | None, values: Sequence[Value], to: Translation
     ) -> Effects:
-        """Return, for each outcome, its writes and sends, its exception, or why it is disabled.
+        """Return, for each outcome, its effect, its exception, or why it is disabled.
 
-        `values` are those of `footprint.reads`, and `message` is the one being delivered, if any.
         `footprint` is the action's own, or a smaller one for this state.
         """
         layout = self.layout
-        names = layout.names
+        reads = footprint.reads
         effects: list[Effect | Disabled | Exception] = []
-        for outcome in self.run(footprint.reads, message, values):
+        for outcome in self.run(reads, footprint.message if head is None else head, values):
             if isinstance(outcome, Disabled):
                 effects.append(outcome)
                 continue
             after, appended, _, _, error, _ = outcome
-            writes = []
-            sends = []
-            is_declared = True
-            for k, slot in enumerate(footprint.reads):
-                new = after[names[slot]]
-                if layout.wraps_nodes:
-                    new = layout.unwrap_node(new)
-                # The dequeue has changed the slot `takes`, so even its old value is a write.
-                if new is not values[k] or slot == footprint.takes:
-                    writes.append((slot, new))
-                    is_declared &= slot not in footprint.emptiness_only
-            for name in appended:
-                # No footprint contains -1, so an unknown name counts as undeclared.
-                slot = layout.slot.get(name, -1)
-                sends.append((slot, tuple(appended[name])))
-                is_declared &= slot in footprint.appends
-            if error is None and not is_declared:
-                error = FootprintError(f"{self.name} touches a slot that it does not declare")
-            effects.append(Effect(writes, sends) if error is None else error)
+            if error is not None:
+                effects.append(error)
+                continue
+            writes: tuple[tuple[Slot, Any], ...] = ()
+            sends: tuple[tuple[Slot, Any], ...] = ()
+            try:
+                for k, slot in enumerate(reads):
+                    new = after[layout.names[slot]]
+                    if layout.wraps_nodes:
+                        new = layout.unwrap_node(new)
+                    # The dequeue has changed the slot `takes`, so even its old value is a write.
+                    if new is not values[k] or slot == footprint.takes:
+                        if slot in footprint.emptiness_only:
+                            raise self.undeclared()
+                        writes += ((slot, to.intern(slot, new)),)
+                for name in appended:
+                    if (slot := layout.slot.get(name, -1)) not in footprint.appends:
+                        raise self.undeclared()
+                    sends += ((slot, to.appender(slot, tuple(appended[name]))),)
+            except Exception as failure:  # the other outcomes remain
+                effects.append(failure)
+            else:
+                effects.append((len(effects), writes, sends))
         return effects
+
+    def undeclared(self) -> FootprintError:
+        return FootprintError(f"{self.name} touches a slot that it does not declare")
 
 
 def input_key(

@@ -24,7 +24,7 @@ from roamcheck.nodes.analysis.origins import (
 from roamcheck.nodes.class_node import Node
 from roamcheck.nodes.mutation import ACTIVE
 from roamcheck.nodes.objects.class_layout import is_native
-from roamcheck.nodes.values.identity import SERIAL, is_standard, referent
+from roamcheck.nodes.values.identity import MUTABLE, SERIAL, is_standard, referent
 from roamcheck.nodes.values.set_order import sample_warning
 
 from .external import only_varies, uses_files, uses_process
@@ -84,7 +84,7 @@ class FunctionGuards(Guards):
     def add_input(self, encoding: str) -> bool:
         """Scan the classes, functions and standard objects in an encoded input (see `identity`).
 
-        Returns whether there is shared state to `compare` after each run.
+        Returns whether a run could change that input, or shared state that `compare` covers.
         """
         if not has_only_serials(encoding, self.serials):
             serials = SERIAL.findall(encoding)
@@ -93,7 +93,7 @@ class FunctionGuards(Guards):
                 if isinstance(value, type) or is_standard(type(value)):
                     self.shared.add("input", value)
             self.serials.update(serials)
-        return bool(self.shared.frequent)
+        return bool(self.shared.frequent) or self.shared.traits.can_unfreeze or MUTABLE in encoding
 
     def compare(self, where: object) -> None:
         self.require_unchanged(self.shared.frequent, where)

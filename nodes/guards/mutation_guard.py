@@ -28,13 +28,8 @@ class MutationGuard:
         self.encoding = encoding = self.own + encode_tuple(arguments)
         # Outside a network, as in a unit test, no scan vouches for the code.
         self.guards = guards = ACTIVE.get()
-        has_shared_state = guards is not None and guards.add_input(encoding)
+        self.is_needed = guards is None or guards.add_input(encoding)
         self.can_unfreeze = guards is None or guards.can_unfreeze
-        self.is_needed = self.can_unfreeze or has_shared_state or MUTABLE in encoding
-
-    def should_repeat(self) -> bool:
-        """Return whether the call must run twice to show that it is deterministic."""
-        return self.guards is None or self.guards.should_repeat()
 
     def verify(self, where: object) -> None:
         """Raise ModelError, naming the call `where`, if it has changed anything."""

@@ -23,7 +23,7 @@ from itertools import chain, groupby
 from operator import attrgetter, getitem, itemgetter
 from typing import Any, NamedTuple, NoReturn, TypeVar, cast
 
-from roamcheck.model.effects import Effect, Effects, StepGroup, step_groups
+from roamcheck.model.effects import Effects, StepGroup, Translation, step_groups
 from roamcheck.model.interface import (
     Disabled,
     Footprint,
@@ -92,6 +92,8 @@ class MemoizedAction:
     budget: tuple[Slot, ValueCache[int | None]] | None  # what remains; None if it is too small
     selector: tuple[Slot, Callable[[Any], Footprint | Disabled]] | None  # a dynamic footprint
     last_case: Case | None = None  # the latest one that takes from no channel
+    # The latest footprint, with its key function and its tables by message.
+    last_tables: tuple[Footprint, Callable[[Row], Hashable], dict[str, Reactions]] | None = None
 
     @property
     def trigger(self) -> Slot | None:
@@ -138,10 +140,9 @@ def memoize(
     return MemoizedFunction(reads, function, projection(reads))
 
 
-def table_key(group: StepGroup, footprint: Footprint, message: str) -> Hashable:
-    """Return the key of an action's table of reactions to the message with this identity."""
-    accesses = footprint.takes, footprint.reads, footprint.appends, footprint.emptiness_only
-    return group.key, accesses, message
+def tables_key(group: StepGroup, footprint: Footprint) -> Hashable:
+    """Return the key of the tables of reactions that an action has with this footprint."""
+    return group.key, footprint.takes, footprint.reads, footprint.appends, footprint.emptiness_only
 
 
 def make_precondition(step: Step) -> Precondition | None:
@@ -154,7 +155,7 @@ def make_precondition(step: Step) -> Precondition | None:
     )
 
 
-class MemoTables:
+class MemoTables(Translation):
     """A model's interned values and memoized transitions.
 
     A *row* is a state with each slot's value replaced by an id. An *action* is a group of steps,
@@ -164,7 +165,7 @@ class MemoTables:
     """
 
     def __init__(self, model: Model) -> None:
-        self.values: list[Value] = []  # by value id
+        self.values: list[Any] = []  # by value id
         # For each slot: a value's `identity` string -> its id.
         self.value_ids: list[dict[str, int]] = [{} for _ in model.layout.slots]
         self.is_busy: list[bool] = []  # by value id: whether the value means pending work
@@ -172,8 +173,8 @@ class MemoTables:
         self.channels: dict[int, tuple[str, int]] = {}
         # (slot, identity of the appended messages) -> a map from the slot's old id to its new one.
         self.append_results: dict[tuple[Slot, str], AppendCache] = {}
-        # (action, accessed slots, message) -> the table of reactions that such cases share.
-        self.reactions: dict[Hashable, Reactions] = {}
+        # (action, accessed slots) -> a message's identity -> the table that such cases share.
+        self.reactions: dict[Hashable, dict[str, Reactions]] = {}
         # (address of such a table, key) -> the effects, if one says that its step stays disabled.
         # Reactions omit that, but the compiled engine's reduction needs it.
         self.permanent_effects: dict[tuple[int, Hashable], Effects] = {}
@@ -184,6 +185,7 @@ class MemoTables:
     def index_steps(self, model: Model) -> None:
         """Adopt the steps of `model`, which may have more per action than the previous one."""
         self.model = model
+        self.declares_quiescence = model.declares_quiescence
         self.evaluated = [0] * len(model.steps)  # by an action's first step: its evaluations
         # Each run of actions with one trigger has its own table, which preserves the step order.
         triggers: list[Slot] = []
@@ -209,7 +211,7 @@ class MemoTables:
         key = identity(value)
         value_id = self.value_ids[slot].get(key)
         if value_id is None:
-            self.is_busy.append(self.model.is_busy(slot, value))
+            self.is_busy.append(self.declares_quiescence and self.model.is_busy(slot, value))
             value_id = self.value_ids[slot][key] = len(self.values)
             self.values.append(value)
         return value_id
@@ -382,15 +384,26 @@ class MemoTables:
             message = identity(footprint.message)
         elif channel in self.channels:
             message, tail = self.channels[channel]
-        elif items := cast("tuple[SlotItem, ...]", self.values[channel]):
+        elif items := self.values[channel]:
             message = identity(items[0])
             tail = self.intern(takes, items[1:])
             self.channels[channel] = message, tail
         else:
             return None
-        table = self.reactions.setdefault(table_key(action.group, footprint, message), {})
+        if action.last_tables is None or action.last_tables[0] is not footprint:
+            tables = self.reactions.setdefault(tables_key(action.group, footprint), {})
+            action.last_tables = footprint, self.key_function(footprint), tables
+        _, project, tables = action.last_tables
         is_conditional = action.precondition is not None or action.budget is not None
-        return action, is_conditional, footprint, self.key_function(footprint), table, takes, tail
+        return (
+            action,
+            is_conditional,
+            footprint,
+            project,
+            tables.setdefault(message, {}),
+            takes,
+            tail,
+        )
 
     def key_function(self, footprint: Footprint) -> Callable[[Row], Hashable]:
         """Return a function that extracts from a row what a step with this footprint reads."""
@@ -427,71 +440,53 @@ class MemoTables:
         """
         # The message that the action consumes: the first one in its channel.
         known = self.values
-        head = None if footprint.takes is None else known[row[footprint.takes]][0]  # type: ignore[index]  # a channel
+        head = None if footprint.takes is None else known[row[footprint.takes]][0]
         values = []
         for slot in footprint.reads:
             values.append(known[row[slot]])
         self.evaluated[action.first] += 1
-        effects = action.group.evaluate(footprint, head, values)
+        effects = action.group.evaluate(footprint, head, values, self)
         if len(effects) > 1:
             # Raises BranchLimitExceeded if the model has fewer steps than outcomes.
             action.group.require_steps(len(effects))
-        reactions: tuple[Reaction, ...] = ()
-        for choice, effect in enumerate(effects):
-            try:
-                if isinstance(effect, Effect):
-                    reactions += (self.make_reaction(choice, effect),)
-                elif isinstance(effect, Exception):
-                    raise effect.with_traceback(None)
-                elif effect.permanent:
-                    self.permanent_effects[id(table), key] = effects
-            except Exception as error:  # the earlier outcomes fire first
-                raising_append = (0, ValueCache[int](partial(reraise, error)))
-                return (*reactions, (choice, (), (raising_append,)))
-        table[key] = reactions
-        return reactions
+        reactions = []
+        for effect in effects:
+            if isinstance(effect, tuple):
+                reactions.append(effect)
+            elif isinstance(effect, Exception):  # the earlier outcomes fire first
+                raising_append = 0, ValueCache[int](partial(reraise, effect.with_traceback(None)))
+                return (*reactions, (effects.index(effect), (), (raising_append,)))
+            elif effect.permanent:
+                self.permanent_effects[id(table), key] = effects
+        result = table[key] = tuple(reactions)
+        return result
 
-    def make_reaction(self, choice: int, effect: Effect) -> Reaction:
-        """Translate the effect of an action's outcome number `choice` into value ids.
-
-        The result is `choice`, the overwritten slots with their new ids, and the slots that are
-        appended to, each with a map from its old id to the new one.
-        """
-        writes, sends = effect
-        changes = []
-        for slot, value in writes:
-            changes.append((slot, self.intern(slot, value)))
-        appends = []
-        for slot, messages in sends:
-            if (appended := self.append_results.get(key := (slot, encode_tuple(messages)))) is None:
-                appended = self.append_results[key] = AppendCache(
-                    partial(self.append, slot, messages)
-                )
-                appended.messages = messages
-            appends.append((slot, appended))
-        return choice, tuple(changes), tuple(appends)
+    def appender(self, slot: Slot, messages: tuple[SlotItem, ...]) -> AppendCache:
+        """Return the map from the id of a slot's value to its id with `messages` appended."""
+        key = slot, encode_tuple(messages)
+        if (appended := self.append_results.get(key)) is None:
+            appended = self.append_results[key] = AppendCache(partial(self.append, slot, messages))
+            appended.messages = messages
+        return appended
 
     def known_effects(
         self, group: StepGroup, footprint: Footprint, head: SlotItem | None, row: Row
     ) -> Effects | None:
-        """Return the memoized result of `group.evaluate` in state `row`, or None if there is none.
+        """Return the memoized effects of `group` in state `row`, as values; None if there are none.
 
         The reasons why outcomes are disabled may be lost, but not whether they are permanent.
         """
         message = identity(footprint.message if footprint.takes is None else head)
-        if not (table := self.reactions.get(table_key(group, footprint, message))):
+        if not (table := self.reactions.get(tables_key(group, footprint), {}).get(message)):
             return None
         key = self.key_function(footprint)(row)
         if (reactions := table.get(key)) is None:
             return None
-        if (id(table), key) in self.permanent_effects:
-            return self.permanent_effects[id(table), key]
-        effects: list[Effect | Disabled] = [NO_REACTION] * group.size
+        effects = [*self.permanent_effects.get((id(table), key), [NO_REACTION] * group.size)]
         for choice, changes, appends in reactions:
-            effects[choice] = Effect(
-                writes=[(slot, self.values[value_id]) for slot, value_id in changes],
-                sends=[(slot, cast("AppendCache", cache).messages) for slot, cache in appends],
-            )
+            writes = tuple([(slot, self.values[value_id]) for slot, value_id in changes])
+            sends = tuple([(slot, cast("AppendCache", cache).messages) for slot, cache in appends])
+            effects[choice] = choice, writes, sends
         return effects
 
     def append(self, slot: Slot, messages: tuple[SlotItem, ...], value_id: int) -> int:

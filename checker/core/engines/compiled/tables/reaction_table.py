@@ -95,11 +95,12 @@ class InternedReactions(ValueTable):
         """
         new_ids: dict[Slot, int] = {}
         looked_up: list[tuple[Slot, int]] = []  # with the trie node that yields the new value
-        for slot, value in effect.writes:
+        _, writes, sends = effect
+        for slot, value in writes:
             new_id = self.intern(slot, value)
             if slot == takes or new_id != old[slot]:
                 new_ids[slot] = new_id
-        for slot, messages in effect.sends:
+        for slot, messages in sends:
             if slot in new_ids:
                 append = self.model.layout.slots[slot].append
                 new_ids[slot] = self.intern(slot, append(self.values[new_ids[slot]], messages))

@@ -13,7 +13,7 @@ from typing import NamedTuple
 
 import numpy as np
 
-from roamcheck.model.effects import Effect, StepGroup, step_groups
+from roamcheck.model.effects import AS_VALUES, StepGroup, step_groups
 from roamcheck.model.interface import Disabled, Footprint, Model, Slot, StepKind, Value
 from roamcheck.native.extension import (
     DISABLED,
@@ -350,7 +350,7 @@ class StepTables(InternedReactions):
                 effects = adopted.known_effects(group, footprint, head, tuple(row))
             if effects is None:
                 values = [self.values[row[slot]] for slot in footprint.reads]
-                effects = group.evaluate(footprint, head, values)
+                effects = group.evaluate(footprint, head, values, AS_VALUES)
             # This raises if the action has more outcomes than steps.
             group.require_steps(len(effects))
         except Exception as cause:
@@ -362,7 +362,7 @@ class StepTables(InternedReactions):
                 continue
             try:
                 # An outcome that failed is given as its exception.
-                if not isinstance(effect, Effect):
+                if isinstance(effect, Exception):
                     raise effect.with_traceback(None)
                 codes.append(self._add_reaction(group, footprint.takes, old, effect))
                 self.operands[codes[-1]] = group.first + choice, message, old

@@ -196,8 +196,10 @@ class BlindUses:
     def is_blindly_consumed(self, node: ast.expr) -> bool:
         """Return whether only the content is read of a list or dict in the order of a set."""
         match node:
-            case ast.Call() if node not in self.parents:  # one that a library makes
-                return False
+            case ast.Call(ast.Name("list" | "tuple") | ast.Attribute(_, "fromkeys")) if (
+                node not in self.parents
+            ):
+                return False  # a call that a library makes
             case ast.ListComp() | ast.Call(ast.Name("list" | "tuple"), [_]):
                 uses = uses_of_assigned(node, self.parents)
                 return uses is not None and all(map(self.is_blind_argument, uses))

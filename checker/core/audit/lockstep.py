@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Hashable, Iterable, Iterator, Sequence
 from contextlib import suppress
-from functools import cache, partial
+from functools import partial
 from operator import is_
 from typing import Any, NamedTuple, NoReturn, TypeVar
 
@@ -207,13 +207,15 @@ class Lockstep:
 
     def follow(self, before: Position | None, state: State, rows: Iterable[Row]) -> Position:
         """Return the position at the one of `rows` that is the same state as `state`."""
-        compare = cache(lambda slot, value_id: self.compare_slot(slot, state[slot], value_id))
+        compared: dict[tuple[int, int], Difference | None] = {}
 
         def first_difference(row: Row) -> Difference | None:
             for slot, value_id in enumerate(row):
                 if before and state[slot] is before.state[slot] and value_id == before.row[slot]:
                     continue  # compared earlier
-                if difference := compare(slot, value_id):
+                if (slot, value_id) not in compared:
+                    compared[slot, value_id] = self.compare_slot(slot, state[slot], value_id)
+                if difference := compared[slot, value_id]:
                     return difference
             return None
 

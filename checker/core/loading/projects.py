@@ -31,6 +31,7 @@ from roamcheck.nodes.analysis.origins import (
     is_user_path,
     top_level,
 )
+from roamcheck.nodes.analysis.syntax_trees import parse
 from roamcheck.nodes.errors import ModelError, RoamcheckError, pass_interruption
 
 FILE_TARGET = re.compile(r"(.*\.py)(?::([^/\\]*))?", re.DOTALL | re.IGNORECASE)
@@ -338,12 +339,14 @@ def find_module(name: str, search_path: Sequence[str]) -> ModuleSpec | None:
 
 def import_statements(path: Path) -> list[ast.Import | ast.ImportFrom]:
     try:
-        tree = ast.parse(path.read_bytes())
-    except (SyntaxError, ValueError):
+        queue: list[ast.AST] = [parse(importlib.util.decode_source(path.read_bytes()))]
+    except (SyntaxError, ValueError, LookupError):
         return []  # importing the file reports the error
     except OSError as error:
         raise ModelError(f"{path}: cannot be read: {error.strerror}") from None
-    return [node for node in ast.walk(tree) if isinstance(node, ast.Import | ast.ImportFrom)]
+    for node in queue:  # it grows; an expression holds no import
+        queue += [child for child in ast.iter_child_nodes(node) if not isinstance(child, ast.expr)]
+    return [node for node in queue if isinstance(node, ast.Import | ast.ImportFrom)]
 
 
 def imported_names(module: str, path: Path) -> Iterator[str]:

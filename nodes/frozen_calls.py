@@ -197,13 +197,18 @@ def call_handler(
 
 
 def frozen_timers(node: Any) -> Any:
-    guard = MutationGuard(node, ())
-    has_sets = SET in guard.encoding
-    where = f"{type(node).__name__}.timers()"
-    # With sets, the result comes from a copy below; the original is called only for the guard.
-    timers = traced(node.timers) if guard.is_needed or not has_sets else None
-    guard.verify(where)
-    return traced(single_result, where, node_view(node).timers, timers_key) if has_sets else timers
+    """Return the result of `timers()`, which must be the same under every order of sets."""
+    encoding = node_identity(node)
+    guards = ACTIVE.value
+    timers = None
+    if guards is None or guards.add_input(encoding):
+        guard = MutationGuard(node, ())
+        timers = traced(node.timers)
+        guard.verify(f"{type(node).__name__}.timers()")
+    if SET in encoding:  # the result comes from a copy
+        where = f"{type(node).__name__}.timers()"
+        return traced(single_result, where, node_view(node).timers, timers_key)
+    return traced(node.timers) if timers is None else timers
 
 
 def timers_key(timers: Any) -> frozenset[str]:

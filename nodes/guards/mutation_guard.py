@@ -18,17 +18,18 @@ from roamcheck.nodes.values.identity import (
 class MutationGuard:
     """Records a node and a handler's arguments before a call; `verify` compares them afterwards."""
 
-    __slots__ = ("arguments", "can_unfreeze", "encoding", "guards", "is_needed", "node", "own")
+    __slots__ = ("arguments", "can_unfreeze", "encoding", "guards", "node", "own")
 
     def __init__(self, node: Any, arguments: tuple[Any, ...]) -> None:
-        """Record their encodings (see `identity`). Unless `is_needed`, nothing can change them."""
+        """Record their encodings (see `identity`)."""
         self.node = node
         self.arguments = arguments
         self.own = node_identity(node)
         self.encoding = encoding = self.own + encode_tuple(arguments)
         # Outside a network, as in a unit test, no scan vouches for the code.
         self.guards = guards = ACTIVE.get()
-        self.is_needed = guards is None or guards.add_input(encoding)
+        if guards is not None:
+            guards.add_input(encoding)
         self.can_unfreeze = guards is None or guards.can_unfreeze
 
     def verify(self, where: object) -> None:

@@ -19,8 +19,8 @@ def lose(factory: StepFactory, channel: Channel, cost: Cost | None) -> Iterator[
     """Yield the steps that lose a message; with `return_lost`, its sender gets it back.
 
     `cost` charges the loss budget, and is None if that is unlimited. Nothing is lost while the
-    link is down unnoticed (HALF_OPEN). In `report_loss`, `rest` holds a FIFO channel's new
-    value and `removals` the `Removal` to append to an unordered one.
+    link is down unnoticed (HALF_OPEN). In `report_loss`, `after` has a FIFO channel's new
+    value, and `removals` the `Removal` to append to an unordered one.
     """
     u, v = channel
     is_reported = factory.policy.reports_losses
@@ -28,43 +28,45 @@ def lose(factory: StepFactory, channel: Channel, cost: Cost | None) -> Iterator[
     is_empty = Disabled(nonempty_guard(channel))
 
     def report_loss(
-        slots: SlotValues, item: Any, rest: SlotValues, removals: SlotValues
+        after: SlotValues, before: SlotValues, item: Any, removals: SlotValues
     ) -> list[Outcome]:
+        layout = factory.layout
+        if not is_reported and not layout.faults:  # nothing reacts to the loss
+            layout.on_disturbed(LOST, u, v)
+            return [Outcome(after, removals, fairness_key=item)]
         if not is_ready(item):  # in timed mode, its minimum latency has not passed
             return []
-        factory.layout.on_disturbed(LOST, u, v)
+        layout.on_disturbed(LOST, u, v)
         message = payload(item)
-        if not is_reported and not factory.layout.faults:  # nothing reacts to the loss
-            # The message is the fairness key, and no handler is called.
-            return [Outcome({**slots, **rest}, removals, message, [])]
-        execution = factory.layout.begin_step(slots)
-        execution.values |= rest
+        execution = layout.begin_step(before)
+        execution.values |= after
         execution.appended |= removals
         if is_reported:
             execution.call(u, "returned", v, message)
-        return [after.outcome(message) for after in execution.deliver_synchronous()]
+        return [each.outcome(message) for each in execution.deliver_synchronous()]
 
-    def lose_from_fifo(slots: SlotValues, _: Any) -> Iterator[Outcome | Disabled]:
+    def lose_from_fifo(slots: SlotValues, _: Any) -> Sequence[Outcome | Disabled]:
         messages = slots[channel]
         if not messages or slots.get((HALF_OPEN, u, v)):
-            yield link_is_down if messages else is_empty
-            return
+            return [link_is_down if messages else is_empty]
+        outcomes: list[Outcome] = []
         for k, message in enumerate(messages):
             # Losing either of two equal neighbours gives the same state.
             if k == 0 or not is_same(message, messages[k - 1]):
                 rest = messages[:k] + messages[k + 1 :]
-                yield from report_loss(slots, message, {channel: rest}, {})
+                outcomes += report_loss({**slots, channel: rest}, slots, message, {})
+        return outcomes
 
     def lose_head(slots: SlotValues, head: Any) -> Sequence[Outcome | Disabled]:
         if slots.get((HALF_OPEN, u, v)):
             return [link_is_down]
-        return report_loss(slots, head, {}, {})
+        return report_loss(slots, slots, head, {})
 
     def lose_from_unordered(slots: SlotValues, message: Any) -> Iterator[Outcome | Disabled]:
         if slots.get((HALF_OPEN, u, v)):
             yield link_is_down
         else:
-            yield from report_loss(slots, message, {}, {channel: [Removal(message)]})
+            yield from report_loss(slots, slots, message, {channel: [Removal(message)]})
 
     reads, appends = factory.layout.handler_accesses(u) if is_reported else ([], [])
     accesses = ([(HALF_OPEN, u, v), *reads], appends)

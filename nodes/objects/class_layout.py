@@ -24,6 +24,7 @@ from .forms import OPAQUE
 
 # The checker's own subclasses, which are frozen as the built-in types that they stand for.
 SUBSTITUTES: dict[type, type] = {ExactTuple: tuple, **PLAIN_SETS}
+CACHED_HASH = "_attrs_cached_hash"  # depends on the hash seed; attrs recomputes it if it is None
 TWIN_OF = "_twin_of"  # the attribute in which a subclass that a check has made names its base
 # Instances of these are part of the program, except for closures and bound methods.
 PROGRAM_TYPES: tuple[Any, ...] = (

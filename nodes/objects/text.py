@@ -10,7 +10,7 @@ from types import BuiltinMethodType, CellType, FunctionType, MethodType, MethodW
 
 from roamcheck.nodes.records import record
 
-from .class_layout import PYTHON_VALUE_MODULES, class_layout, package
+from .class_layout import CACHED_HASH, PYTHON_VALUE_MODULES, class_layout, package
 from .forms import (
     BOOL,
     DOUBLE,
@@ -36,7 +36,7 @@ from .forms import (
 )
 from .references import References
 from .thawing import thaw
-from .traversal import CACHED_HASH, FreezeOptions, run_freezer
+from .traversal import FreezeOptions, run_freezer
 
 MAX_DEPTH = 24  # deeper parts are elided
 MAX_OBJECTS = 2_000  # in one text

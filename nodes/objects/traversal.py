@@ -23,7 +23,7 @@ from roamcheck.nodes.records import record
 from roamcheck.nodes.values.identity import hidden_dict
 
 from .adapters import FRAMES, frame_variables
-from .class_layout import ClassLayout
+from .class_layout import CACHED_HASH, ClassLayout
 from .forms import (
     ATOMS,
     BOOL,
@@ -49,7 +49,6 @@ FALSE = (BOOL, 0)
 MAX_DEPTH = 16  # of nested terms; a deeper value gets a record of its own
 MAX_COPIES = 10_000  # of frozen objects in an unordered form, since they may form a cycle
 MAX_KEY_NESTING = 2  # a sort key has only the size of the sets of objects below this depth
-CACHED_HASH = "_attrs_cached_hash"  # depends on the hash seed; attrs recomputes it if it is None
 
 
 @record(slots=True)

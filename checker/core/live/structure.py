@@ -30,8 +30,7 @@ from typing import Any, NamedTuple
 
 from roamcheck.nodes.class_caches import class_cache
 from roamcheck.nodes.objects.adapters import frame_variables
-from roamcheck.nodes.objects.class_layout import SUBSTITUTES, TWIN_OF
-from roamcheck.nodes.objects.traversal import CACHED_HASH
+from roamcheck.nodes.objects.class_layout import CACHED_HASH, SUBSTITUTES, TWIN_OF
 from roamcheck.nodes.values.sets import SetIterator
 
 ATOMS = frozenset({NoneType, bool, int, str, bytes})

@@ -13,7 +13,7 @@ from roamcheck.nodes.errors import RebuildModel, RoamcheckError
 from roamcheck.nodes.records import record
 
 from . import dispatch
-from .diagnosis.run import Diagnostician, with_note
+from .diagnosis.run import diagnostician, watching, with_note
 from .dispatch import TABLED, Engine, Observer
 from .engines.memoized.engine import MemoizedSearch
 from .engines.symmetry.applicability import option_obstacle
@@ -99,13 +99,12 @@ def check_system(
     check = system.runtime.subclass(Check)(builder, engine, options, progress)
     if on_violation is not None and not options.first:
         check.announcer = Announcer(builder, check.findings, on_violation, engine.name)
-    diagnostician = Diagnostician(builder, options)
     if diagnoses:
-        check.progress = diagnostician.watching(progress)
+        check.progress = watching(builder, options, progress)
     with output_shown() if options.debug else nullcontext():
         result = check.run()
-    if diagnoses:
-        result = diagnostician.explained(result)
+    if diagnoses and not result.stats.complete:
+        result = diagnostician(builder, options).explained(result)
     for meaning in builder.review().other_meanings():
         result = compared(result, meaning, engine, options)
     return result.strict() if options.strict else result

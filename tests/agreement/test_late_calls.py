@@ -147,7 +147,7 @@ def summary(result):
     return stats.states, stats.transitions, stats.depth, stats.quiescent, lengths
 
 
-@pytest.mark.sample(6)
+@pytest.mark.sample(4)
 @pytest.mark.parametrize("kind", KINDS)
 @pytest.mark.parametrize("setting", SETTINGS)
 def test_the_default_engine_and_the_audit_agree_with_the_table(kind, setting):

@@ -87,3 +87,14 @@ class Named:
 def test_a_record_keeps_its_own_methods_and_can_be_pickled():
     restored = pickle.loads(pickle.dumps(Named("a")))
     assert (repr(restored), restored, hash(restored)) == ("a", Named("A"), hash(("a",)))
+
+
+@record(frozen=True, slots=True)
+class Numbered(Named):
+    number: int = 0
+
+
+def test_a_record_may_extend_a_frozen_one():
+    assert pickle.loads(pickle.dumps(Numbered("a", 1))) == Numbered("a", 1) != Numbered("a")
+    with pytest.raises(FrozenInstanceError):
+        Numbered("a").number = 1

@@ -8,7 +8,7 @@ import zlib
 import pytest
 
 from roamcheck import Network, Program, check
-from roamcheck.checker.core.diagnosis import quick_note, run
+from roamcheck.checker.core.diagnosis import diagnostician, quick_note
 from roamcheck.checker.core.search import reference
 
 pytestmark = pytest.mark.integration
@@ -151,7 +151,7 @@ class Misspelt(ThroughHelper):
 def test_only_an_endless_search_gets_an_early_note(program, texts, monkeypatch, caplog):
     monkeypatch.setattr(quick_note, "SECONDS_BEFORE_NOTE", -1)
     monkeypatch.setattr(reference, "PROGRESS_INTERVAL", 0)
-    monkeypatch.setattr(run.Diagnostician, "explained", lambda self, result: result)
+    monkeypatch.setattr(diagnostician.Diagnostician, "explained", lambda self, result: result)
     check(Network({"a": program()}), max_states=10)
     assert len(caplog.records) == bool(texts)
     assert all(text in caplog.text for text in texts)

@@ -34,6 +34,12 @@ def test_a_small_check_imports_a_bounded_number_of_lines(tmp_path):
     assert 0 < sum(len(path.read_bytes().splitlines()) for path in sources) <= MAX_LINES
 
 
+def test_a_check_that_finds_nothing_loads_no_traces_and_no_archive_formats(tmp_path):
+    script = SCRIPT.replace("classes.phone", "two_phase_commit").replace("== 1", "== 0")
+    script += "assert not {'roamcheck.checker.core.traces.trace', 'shutil'} & sys.modules.keys()"
+    subprocess.run([sys.executable, "-c", script], check=True, capture_output=True, cwd=tmp_path)
+
+
 def test_options_that_are_declared_without_their_feature_agree_with_it():
     options = {option.name: option for option in check.params}
     assert f"{', '.join(KINDS)}." in options["kinds"].help

@@ -1,0 +1,99 @@
+"""Say why a search takes long, or what has stopped it."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from math import inf
+from typing import TYPE_CHECKING
+
+from roamcheck.checker.core.networks.system import NetworkSystem
+from roamcheck.checker.core.results.result import Result
+from roamcheck.checker.core.support.options import EngineOptions
+from roamcheck.checker.core.support.system_memory import OUT_OF_MEMORY
+from roamcheck.checker.core.support.text import escape_controls, wrap_words
+from roamcheck.checker.core.system.system import ModelBuilder
+from roamcheck.checker.core.verdicts.exit_code import ExitCode
+from roamcheck.checker.core.verdicts.verdict import Progress
+from roamcheck.nodes.records import record
+
+if TYPE_CHECKING:
+    from roamcheck.checker.core.verdicts.diagnosis import Diagnosis
+
+NOTE_WIDTH = 80
+UNFINISHED = "the search did not finish"
+NOTE_EFFORT = 4_000  # states in one count; few, because the search may yet finish
+
+
+@record()
+class Diagnostician:
+    """Diagnoses the searches of one check. Only a network can be infinite, so only it is."""
+
+    builder: ModelBuilder
+    options: EngineOptions
+    state_limit: str | None  # in words
+    outlook: str  # says where the search will stop
+
+    def note(self, progress: Progress, seconds: float) -> str:
+        from .explain import diagnose
+
+        assert isinstance(self.builder.system, NetworkSystem)
+        diagnosis = diagnose(self.builder.system, progress.states, NOTE_EFFORT, seconds)
+        total = diagnosis.states
+        # No limit is in the way, so the time goes elsewhere, such as into starting Spark's jobs.
+        if total is not None and total <= (self.options.max_states or inf):
+            return f"the model has {total:,} state{'s' * (total != 1)} in all"
+        return self.note_text(diagnosis)
+
+    def note_text(self, diagnosis: Diagnosis, *warnings: str) -> str:
+        if self.state_limit is None:
+            diagnosis = replace(diagnosis, limit="max_memory")
+        lines = [self.outlook]
+        for line in map(escape_controls, [*diagnosis.lines(is_running=True), *warnings]):
+            lines += wrap_words(f"  {line}", NOTE_WIDTH, " " * (8 if line[0] == " " else 2))
+        return "\n".join(lines)
+
+    def explained(self, result: Result) -> Result:
+        """Return the result with its diagnosis, if a limit stopped the search."""
+        system = self.builder.system
+        if not isinstance(system, NetworkSystem):
+            return result
+        why = self.why_stopped(result)
+        stats = result.stats
+        if stats.stopped is None and (why or stats.interrupted):
+            stats = replace(stats, stopped=f"{UNFINISHED}: {why}" if why else UNFINISHED)
+        try:
+            if why is not None:
+                from .explain import diagnose
+
+                diagnosis = diagnose(system, stats.states)
+                stats = replace(stats, diagnosis=replace(diagnosis, limit=self.limit_of(result)))
+        except KeyboardInterrupt:
+            stats = replace(stats, interrupted=True)
+        return replace(result, stats=stats)
+
+    def limit_of(self, result: Result) -> str:
+        """Return the option to raise, for a search that a limit has stopped."""
+        if result.stats.stopped is not None:
+            return "max_memory"
+        return "max_states" if self.is_at_state_limit(result) else "max_depth"
+
+    def is_at_state_limit(self, result: Result) -> bool:
+        limit = self.options.max_states
+        return limit is not None and result.stats.states >= limit
+
+    def why_stopped(self, result: Result) -> str | None:
+        """Name the limit that stopped the search. None if something else ended it."""
+        stats = result.stats
+        options = self.options
+        if stats.interrupted:
+            return None
+        if options.first and result.exit_code is ExitCode.VIOLATED:
+            return None
+        if stats.stopped is not None:
+            is_memory = OUT_OF_MEMORY in stats.stopped or "--max-memory" in stats.stopped
+            return stats.stopped if is_memory else None
+        if self.is_at_state_limit(result):
+            return f"it reached {self.state_limit} (--max-states)"
+        if options.max_depth is not None and stats.depth >= options.max_depth:
+            return f"it reached the limit of depth {options.max_depth:,} (--max-depth)"
+        return None

@@ -428,7 +428,7 @@ class NetworkLayout(NodeLayout):
             if len(self.reactions) >= MAX_REACTIONS:
                 self.reactions.clear()
             self.reactions[key] = answer
-        return answer  # type: ignore[no-any-return]
+        return answer
 
     def timers(self, state: Any) -> Mapping[str, float]:
         """Return a node's active timers, in seconds by name. A crashed node has none."""

@@ -21,6 +21,7 @@ from libc.stdint cimport uint8_t as u8, uint16_t as u16, uint32_t as u32, uint64
 include "memoized.pxi"
 include "forms.pxi"
 include "identity.pxi"
+include "images.pxi"
 include "guards.pxi"
 include "interception.pxi"
 include "kernels/common.pxi"

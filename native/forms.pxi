@@ -18,6 +18,7 @@ cdef extern from "Python.h":
     list stored_values "PyDict_Values" (object mapping)
     int store_entry "PyDict_SetItem" (object mapping, object key, object value) except -1
     int store_item "PyList_Append" (object items, object item) except -1
+    int store_member "PySet_Add" (object members, object member) except -1
     object address_of "PyLong_FromVoidPtr" (void *pointer)
 
 cdef extern from "marshal.h":
@@ -471,6 +472,10 @@ cdef class ThawerCore:
             if not has_no_links(keys, MAX_TERM_DEPTH) and self.must_wait(keys):
                 return
         parts = self.common_values(content, depth)
+        if base is set:
+            for part in parts:
+                store_member(value, part)
+            return
         if base is not dict and base is not defaultdict_type:
             return fill(value, parts)
         for position in range(1, len(parts), 2):

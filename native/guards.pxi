@@ -26,7 +26,7 @@ from sys import setprofile as set_python_profiler
 
 @cython.final
 cdef class HookFilter:
-    """Passes to `hook` only the events on which `Guards.make_hook` may act.
+    """Passes to `hook` only the events on which `Guards.hook` may act.
 
     These are calls of code that is not in `executed`, returns from code that is in `cached`, and
     calls of the C functions that have one of the `names`. Both dicts are by the code's address.
@@ -189,6 +189,7 @@ cdef class LineTracer:
     """
 
     cdef dict watches
+    cdef size_t unwatched  # the address of the latest code without one; none is ever added
 
     def __init__(self, dict watches not None):
         self.watches = watches
@@ -209,9 +210,15 @@ cdef int record_line(
 ) except -1:
     if event != EVENT_LINE:
         return 0
+    cdef LineTracer tracer = <LineTracer>installed
+    code = code_of_frame(frame)
+    if <size_t><PyObject*>code == tracer.unwatched:
+        return 0
     try:
-        watch = (<LineTracer>installed).watches.get(address_of_code(frame))
-        if watch is not None:
+        watch = tracer.watches.get(<size_t><PyObject*>code)
+        if watch is None:
+            tracer.unwatched = <size_t><PyObject*>code
+        else:
             line = line_of_frame(frame)
             if line in watch.groups:
                 watch.hit(line)
@@ -219,6 +226,22 @@ cdef int record_line(
         set_c_tracer(NULL, NULL)  # as the interpreter does when a Python tracer raises
         raise
     return 0
+
+
+cdef extern from "Python.h":
+    ctypedef struct TracedThread "PyThreadState"
+    TracedThread* traced_thread "PyThreadState_Get"()
+    void suspend_tracing "PyThreadState_EnterTracing"(TracedThread*)
+    void resume_tracing "PyThreadState_LeaveTracing"(TracedThread*)
+
+
+def untraced(function, *arguments):
+    """As in nodes/recording.py. This also suspends the line tracer, and replaces neither."""
+    suspend_tracing(traced_thread())
+    try:
+        return function(*arguments)
+    finally:
+        resume_tracing(traced_thread())
 
 
 def has_only_serials(str encoding not None, set serials not None):

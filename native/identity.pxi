@@ -235,3 +235,22 @@ cdef class QuickEncoder:
             return self.are_copies(tuple(left.values()), tuple(right.values()), depth)
         text = self.text_of(first, depth)
         return text is not None and text == self.text_of(second, depth)
+
+
+cdef extern from "Python.h":
+    int enter_recursion "Py_EnterRecursiveCall" (const char *where) except -1
+    void leave_recursion "Py_LeaveRecursiveCall" ()
+
+
+cpdef bint is_atomic(value) except -1:
+    """As in nodes/values/identity.py."""
+    if type(value) is not tuple:
+        return is_atom(value) or type(value) is bool
+    enter_recursion(b"")
+    try:
+        for part in <tuple>value:
+            if not is_atomic(part):
+                return False
+        return True
+    finally:
+        leave_recursion()

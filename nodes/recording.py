@@ -16,7 +16,7 @@ from collections.abc import Callable, Iterable
 from functools import cache
 from math import inf
 from opcode import opmap
-from types import CodeType, FrameType
+from types import CodeType, FrameType, FunctionType
 from typing import TYPE_CHECKING, Any, Protocol, TypeVar
 from weakref import WeakSet
 
@@ -202,6 +202,21 @@ def traced(function: Callable[..., T], *args: Any) -> T:
             sys.settrace(None)
         else:  # a breakpoint has replaced it, or a stack overflow has removed it
             recorder.has_gaps = True
+
+
+def untraced(function: Callable[..., T], *args: Any) -> T:
+    """Call a function of the checker from a handler, unseen and not slowed by the guards' hook."""
+    if type(hook := sys.getprofile()) is not FunctionType:
+        return function(*args)
+    sys.setprofile(None)
+    try:
+        return function(*args)
+    finally:
+        sys.setprofile(hook)
+
+
+if native.is_built():
+    untraced = extension.untraced
 
 
 def record_link_down(sender: str, receiver: str) -> None:

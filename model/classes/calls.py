@@ -34,6 +34,7 @@ from roamcheck.nodes.handlers import QUERIES
 from roamcheck.nodes.objects.freezing import freeze
 from roamcheck.nodes.objects.references import References
 from roamcheck.nodes.outcomes import HandlerCall
+from roamcheck.nodes.recording import untraced
 from roamcheck.nodes.runtime import Surroundings
 from roamcheck.nodes.timing import Precision
 from roamcheck.nodes.values.identity import attributes, is_atomic
@@ -135,7 +136,7 @@ class ScriptedCall(Effects, ScriptedOrders):
             return message
         noun = "action" if self.event == "actions" else "message"
         try:
-            return self.definition.guards.paused(self.definition.packer.pack, message, noun)
+            return untraced(self.definition.packer.pack, message, noun)
         except ModelError as error:
             self.refuse(str(error))
 
@@ -168,11 +169,9 @@ class ScriptedCall(Effects, ScriptedOrders):
 
     def sort_key(self, value: Any) -> str:
         """Order set members by their frozen forms, which hold no addresses or hashes."""
-
-        def key() -> str:
-            return repr(freeze(value, self.definition.references, lenient=True).form)
-
-        return repr(value) if is_atomic(value) else str(self.definition.guards.paused(key))
+        if is_atomic(value):
+            return repr(value)
+        return repr(untraced(partial(freeze, lenient=True), value, self.references).form)
 
     def run(self, call: HandlerCall, is_guarded: bool = False) -> Any:
         """Run the constructor, handler or query (`timers` or `actions`) that `call` names.

@@ -143,6 +143,8 @@ def produced(node: Comprehension, evaluator: Evaluator, members: Sequence[Any]) 
 def sortable(value: Any) -> Any:
     """Return `value`, if no `<` of the user's can take part in sorting it. Raises NotPlain."""
     kind: Any = type(value)
+    if kind in SCALARS or (kind is tuple and all(type(part) in SCALARS for part in value)):
+        return value
     if issubclass(kind, tuple):
         for part in tuple.__iter__(shallow(value)):
             sortable(part)

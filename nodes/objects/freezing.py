@@ -5,15 +5,21 @@ from __future__ import annotations
 from collections.abc import Collection
 from typing import NamedTuple
 
+from roamcheck import native
 from roamcheck.nodes.runtime import runtime_of
 
 from .forms import Form, UnsupportedState, digest
+from .hash_tables import has_current_hashes
 from .references import References
 from .text import path_to
 from .thawing import thaw
 from .traversal import FreezeOptions, run_freezer
 
+if HAS_IMAGES := native.is_built():
+    from roamcheck.native import extension
+
 __all__ = ["Form", "Frozen", "UnsupportedState", "digest", "freeze"]
+MAX_IMAGE_BYTES = 4_000_000  # in all; their forms take a few times as much
 
 
 class Frozen(NamedTuple):
@@ -42,6 +48,12 @@ def freeze(
     `ignore` names attributes to omit. `copies_containers` copies module-level containers instead
     of referring to them. Raises UnsupportedState for an unreadable object, unless `lenient`.
     """
+    # See native/images.pxi. A program has classes that come and go, and readers of its own.
+    image = None
+    if HAS_IMAGES and not (unordered or ignore or references.readers):
+        image = extension.image_of(value, references, copies_containers, has_current_hashes)
+        if (known := references.by_image.get(image)) is not None:
+            return known
     options = FreezeOptions(unordered=unordered, ignore=ignore, copies_containers=copies_containers)
     freezer, form = run_freezer(value, references, options)
     if freezer.holds_node and (rest := runtime_of(type(value)).holding_rest(value, freezer.links)):
@@ -57,7 +69,7 @@ def freeze(
             is_thawable = form_of_copy == form
         except UnsupportedState:
             is_thawable = False
-    return Frozen(
+    frozen = Frozen(
         form=form,
         is_thawable=is_thawable,
         has_order=freezer.has_order,
@@ -65,3 +77,10 @@ def freeze(
         holds_node=freezer.holds_node,
         unreadable=freezer.unreadable[0][0][1] if freezer.unreadable else "",
     )
+    if image is not None:
+        references.image_bytes += len(image)
+        if references.image_bytes > MAX_IMAGE_BYTES:
+            references.by_image.clear()
+            references.image_bytes = 0
+        references.by_image[image] = frozen
+    return frozen

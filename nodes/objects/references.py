@@ -74,6 +74,8 @@ class References:
         self.globals: Any = None
         self.property_globals: Any = None
         self.step_classes: Any = None
+        self.by_image: dict[bytes | None, Any] = {}  # recent results of `freeze`
+        self.image_bytes = 0
         self.local_names: set[str] = set()
         self.is_searching = False  # if so, which constants are added depends on the process
         self._uses: Counter[str] = Counter()  # how many namesakes each name has had

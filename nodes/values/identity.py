@@ -426,6 +426,7 @@ encode_tuple: Callable[[tuple[Any, ...]], str] = _encode_tuple
 _quick = None
 if native.is_built():
     from roamcheck.native.extension import QuickEncoder
+    from roamcheck.native.extension import is_atomic as is_atomic
 
     _quick = QuickEncoder(
         encoders=encoders,

@@ -16,16 +16,17 @@ import sys
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Hashable, Iterator
 from copy import deepcopy
+from functools import cache
 from types import FrameType
-from typing import Any, TypeVar
+from typing import Any
 
 from roamcheck.nodes.analysis.origins import location, origin_of
 from roamcheck.nodes.analysis.usage import Usage
 from roamcheck.nodes.per_thread import PerThread
+from roamcheck.nodes.recording import untraced
 
 from .identity import encoders, identity
 
-T = TypeVar("T")
 MAX_PERMUTED = 4  # in a class node, a larger set is iterated in each rotation, and reversed
 DERIVING_METHODS = (
     *("union", "intersection", "difference", "symmetric_difference", "copy"),
@@ -63,10 +64,6 @@ class SetOrders(ABC):
     def on_derived(self, result: Any, source: Any) -> None:  # noqa: B027  # optional
         """Learn that the set `result` was computed from `source`."""
 
-    def unguarded(self, function: Callable[..., T], *arguments: Any) -> T:
-        """Call a function that reads source files, which the purity guards must not see."""
-        return function(*arguments)
-
     def iterate(
         self, source: Any, members: list[Any], caller: FrameType, is_loop: bool
     ) -> Iterator[Any]:
@@ -75,19 +72,24 @@ class SetOrders(ABC):
         If `is_loop`, the frame `caller` iterates by itself and not through `pop` or `repr`. Then no
         order is chosen if it cannot observe one, as in `sorted(source)`.
         """
-        kinds = {*map(type, members)}
-        # Mixed or other types may lack a total order.
-        members.sort(key=None if kinds in ({int}, {str}) else self.sort_key)
-        usage = Usage.UNKNOWN
-        if is_loop:
-            usage = self.unguarded(loop_usage, caller, members, self.is_property)
-        if usage is Usage.FREE:
+        if untraced(self.is_order_free, members, caller, is_loop):
             return iter(members)
-        self.loops.add((self.unguarded(place_of, caller), usage, len(members)))
         key = self.key(source, members)
         if key not in self.orders:  # the entry keeps `source` alive, so its address is not reused
             self.orders[key] = source, *self.arrange(members)
         return SetIterator(source, *self.orders[key][1:])
+
+    def is_order_free(self, members: list[Any], caller: FrameType, is_loop: bool) -> bool:
+        """Sort the members, and note the loop unless no order matters. This reads source files."""
+        kinds = {*map(type, members)}
+        # Mixed or other types may lack a total order.
+        members.sort(key=None if kinds in ({int}, {str}) else self.sort_key)
+        usage = (
+            set_usage().usage_in(caller, members, self.is_property) if is_loop else Usage.UNKNOWN
+        )
+        if usage is not Usage.FREE:
+            self.loops.add((place_of(caller), usage, len(members)))
+        return usage is Usage.FREE
 
 
 ORDERS = PerThread[SetOrders]()
@@ -143,16 +145,11 @@ class ScriptedOrders(SetOrders):
         return {(place, usage) for place, usage, size in self.loops if size > MAX_PERMUTED}
 
 
-def loop_usage(frame: FrameType, members: list[Any], is_property: bool) -> Usage:
-    from roamcheck.nodes.analysis.set_usage import usage_in  # many models iterate over no set
+@cache
+def set_usage() -> Any:
+    from roamcheck.nodes.analysis import set_usage as module  # many models iterate over no set
 
-    return usage_in(frame, members, is_property)
-
-
-def is_text_unused(frame: FrameType) -> bool:
-    from roamcheck.nodes.analysis.set_usage import is_only_displayed
-
-    return is_only_displayed(frame)
+    return module
 
 
 def place_of(frame: FrameType) -> str:
@@ -169,7 +166,7 @@ def view_class(base: Any) -> Any:
 
     def members_of(self: Any, is_loop: bool) -> Any:
         """Iterate for the caller of the calling method. Outside a call, the order is native."""
-        orders = ORDERS.get()
+        orders = ORDERS.value
         if orders is None or len(self) < 2:
             return base.__iter__(self)
         return orders.iterate(self, [*base.__iter__(self)], sys._getframe(2), is_loop)
@@ -197,7 +194,7 @@ def view_class(base: Any) -> Any:
     def text(self: Any) -> str:
         """Show the members in the chosen order if the caller may keep the text; else sorted."""
         orders = ORDERS.get()
-        if orders is None or orders.unguarded(is_text_unused, sys._getframe(1)):
+        if orders is None or untraced(untraced(set_usage).is_only_displayed, sys._getframe(1)):
             parts = sorted(map(repr, base.__iter__(self)))
         else:
             parts = [*map(repr, members_of(self, is_loop=False))]

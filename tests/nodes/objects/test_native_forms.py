@@ -196,6 +196,53 @@ def test_random_graphs_freeze_and_thaw_as_in_python(seed):
             assert thawed(thawing.NativeThawer, form, references, sets) == expected
 
 
+def uncached(value, references, **options):
+    references.by_image.clear()
+    return freeze(value, references, lenient=True, **options)
+
+
+@pytest.mark.parametrize("copies", [False, True])
+def test_values_with_one_image_have_one_form(copies):
+    references, expected = new_references(), new_references()
+    hits = 0
+    for number in range(1500):  # small graphs, so that many are alike
+        value = Graphs(number % 500).value(1 + number % 2)
+        known = [*references.by_image.values()]
+        found = freeze(value, references, lenient=True, copies_containers=copies)
+        assert found == uncached(value, expected, copies_containers=copies)
+        hits += any(found is each for each in known)
+    assert hits > 300
+
+
+def test_an_image_tells_apart_what_a_form_does():
+    row, box, twin, slotted = [], Box(), Box(), Slotted()
+    twin.__dict__ = vars(box)
+    slotted.b = 1
+    values = [
+        *([row, row], [[], []], [[[]]], [box, twin], [box, Box()], [box, vars(box)], [box, {}]),
+        *(0, False, 0.0, -0.0, "", b"", (), None, 1 << 64, "\x01\x01", "\u0101", Level.LOW, 1),
+        *({1: 2, 3: 4}, {3: 4, 1: 2}, {1: {}, 2: 3}, {1: {2: 3}}, {1}, frozenset({1})),
+        *(deque([1]), deque([1], 2), defaultdict(list), defaultdict(set), Slotted(), slotted),
+        *(Pair(1, 2), (1, 2), [1, 2], Stack([1, 2]), Stack([2]), "x" * 40_000, "x" * 40_001),
+    ]
+    references = References()
+    expected = [uncached(value, references) for value in values]
+    assert len({*expected}) == len(values)
+    for _ in range(2):
+        assert [freeze(value, references) for value in values] == expected
+
+
+def test_an_image_does_not_hide_a_changed_key():
+    references = References()
+    key = Entry(1, 2)
+    stale = {key: 0}
+    vars(key)["a"] = 3
+    for _ in range(2):
+        freeze({Entry(3, 2): 0}, references)
+    with pytest.raises(UnsupportedState):
+        freeze(stale, references)
+
+
 def encodings(values):
     identity.clear_cache()
     texts = [identity.identity(value) for value in values]
@@ -251,6 +298,7 @@ def test_common_values_need_no_python_method(monkeypatch):
     vars(node).update(waiting=defaultdict(list, a=[deque([1], 3)]))
     references = References()
     form = freeze(node, references).form  # names the classes
+    references.by_image.clear()
     for name in ("term", "record", "attributes"):
         monkeypatch.delattr(Freezer, name)
     for name in ("value", "fill", "complete"):

@@ -6,7 +6,7 @@ import pytest
 
 from roamcheck import Network, Node, Tell, check
 from roamcheck.checker.core.engines.memoized import memo_tables, predicate_memo
-from roamcheck.model.classes import views
+from roamcheck.model.classes import merging, views
 from roamcheck.model.compiler import projections
 from roamcheck.nodes.objects import thawing, traversal
 

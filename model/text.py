@@ -50,7 +50,7 @@ def stable_str(value: Any) -> str:
 
 def stable_repr(value: Any) -> str:
     """Return `repr(value)` with sets sorted and memory addresses removed."""
-    kind = type(value)
+    kind: Any = type(value)
     if kind is frozenset and value:
         return f"frozenset({{{', '.join(sorted(map(stable_repr, value)))}}})"
     if kind is tuple:

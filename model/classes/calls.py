@@ -65,15 +65,12 @@ class NodeDefinition(NamedTuple):
     arguments: Any  # packed: the positional arguments, and the keywords as pairs
     stubs: Stubs
     packer: Packer
+    references: References
     guards: Guards
     observes_send_order: bool  # whether the order of sends to different nodes can matter
     surroundings: Surroundings
     precision: Precision
     argument_guard: ArgumentGuard | None = None  # if a change to an argument would be lost
-
-    @property
-    def references(self) -> References:
-        return self.packer.references
 
 
 class NodeFailure(HandlerError):
@@ -123,7 +120,7 @@ class ScriptedCall(Effects, ScriptedOrders):
         self.definition = definition
         self.node = node
         self.script = script
-        self.references = definition.packer.references
+        self.references = definition.references
         self.precision = definition.precision
         self.observes_send_order = definition.observes_send_order
         self.surroundings = definition.surroundings
@@ -184,20 +181,26 @@ class ScriptedCall(Effects, ScriptedOrders):
         is_new = call.event in CONSTRUCTION  # the constructor runs, at launch or on a restart
         try:
             packed = (definition.arguments,) if is_new else call.arguments
-            arguments = [*map(definition.packer.for_handler, packed)]
+            arguments = (
+                packed if is_atomic(packed) else (*map(definition.packer.for_handler, packed),)
+            )
             find_copies = None
             if is_guarded and (guard := definition.argument_guard):
                 find_copies = guard.watch(self, arguments[0] if is_new else None)
             run = RUNNERS.get(call.event) or (run_handler if call.cut is None else run_cut_handler)
-            with definition.stubs:
-                outer, ORDERS.value = ORDERS.value, self
-                try:
-                    if is_guarded:
-                        result = guards.run(run, self.refuse, self, node, call, arguments)
-                    else:
-                        result = run(self, node, call, arguments)
-                finally:
-                    ORDERS.value = outer
+            stubs = definition.stubs
+            if stubs.patches:  # a `with` would cost every class two calls
+                stubs.__enter__()
+            outer, ORDERS.value = ORDERS.value, self
+            try:
+                if is_guarded:
+                    result = guards.run(run, self.refuse, self, node, call, arguments)
+                else:
+                    result = run(self, node, call, arguments)
+            finally:
+                ORDERS.value = outer
+                if stubs.patches:
+                    stubs.__exit__()
             if find_copies:
                 self.copies = find_copies()
             if is_new:
@@ -240,7 +243,7 @@ class ScriptedCall(Effects, ScriptedOrders):
                 yield (*taken[:position], option)
 
 
-def run_constructor(effects: Any, node: Node, call: HandlerCall, arguments: list[Any]) -> Any:
+def run_constructor(effects: Any, node: Node, call: HandlerCall, arguments: Any) -> Any:
     """As `initialize`. The only argument has those of `NodeDefinition`, unpacked."""
     args, keywords = arguments[0]
     if type(node) is not effects.definition.kind:  # a restart undoes a change of class
@@ -248,11 +251,11 @@ def run_constructor(effects: Any, node: Node, call: HandlerCall, arguments: list
     return initialize(effects, node, args, dict(keywords))
 
 
-def run_query(effects: Effects, node: Node, call: HandlerCall, arguments: list[Any]) -> Any:
+def run_query(effects: Effects, node: Node, call: HandlerCall, arguments: Any) -> Any:
     return with_effects(effects, call.event, list_query, effects, node, call.event)
 
 
-def run_cut_handler(effects: Effects, node: Node, call: HandlerCall, arguments: list[Any]) -> Any:
+def run_cut_handler(effects: Effects, node: Node, call: HandlerCall, arguments: Any) -> Any:
     """As `run_handler`, for a call that a crash cuts short."""
     handle = partial(run_handler, effects, node, call, arguments)
     return effects.unguarded(cut_calls).run_until_cut(effects, node, call.cut, handle)

@@ -136,8 +136,8 @@ class LiveNode:
         """
         packer = self.definition.packer
         # The packer caches every distinct message, which would grow forever in a long run.
-        if len(packer.by_form) > MAX_CACHED_MESSAGES:
-            packer.by_form.clear()
+        if len(packer.by_digest) > MAX_CACHED_MESSAGES:
+            packer.by_digest.clear()
         try:
             if (watched := self.definition.guards.live_call) is not None:
                 return watched(effects, partial(self.dispatch, effects, call), call)

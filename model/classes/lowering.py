@@ -192,6 +192,7 @@ class ClassNodes:
             arguments=packed,
             stubs=self.stubs[kind],
             packer=self.packer,
+            references=self.references,
             guards=self.guards,
             observes_send_order=self.observes_send_order,
             surroundings=self.surroundings,

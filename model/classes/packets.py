@@ -48,7 +48,7 @@ class Packer:
 
     def __init__(self, references: References) -> None:
         self.references = references
-        self.by_form: dict[Form, Any] = {}
+        self.by_digest: dict[str, Any] = {}
 
     def pack(self, message: Any, noun: str = "message") -> Any:
         """Return an immutable message by value, and any other as a Packet. Raises ModelError.
@@ -63,17 +63,16 @@ class Packer:
                 raise ModelError(
                     f"{noun} is a node, a node's method or a generator, or holds one: send data"
                 )
-            # The form is a hashable encoding of the message. Decode it once, so that the stored
-            # value shares no mutable part with the sender's object.
-            if frozen.form not in self.by_form:
+            # Thaw it once, so that the stored value shares no mutable part with the sender's.
+            if frozen.digest not in self.by_digest:
                 copy = thaw(frozen.form, self.references)
                 is_value = is_immutable(copy, self.references.constants)
-                self.by_form[frozen.form] = (
+                self.by_digest[frozen.digest] = (
                     copy if is_value else FrozenPacket(frozen.form, self.references)
                 )
         except UnsupportedState as error:
             raise ModelError(f"{noun}{error.path} is {error}: send data") from None
-        return self.by_form[frozen.form]
+        return self.by_digest[frozen.digest]
 
     def for_handler(self, message: Any, sets: Mapping[type, type] = CHOICE_SETS) -> Any:
         """Return a fresh copy of a packed message, in which set order is a choice by default.
@@ -85,7 +84,7 @@ class Packer:
             return message
         try:
             # Decoding ("thawing") creates the copy, so a plain value must first be encoded too.
-            is_packet = isinstance(message, FrozenPacket)
+            is_packet = type(message) is FrozenPacket
             frozen = message if is_packet else freeze(message, self.references)
             return thaw(frozen.form, self.references, sets)
         except UnsupportedState as error:  # it comes from a frozen node

@@ -232,7 +232,7 @@ class LocalStateTable:
         self.should_repeat = should_repeat
         self.may_restart = may_restart
         self.may_merge = may_merge
-        self.states: dict[tuple[Form, str], LocalState] = {}  # by form and context
+        self.states: dict[tuple[str, str], LocalState] = {}  # by the form's digest and context
         self.unwatched: list[Derivation] = []  # calls to repeat; see `note_copies`
         self.runs = 0  # of handlers, since the last garbage collection
         self.runs_per_collection = MIN_RUNS_PER_COLLECTION
@@ -460,7 +460,7 @@ class LocalStateTable:
                 history = derivation.previous.history
             context += history[0]
             unordered_context += history[1]
-        key = frozen.form, context
+        key = frozen.digest, context
         state = self.states.get(key)
         if state is None:
             state = LocalState(definition, type(node), frozen, timers, context, derivation)

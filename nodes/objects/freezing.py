@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Collection
-from typing import NamedTuple
+from functools import cached_property
 
 from roamcheck import native
+from roamcheck.nodes.records import record
 from roamcheck.nodes.runtime import runtime_of
 
 from .forms import Form, UnsupportedState, digest
@@ -22,7 +23,8 @@ __all__ = ["Form", "Frozen", "UnsupportedState", "digest", "freeze"]
 MAX_IMAGE_BYTES = 4_000_000  # in all; their forms take a few times as much
 
 
-class Frozen(NamedTuple):
+@record()
+class Frozen:
     """A form, with what its traversal found out about the value."""
 
     form: Form
@@ -31,6 +33,11 @@ class Frozen(NamedTuple):
     has_sets: bool
     holds_node: bool
     unreadable: str = ""  # the class name of the first object that a lenient form has left out
+
+    @cached_property
+    def digest(self) -> str:
+        """A key for tables. A tuple would be hashed and compared in full at each lookup."""
+        return digest(self.form)
 
 
 def freeze(
@@ -60,8 +67,8 @@ def freeze(
         with rest:
             freezer, form = run_freezer(value, references, options)
     if freezer.unreadable and not lenient:
-        record, reason = freezer.unreadable[0]
-        raise UnsupportedState(reason, path_to(record, form, references))
+        unreadable, reason = freezer.unreadable[0]
+        raise UnsupportedState(reason, path_to(unreadable, form, references))
     is_thawable = freezer.is_thawable
     if is_thawable and freezer.needs_trial and not lenient:
         try:  # pickling may lose state, so require a copy to have the same form

@@ -72,24 +72,19 @@ class SetOrders(ABC):
         If `is_loop`, the frame `caller` iterates by itself and not through `pop` or `repr`. Then no
         order is chosen if it cannot observe one, as in `sorted(source)`.
         """
-        if untraced(self.is_order_free, members, caller, is_loop):
+        kinds = {*map(type, members)}
+        # Mixed or other types may lack a total order.
+        members.sort(key=None if kinds in ({int}, {str}) else self.sort_key)
+        usage = Usage.UNKNOWN
+        if is_loop:
+            usage = set_usage().usage_in(caller, members, self.is_property)
+        if usage is Usage.FREE:
             return iter(members)
+        self.loops.add((place_of(caller), usage, len(members)))
         key = self.key(source, members)
         if key not in self.orders:  # the entry keeps `source` alive, so its address is not reused
             self.orders[key] = source, *self.arrange(members)
         return SetIterator(source, *self.orders[key][1:])
-
-    def is_order_free(self, members: list[Any], caller: FrameType, is_loop: bool) -> bool:
-        """Sort the members, and note the loop unless no order matters. This reads source files."""
-        kinds = {*map(type, members)}
-        # Mixed or other types may lack a total order.
-        members.sort(key=None if kinds in ({int}, {str}) else self.sort_key)
-        usage = (
-            set_usage().usage_in(caller, members, self.is_property) if is_loop else Usage.UNKNOWN
-        )
-        if usage is not Usage.FREE:
-            self.loops.add((place_of(caller), usage, len(members)))
-        return usage is Usage.FREE
 
 
 ORDERS = PerThread[SetOrders]()
@@ -164,12 +159,13 @@ def place_of(frame: FrameType) -> str:
 def view_class(base: Any) -> Any:
     """Return a subclass of set or frozenset that iterates as the current call chooses."""
 
-    def members_of(self: Any, is_loop: bool) -> Any:
-        """Iterate for the caller of the calling method. Outside a call, the order is native."""
-        orders = ORDERS.value
-        if orders is None or len(self) < 2:
+    def members_of(self: Any, is_loop: bool = True) -> Any:
+        """Serve as `__iter__`, or iterate for a method's caller. Outside a call, as `base` does."""
+        if len(self) < 2 or (orders := ORDERS.value) is None:
             return base.__iter__(self)
-        return orders.iterate(self, [*base.__iter__(self)], sys._getframe(2), is_loop)
+        caller = sys._getframe(1 if is_loop else 2)
+        # The analysis of the caller reads its source file, which the guards must not see.
+        return untraced(orders.iterate, self, [*base.__iter__(self)], caller, is_loop)
 
     def pop(self: Any) -> Any:
         for member in members_of(self, is_loop=False):
@@ -203,7 +199,7 @@ def view_class(base: Any) -> Any:
 
     namespace: dict[str, Any] = {name: derived(getattr(base, name)) for name in DERIVING_METHODS}
     namespace |= {
-        "__iter__": lambda self: members_of(self, is_loop=True),
+        "__iter__": members_of,
         "__reduce__": lambda self: (base, ([*self],)),
         "__deepcopy__": lambda self, memo: kind(deepcopy([*base.__iter__(self)], memo)),
         "__copy__": lambda self: kind(self),

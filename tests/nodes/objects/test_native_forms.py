@@ -227,7 +227,7 @@ def test_an_image_tells_apart_what_a_form_does():
     ]
     references = References()
     expected = [uncached(value, references) for value in values]
-    assert len({*expected}) == len(values)
+    assert len({each.form for each in expected}) == len(values)
     for _ in range(2):
         assert [freeze(value, references) for value in values] == expected
 

@@ -13,7 +13,6 @@ from dataclasses import replace
 from functools import cached_property
 from typing import TYPE_CHECKING, Any
 
-from roamcheck.model.compiler.faults.ticks import exact_scale
 from roamcheck.model.compiler.guards import observes_send_order, property_functions
 from roamcheck.model.compiler.validation import may_restart, validate_keywords
 from roamcheck.model.network import Inject, Network, network_runtime
@@ -128,6 +127,8 @@ class ClassNodes:
             self.forget_states()
         self.precision.needed = None
         if self.network.latency is not None:
+            from roamcheck.model.compiler.faults.ticks import exact_scale
+
             self.precision.tick = exact_scale(self.network, learned).tick
 
     def forget_states(self) -> None:

@@ -8,18 +8,15 @@ from __future__ import annotations
 import sys
 from collections.abc import Callable
 from dataclasses import replace
-from functools import cached_property
+from functools import cached_property, partial
 from time import monotonic
 from typing import TYPE_CHECKING, Any
 
 from roamcheck.checker.core.search.context import NO_CONTEXT, SearchContext
 from roamcheck.checker.core.support.interrupts import defer_interrupts
 from roamcheck.checker.core.support.options import UNREDUCED, EngineOptions
-from roamcheck.checker.core.verdicts.verdict import (
-    RECURRENCE_KINDS,
-    Exploration,
-    Progress,
-)
+from roamcheck.checker.core.support.system_memory import MemoryLimitTooLow
+from roamcheck.checker.core.verdicts.verdict import RECURRENCE_KINDS, Exploration, Progress
 from roamcheck.model.compiler.layout import state_runtime
 from roamcheck.model.interface import Model
 from roamcheck.nodes.errors import RebuildModel
@@ -79,24 +76,7 @@ def explore(
             " finishes quickly",
         )
     try:
-        # The compiled engine needs time to find the violations again.
-        context.findings.publish(is_urgent=True)
-        with defer_interrupts():  # an interrupted import would leave NumPy half loaded
-            from .compiled import engine as compiled  # slow to import
-            from .compiled.memory import MemoryLimitTooLow
-            from .compiled.tables.value_table import Memos
-
-        search = phase.search
-        result = compiled.explore(
-            model,
-            options,
-            observe=observe,
-            checkpoint=checkpoint,
-            context=context,
-            memos=None if search is None else Memos(search, search.predicates),
-            # Smaller models are not reduced. 0 skips that test for one known to be large enough.
-            reduction_threshold=COMPILE_THRESHOLD if phase.discovered < COMPILE_THRESHOLD else 0,
-        )
+        result = phase.run_compiled(options, checkpoint, observe)
     except KeyboardInterrupt:  # outside the compiled search loop, which handles its own
         if phase.partial is None:
             raise
@@ -137,6 +117,7 @@ class Decisions:
     hand_over: tuple[MemoizedSearch, int] | None = None  # the search, and its number of states
     has_tried_reduction = False  # in vain, before the compiled engine
     has_postponed_reduction = False
+    handed_back_at = 0  # the number of states at which the compiled engine has given up
 
 
 class DecisionsByTask(dict[tuple[object, ...], Decisions]):
@@ -254,6 +235,46 @@ class PythonPhase:
         self.leave(search)
         return None
 
+    def run_compiled(
+        self,
+        options: EngineOptions,
+        checkpoint: Checkpoint | None,
+        observe: Callable[[Progress], None] | None,
+        may_hand_back: bool = True,
+    ) -> Exploration:
+        """Run the compiled engine. If the levels prove narrow, start again in Python, once."""
+        # The compiled engine needs time to find the violations again.
+        self.context.findings.publish(is_urgent=True)
+        with defer_interrupts():  # an interrupted import would leave NumPy half loaded
+            from .compiled import engine as compiled  # slow to import
+            from .compiled.tables.value_table import Memos
+        from .handover import TooNarrow, hand_back_if_narrow
+
+        search = self.search
+        depth = 0 if search is None else len(search.levels)
+        max_states = states_that_fit(self.model, options.max_memory)
+        on_level = partial(hand_back_if_narrow, depth, max_states)
+        may_hand_back &= checkpoint is None and not options.debug
+        try:
+            return compiled.explore(
+                self.model,
+                options,
+                observe=observe,
+                checkpoint=checkpoint,
+                context=self.context,
+                memos=None if search is None else Memos(search, search.predicates),
+                on_level=on_level if may_hand_back else None,
+                # Smaller models are not reduced. 0 skips that test for one known to be larger.
+                reduction_threshold=COMPILE_THRESHOLD if self.discovered < COMPILE_THRESHOLD else 0,
+            )
+        except TooNarrow as narrow:
+            (self.decisions.handed_back_at,) = narrow.args
+        self.decisions.hand_over = None
+        if search is not None and self.context.cache.get(MemoizedSearch) is None:
+            self.context.cache.put(search)  # for its tables
+        self.context = self.context._replace(max_memory=options.max_memory)
+        return self.run(observe) or self.run_compiled(options, None, observe, may_hand_back=False)
+
     def leave(self, search: MemoizedSearch) -> None:
         """Keep the tables for the compiled engine. It finds the states again, so free those."""
         self.search = search
@@ -272,7 +293,10 @@ class PythonPhase:
         if needs_python(self.model):
             return
         search.milestone = COMPILE_THRESHOLD
-        if self.reduce and self.model.semantics.declares_independence:
+        if self.decisions.handed_back_at:
+            search.milestone = self.decisions.handed_back_at
+            search.on_milestone = hand_over_if_wide
+        elif self.reduce and self.model.semantics.declares_independence:
             from .handover import hand_over_by
 
             hand_over_by(search, COMPILE_THRESHOLD)

@@ -1,4 +1,4 @@
-"""Decide when the memoized search hands over to the compiled engine.
+"""Decide when the memoized search hands over to the compiled engine, and when that hands back.
 
 The rules read only counts, and only at fixed numbers of states. So a check takes the same path, and
 gives the same output, on every machine. The constants are near the points at which both engines
@@ -24,8 +24,10 @@ MIN_STATES_TIMES_QUEUE = 400_000_000
 SLOW_STATE_WEIGHT = 8
 # A value or an evaluated step costs the compiled engine more, by what it saves on this many states.
 STATES_PER_TABLE_ENTRY = 5
+STATES_PER_LEVEL = 200  # likewise for a BFS level, whatever its width
 MAX_DISCOUNTED_STATES = 1_000_000  # beyond that, the states need too much memory in Python
 DECISION_INTERVAL = 1_000  # states
+MIN_COMPILED_LEVELS = 100  # beyond the hand-over, before a search can be too narrow
 # A queue above this share of all states predicts a much larger model. That is tested at the given
 # fraction of a fixed hand-over point.
 LONG_QUEUE_RATIO = 0.45
@@ -56,10 +58,22 @@ def hand_over_if_wide(search: MemoizedSearch) -> int | None:
     is_slow = search.keeps_edges or search.canonical is not None
     weighted = SLOW_STATE_WEIGHT * states if is_slow else states
     entries = len(search.values) + sum(search.evaluated)
-    discount = min(STATES_PER_TABLE_ENTRY * entries, MAX_DISCOUNTED_STATES)
+    cost = STATES_PER_TABLE_ENTRY * entries + STATES_PER_LEVEL * len(search.levels)
+    discount = min(cost, MAX_DISCOUNTED_STATES)
     if max(0, weighted - discount) * queue_length(search) >= MIN_STATES_TIMES_QUEUE:
         return hand_over()
     return states + DECISION_INTERVAL
+
+
+class TooNarrow(Exception):
+    """The compiled engine's levels have cost more than this number of states does in Python."""
+
+
+def hand_back_if_narrow(depth: int, max_states: int, levels: int, states: int) -> None:
+    """Raise TooNarrow if that is so. The hand-over was at `depth`; `max_states` fit in Python."""
+    is_deep = levels > depth + MIN_COMPILED_LEVELS
+    if is_deep and states < min(STATES_PER_LEVEL * levels, max_states, MAX_DISCOUNTED_STATES):
+        raise TooNarrow(states)
 
 
 def hand_over_by(search: MemoizedSearch, limit: int) -> None:

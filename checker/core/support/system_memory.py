@@ -11,10 +11,16 @@ from functools import cache
 from math import inf
 from pathlib import Path
 
+from roamcheck.nodes.errors import EngineSetupError
+
 DEFAULT_SHARE = 0.75  # of the machine's or container's memory
 RESERVED_BYTES = 1 << 26  # for reporting the result
 OUT_OF_MEMORY = f"no memory is left (a search uses at most {DEFAULT_SHARE:.0%} of the total)"
 CGROUP = Path("/sys/fs/cgroup")
+
+
+class MemoryLimitTooLow(EngineSetupError):
+    """The memory limit is below what a search needs to start."""
 
 
 def limit_used_up(limit: int) -> str:

@@ -49,6 +49,7 @@ def explore(
     checkpoint: Checkpoint | None = None,
     reduction_threshold: int = 0,
     memos: Memos | None = None,
+    on_level: Callable[[int, int], None] | None = None,
     context: SearchContext = NO_CONTEXT,
     **changes: Any,
 ) -> Exploration:
@@ -57,7 +58,8 @@ def explore(
     `changes` replace fields of `options`, so that all engines take their limits as keywords.
     `checkpoint` stands for the folder in `options`. Only scenarios with at least
     `reduction_threshold` states are reduced; the result then lists the counterexamples that may not
-    be shortest. `memos` are the tables of a search that has handed over. Raises EngineSetupError.
+    be shortest. `memos` are the tables of a search that has handed over. `on_level` gets the
+    numbers of levels and states so far, unless the search may be reduced. Raises EngineSetupError.
     """
     options = replace(options, **changes)
     # If quiescence shows only after expansion, `QuiescenceChecker` and the cycle check take over
@@ -84,6 +86,8 @@ def explore(
 
     # Debug mode reduces from the start. Otherwise a sample decides whether reduction pays.
     search = new_search(reduce=reduce and options.debug)
+    if on_level is not None and not reduce:
+        search.on_level = on_level
     complete = interrupted = False
     cycles = no_cycles()
     stopped = None

@@ -15,6 +15,7 @@ from functools import partial
 from roamcheck.checker.core.support.system_memory import (
     OUT_OF_MEMORY,
     RESERVED_BYTES,
+    MemoryLimitTooLow,
     available,
     free,
     limit_used_up,
@@ -38,10 +39,6 @@ BYTES_PER_BATCH_ROW = 1 << 10  # including its candidates
 NO_MEMORY = f"{OUT_OF_MEMORY}; pass --max-memory SIZE to spill states to disk"
 
 MMAP_THRESHOLD, TRIM_THRESHOLD = -3, -1  # glibc's mallopt parameters
-
-
-class MemoryLimitTooLow(EngineSetupError):
-    """The memory limit is below what a search needs to start."""
 
 
 class MemoryManager:

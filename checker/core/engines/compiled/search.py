@@ -98,6 +98,7 @@ class CompiledSearch(BatchExpander):
         self.orbits = None if symmetry is None else OrbitFingerprints(self, symmetry)
         self.spare_buffers: list[Candidates] = []  # of committed batches, for reuse
         self.between_batches: Callable[[], None] = lambda: None  # it may call `drain`
+        self.on_level: Callable[[int, int], None] = lambda levels, states: None  # it may raise
         # Expanded batches. The first may be in the middle of its commit.
         self.pending: deque[ExpandedBatch] = deque()
         # Waits until a condition holds or the committing thread ends; returns whether it ended.
@@ -324,6 +325,7 @@ class CompiledSearch(BatchExpander):
         new_count = self.visited.insert(candidates, rows, self.split(rows), self.states)
         if expansion.starts_level:
             self.levels.append(self.states)
+            self.on_level(len(self.levels), self.states)
         # The edges are written while the states are built, but logged only if the search goes on.
         write_edges, keep_edges = self.edge_writers(expansion)
         side_tasks = [*self.memory.flush_tasks(self), *write_edges]

@@ -87,6 +87,7 @@ def toy_rule(monkeypatch):
     monkeypatch.setattr(handover, "MIN_STATES_TIMES_QUEUE", 50_000)
     monkeypatch.setattr(handover, "DECISION_INTERVAL", 100)
     monkeypatch.setattr(handover, "STATES_PER_TABLE_ENTRY", 2)
+    monkeypatch.setattr(handover, "STATES_PER_LEVEL", 0)
     monkeypatch.setattr(handover, "SLOW_STATE_WEIGHT", 4)
 
 
@@ -126,6 +127,39 @@ def test_deep_narrow_search_stays_in_python(toy_rule):
 def early_hand_over(monkeypatch):
     monkeypatch.setattr(auto, "COMPILE_THRESHOLD", 10)
     monkeypatch.setattr(handover, "MIN_STATES_TIMES_QUEUE", 0)
+
+
+@dataclass(frozen=True)
+class Walker:
+    """Counts to 60. It may choose among alternatives on the way."""
+
+    count: int = 0
+    side: int = 0
+
+    def timers(self):
+        return {"step": 1} if self.count < 60 else {}
+
+    def timeout(self, _):
+        for side in range({0: 20, 50: 30}.get(self.count, 1)):
+            yield Walker(self.count + 1, side)
+
+
+@pytest.mark.skipif(not native.is_built(), reason="needs the extension")
+@pytest.mark.parametrize("max_memory", [None, 1 << 33])
+def test_compiled_engine_hands_a_deep_narrow_search_back(max_memory, early_hand_over, monkeypatch):
+    levels, hand_back = [], handover.hand_back_if_narrow
+    monkeypatch.setattr(handover, "MIN_COMPILED_LEVELS", 5)
+    monkeypatch.setattr(
+        handover, "hand_back_if_narrow", lambda *a: levels.append(a) or hand_back(*a)
+    )
+    wide = lambda search: None if len(search.levels) < 4 else 10**9  # noqa: E731
+    monkeypatch.setattr(handover, "hand_over_if_wide", wide)
+    network = Network({"walker": Walker()}, always=[lambda walker: walker.side < 25])
+    result = check(network, max_memory=max_memory)
+    expected = check(network, engine="reference")
+    assert 5 < len(levels) < 30
+    assert result.stats.states == expected.stats.states
+    assert [len(p.trace.steps) for p in result.properties.values()] == [51]
 
 
 @pytest.fixture

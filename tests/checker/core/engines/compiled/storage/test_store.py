@@ -23,10 +23,11 @@ from roamcheck.checker.core.engines.compiled import engine as compiled
 from roamcheck.checker.core.engines.compiled import memory, state_graph
 from roamcheck.checker.core.engines.compiled.checkpoint import Checkpoint
 from roamcheck.checker.core.engines.compiled.estimate import estimate_total_states
-from roamcheck.checker.core.engines.compiled.memory import MemoryLimitTooLow, MemoryManager
+from roamcheck.checker.core.engines.compiled.memory import MemoryManager
 from roamcheck.checker.core.engines.compiled.storage import store
 from roamcheck.checker.core.engines.compiled.storage.manifest import CheckpointError
 from roamcheck.checker.core.search import reference
+from roamcheck.checker.core.support.system_memory import MemoryLimitTooLow
 from roamcheck.checker.core.verdicts.verdict import Exploration, Unknown, Violated
 from roamcheck.checker.pubsub.scenario_files import load_scenario
 from roamcheck.model.interface import (

@@ -40,11 +40,12 @@ class NodeProjection:
         It holds the node's class and the fields that are read. The node's links and whether it is
         up are included only if the property uses `net.links` or `net.down`.
         """
-        kind = node_class(state.node)
-        of_net = self.reads.net_attributes
+        node = state.node
+        kind = type(node) if type(node) in self.by_class else node_class(node)
         if kind not in self.by_class:
-            self.by_class[kind] = self.key_function(state.node)
-        key = self.by_class[kind](state.node)
+            self.by_class[kind] = self.key_function(node)
+        key = self.by_class[kind](node)
+        of_net = self.reads.net_attributes
         return kind, key, "links" in of_net and state.links, "down" in of_net and state.up
 
     def key_function(self, sample: Any) -> Projection:

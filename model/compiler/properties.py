@@ -378,12 +378,16 @@ def make_predicate(
     takes_net = "net" in bindings
     if takes_net:
         from .lazy_net import LazyNet
+    # With `net`, the values are the whole state.
+    positions = [(name, slots[name] if takes_net else k) for k, name in enumerate(slots)]
 
-    def bind(values: tuple[Any, ...]) -> dict[str, Any]:
-        if not takes_net:
-            return {name: values[index].node for index, name in enumerate(slots)}
-        nodes = {name: values[slot].node for name, slot in slots.items()}
-        return {**nodes, "net": LazyNet.from_state(compiler, values)}
+    def bind(values: Sequence[Any]) -> dict[str, Any]:
+        arguments = {}
+        for name, position in positions:  # before Python 3.12, a comprehension costs another call
+            arguments[name] = values[position].node
+        if takes_net:
+            arguments["net"] = LazyNet.from_state(compiler, values)
+        return arguments
 
     def check(values: tuple[Any, ...]) -> Violation | None:
         arguments = bind(values)
@@ -407,7 +411,7 @@ def guarded_call(
 ) -> PropertyCall:
     """Return a function that evaluates a property on stored nodes, under the guards."""
     func = reads.func
-    call = compiler.objects.with_globals(func, PropertyCaller(compiler, func, property_kind))
+    call = compiler.objects.with_globals(func, PropertyCaller(compiler, func, property_kind).call)
     if may_change_frozen_nodes(compiler):
         from roamcheck.nodes.guards.frozen_writes import FrozenWrites
 
@@ -416,32 +420,30 @@ def guarded_call(
         call = FrozenWrites(function_label(func), call, reads_nodes)
     if reads.identity is not None:
         call = partial(call_on_copies, call, reads.identity, bindings)
-    call = partial(call_in_any_order, call, SEEKS_TRUE.get(property_kind, False), bindings)
-    call = partial(compiler.guards.properties.call, function_label(func), partial(is_, True), call)
+    seeks_true = SEEKS_TRUE.get(property_kind, False)
+
+    def call_in_any_order(arguments: dict[str, Any]) -> bool | str:
+        """Call the property under each order of the sets that it iterates over."""
+        views = arguments  # copied if an argument may lead to a set whose order can be chosen
+        for name, value in arguments.items():
+            if name == "net" or isinstance(value, Node):
+                views = {**views}
+            elif (view := property_view(bindings[name], value)) is not value:
+                views = {**views, name: view}
+        if views is arguments:
+            return call(arguments)
+        return decisive_result(partial(call, views), seeks_true)
+
+    guards = compiler.guards.properties
+    guarded = partial(guards.call, function_label(func), partial(is_, True), call_in_any_order)
     # Takes the arguments by name, and gives the function live copies of mutable nodes.
-    return compiler.objects.adapt_property(func, call)
+    return compiler.objects.adapt_property(func, guarded)
 
 
 def may_change_frozen_nodes(compiler: NetworkCompiler) -> bool:
     can_unfreeze = compiler.guards.properties.can_unfreeze
     frozen = (node for node in compiler.nodes.values() if not isinstance(node, Snapshot))
     return any(can_unfreeze or MUTABLE in node_identity(node) for node in frozen)
-
-
-def call_in_any_order(
-    call: PropertyCall, seeks_true: bool | None, bindings: dict[str, str], arguments: dict[str, Any]
-) -> bool | str:
-    """Call a property under each order of the sets that it iterates over."""
-    views = {}
-    has_sets = False  # whether an argument may lead to a set whose order can be chosen
-    for name, value in arguments.items():
-        if name == "net" or isinstance(value, Node):
-            views[name] = value
-            has_sets = True
-        else:
-            views[name] = property_view(bindings[name], value)
-            has_sets |= views[name] is not value
-    return decisive_result(partial(call, views), seeks_true) if has_sets else call(views)
 
 
 def call_on_copies(
@@ -471,17 +473,17 @@ class PropertyCaller:
         self.compiler = compiler
         self.func = func
         self.kind = kind
-        self.call = callable_by_name(func)
+        self.by_name = callable_by_name(func)
         is_trigger = kind is PropertyKind.LEADS_TO and any(
             func is trigger for trigger, _ in compiler.net.leads_to
         )
         # A condition has no violation to describe, so its text may be meant as true.
         self.is_condition = is_trigger or kind in (None, PropertyKind.REACHABILITY)
 
-    def __call__(self, arguments: dict[str, Any]) -> bool | str:
+    def call(self, arguments: dict[str, Any]) -> bool | str:
         """Return True, False, or the text of a violation. Raises ModelError for other results."""
         try:
-            result = self.call(**arguments)
+            result = self.by_name(**arguments)
         except AssertionError as error:
             if self.kind is None:  # a failed assertion in a constraint must not prune silently
                 raise
@@ -497,7 +499,7 @@ class PropertyCaller:
             if result and self.is_condition:
                 self.compiler.guards.texts.setdefault(function_label(self.func), result)
             return result
-        return self.other_results.meaning(result, partial(self.call, **arguments))
+        return self.other_results.meaning(result, partial(self.by_name, **arguments))
 
     @cached_property
     def other_results(self) -> OtherResults:

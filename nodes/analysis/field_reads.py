@@ -89,10 +89,16 @@ def field_getter(fields: tuple[str, ...], kind: type) -> Callable[[Any], tuple[A
     stored = [name for name in fields if name not in computed]
     # Methods and properties are not evaluated, but an instance's `__dict__` may hide a method.
     shadowing = computed if kind.__dictoffset__ else []
-    return lambda node: (
-        *[getattr(node, name, ABSENT) for name in stored],
-        *[vars(node).get(name, ABSENT) for name in shadowing],
-    )
+
+    def get_fields(node: Any) -> tuple[Any, ...]:
+        parts = []
+        for name in stored:  # before Python 3.12, a comprehension costs another call
+            parts.append(getattr(node, name, ABSENT))
+        for name in shadowing:
+            parts.append(vars(node).get(name, ABSENT))
+        return tuple(parts)
+
+    return get_fields
 
 
 def is_computed(member: Any) -> bool:

@@ -41,7 +41,7 @@ class Function(NamedTuple):
     ) -> Function:
         parameters = required_parameters(func)
         identity = PropertyReads(layout, func, parameters, function_label(func)).identity
-        call = layout.objects.with_globals(func, PropertyCaller(layout, func, kind))
+        call = layout.objects.with_globals(func, PropertyCaller(layout, func, kind).call)
         return cls(call, parameters, identity)
 
 
@@ -168,7 +168,7 @@ class DirectStepProperty:
 
         self.layout = layout
         self.function = StepFunction(layout, func)
-        self.caller = PropertyCaller(layout, func, PropertyKind.EVERY_STEP)
+        self.caller = PropertyCaller(layout, func, PropertyKind.EVERY_STEP).call
 
     def is_violated(self, source: Sequence[Any], target: Sequence[Any]) -> bool:
         """Return whether the step between two states violates it for some node."""

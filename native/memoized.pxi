@@ -9,7 +9,7 @@ from cpython.mem cimport PyMem_Free, PyMem_Realloc
 from cpython.object cimport PyObject
 from cpython.ref cimport Py_INCREF
 from cpython.tuple cimport PyTuple_GET_ITEM, PyTuple_New, PyTuple_SET_ITEM
-from libc.string cimport memset
+from libc.string cimport memcmp, memset
 
 
 cdef inline object memo_lookup(cache, key):
@@ -31,6 +31,7 @@ cdef inline tuple memo_copy_row(tuple row):
 
 cdef extern from "Python.h":
     void memo_release "Py_DECREF"(PyObject*)
+    PyObject** memo_items "PySequence_Fast_ITEMS"(object)
 
 
 cdef inline int memo_set_slot(tuple row, Py_ssize_t slot, value) except -1:
@@ -41,6 +42,31 @@ cdef inline int memo_set_slot(tuple row, Py_ssize_t slot, value) except -1:
     PyTuple_SET_ITEM(row, slot, value)
     memo_release(old)
     return 0
+
+
+@cython.final
+cdef class KeyFunction:
+    """The twin of the function that `MemoTables.key_function` defines."""
+
+    cdef object project
+    cdef tuple channels
+    cdef list values
+
+    def __init__(self, project, channels, values):
+        self.project = project
+        self.channels = tuple(channels)
+        self.values = values
+
+    def __call__(self, row):
+        return self.key(tuple(row))
+
+    @cython.boundscheck(True)
+    cdef tuple key(self, tuple row):
+        cdef Py_ssize_t slot
+        parts = [self.project(row)]
+        for slot in self.channels:
+            parts.append(not self.values[<Py_ssize_t>row[slot]])
+        return tuple(parts)
 
 
 @cython.final
@@ -81,6 +107,7 @@ cdef class ClassColumn:
 cdef enum:
     MEMO_PASSED_BITS = 10
     MEMO_PASSED_SIZE = 1024
+    MEMO_STATES_AT_ONCE = 32  # few, since a property or a monitor may be slow, and progress is due
 
 
 @cython.final
@@ -134,10 +161,10 @@ cdef class PassedCache:
         return False
 
     cdef bint look_up(self, tuple row) except -1:
-        """Return `memo.fails(row)`, without calling it if the memo has the result."""
+        """Return `memo.fails(row)`."""
         key = tuple([(<ClassColumn>column).number(row) - 1 for column in self.columns])
         result = (<dict?>self.memo.results).get(key)
-        return self.memo.fails(row) if result is None else result
+        return self.memo.compute(row, key) if result is None else result
 
 
 cdef bint memo_any_fails(list checks, tuple row) except -1:
@@ -153,6 +180,7 @@ cdef class TransitionLoop:
     cdef object tables, never_enabled, by_channel
     # The step that is being evaluated. It is -1 during `visit`, whose exceptions are no step's.
     cdef Py_ssize_t evaluating
+    cdef bint has_evaluated  # an action, which may take long or add to `admissions.awaited`
 
     cdef int visit(self, Py_ssize_t step, tuple after) except -1:
         raise NotImplementedError
@@ -179,11 +207,10 @@ cdef class TransitionLoop:
     cdef int fire_case(self, tuple case, tuple row, bint quiescent) except -1:
         cdef tuple source = row  # with the step's cost deducted
         cdef tuple reaction, after
-        cdef Py_ssize_t slot, k
+        cdef Py_ssize_t slot, k, first
         action, is_conditional, footprint, project, table, takes, tail = case
-        cdef Py_ssize_t first = action.first
-        self.evaluating = first
         if is_conditional:
+            self.evaluating = first = action.first
             precondition = action.precondition
             if precondition is not None:
                 # Some steps wait until all slots but the `allowed` ones are idle.
@@ -211,9 +238,13 @@ cdef class TransitionLoop:
                 if case is None:
                     return 0
                 table, takes, tail = case[4:]
-        key = project(row)
+        key = (<KeyFunction>project).key(row) if type(project) is KeyFunction else project(row)
         reactions = (<dict?>table).get(key)
+        if reactions is not None and not <tuple?>reactions:
+            return 0
+        self.evaluating = first = action.first
         if reactions is None:
+            self.has_evaluated = True
             reactions = self.tables.evaluate_action(action, footprint, row, table, key)
         for reaction in <tuple?>reactions:
             k = reaction[0]
@@ -258,7 +289,8 @@ cdef class SearchLoop(TransitionLoop):
     """`MemoizedSearch.fire_steps` and `discover`. It is valid until the search's steps change."""
 
     cdef dict ids
-    cdef list states, fired, needs_effect, is_node_step
+    cdef list states, needs_effect, is_node_step
+    cdef i64[::1] fired
     cdef list constraint_checks, invariant_checks  # by step: a `PassedCache` for each `Check`
     cdef object watched  # the search's `invariant_checks` from which ours were made
     cdef dict caches, columns
@@ -267,7 +299,9 @@ cdef class SearchLoop(TransitionLoop):
     cdef bint declares_quiescence
     # The state that is being expanded, and its edges so far.
     cdef object source
-    cdef list steps, targets
+    cdef tuple row
+    cdef i64[::1] steps, targets
+    cdef Py_ssize_t edges
     cdef bint is_active
 
     def __init__(self, search, never_enabled, by_channel, pruned):
@@ -279,6 +313,8 @@ cdef class SearchLoop(TransitionLoop):
         self.ids = search.ids
         self.states = search.states
         self.fired = search.fired
+        self.steps = search.fired[:]  # any array with room for each step
+        self.targets = search.fired[:]
         self.needs_effect = search.needs_effect
         self.is_node_step = search.is_node_step
         self.caches = {}
@@ -305,13 +341,28 @@ cdef class SearchLoop(TransitionLoop):
         return self.caches[memo]
 
     @cython.boundscheck(True)
-    def fire_steps(self, i):
-        self.source = i
-        self.steps = []
-        self.targets = []
-        self.is_active = False
-        self.fire_all(self.states[i], self.quiescent[i] > 0)
-        return self.steps, self.targets, self.is_active
+    def fire_steps(self, Py_ssize_t i, Py_ssize_t end=0):
+        self.has_evaluated = False
+        try:
+            for i in range(i, max(i + 1, min(end, i + MEMO_STATES_AT_ONCE))):
+                self.source = i
+                self.row = self.states[i]
+                self.edges = 0
+                self.is_active = False
+                self.fire_all(self.row, self.quiescent[i] > 0)
+                if self.has_evaluated or not self.is_active:
+                    break
+        finally:
+            self.tables.current_state = self.source
+        steps = [self.steps[k] for k in range(self.edges)]
+        return steps, [self.targets[k] for k in range(self.edges)], self.is_active
+
+    @cython.boundscheck(True)
+    cdef int add_edge(self, Py_ssize_t step, i64 target) except -1:
+        self.steps[self.edges] = step
+        self.targets[self.edges] = target
+        self.edges += 1
+        return 0
 
     @cython.boundscheck(True)
     cdef int visit(self, Py_ssize_t step, tuple after) except -1:
@@ -319,13 +370,12 @@ cdef class SearchLoop(TransitionLoop):
             target = self.pruned
         else:
             self.fired[step] += 1
-            target = self.ids.get(after)
+            # Equal ids are nearly always one object, so most self-loops need no lookup.
+            differs = memcmp(memo_items(after), memo_items(self.row), len(after) * sizeof(PyObject*))
+            target = self.ids.get(after) if differs else self.source
             if target is not None and <Py_ssize_t>target == <Py_ssize_t>self.source:
                 # A self-loop. A step that needs an effect does not count as enabled here.
-                if not self.needs_effect[step]:
-                    self.steps.append(step)
-                    self.targets.append(target)
-                return 0
+                return 0 if self.needs_effect[step] else self.add_edge(step, target)
             # Under symmetry, a renaming of the successor may be known.
             if target is None and self.canonical is not None:
                 after = self.canonical(after)
@@ -333,9 +383,7 @@ cdef class SearchLoop(TransitionLoop):
             if target is None:
                 target = self.discover(after, step)
         self.is_active = self.is_active or self.is_node_step[step]
-        self.steps.append(step)
-        self.targets.append(target)
-        return 0
+        return self.add_edge(step, target)
 
     @cython.boundscheck(True)
     cdef object discover(self, tuple row, Py_ssize_t step):

@@ -119,7 +119,7 @@ class ReferenceSearch:
 
     def classify_steps(self) -> None:
         """Set up the tables that have an entry for each step of the model."""
-        self.fired = [0] * len(self.model.steps)  # the number of transitions
+        self.fired = array("q", [0]) * len(self.model.steps)  # the number of transitions
         self.is_node_step = [step.kind.is_node_step for step in self.model.steps]
         self.is_fair = [step.kind.is_fair for step in self.model.steps]
         # Whether the step counts only if it changes the state.
@@ -157,12 +157,18 @@ class ReferenceSearch:
             if self.max_depth is not None and len(self.levels) > self.max_depth:
                 raise StopSearch
             self.levels.append(len(self.states))
-            for i in range(self.levels[-2], self.levels[-1]):
+            i, end = self.levels[-2:]
+            while i < end:
                 if (now := monotonic()) >= next_report:
                     self.report_progress(i, now - self.began, observe)
                     next_report = monotonic() + PROGRESS_INTERVAL
-                self.expand(i)
+                i = self.expand_from(i, end)
         self.check_cycles()
+
+    def expand_from(self, i: int, end: int) -> int:
+        """Expand state i, and perhaps further ones before `end`. Return the next one."""
+        self.expand(i)
+        return i + 1
 
     def report_progress(
         self, i: int, seconds: float, observe: Callable[[Progress], None] | None

@@ -28,6 +28,9 @@ from roamcheck.nodes.violation import Violation
 from .memo_tables import BY_CHANNEL, NEVER_ENABLED, MemoTables, Row, projection
 from .predicate_memo import MAX_RESULTS, PredicateMemo, PredicateMemos
 
+if native.is_built():
+    from roamcheck.native.extension import SearchLoop
+
 # A predicate in the inner loop; see `make_check`.
 Check = tuple[Callable[[Row], Hashable], set[Hashable], Callable[[Row], bool], PredicateMemo]
 Edges = tuple[list[int], list[int], bool]  # steps, targets, and whether a node leaves the state
@@ -99,7 +102,8 @@ class MemoizedSearch(MemoTables, reference.ReferenceSearch):
         # By step: the predicates to check again after it, since it may change what they read.
         self.constraint_checks: list[list[Check]] = []
         self.invariant_checks: list[list[Check]] = []
-        self.inner_loop: Callable[[int], Edges] = self.fire_steps  # or its native twin
+        self.inner_loop: Callable[..., Edges] = self.fire_steps  # or its native twin
+        self.current_state = 0  # the last one that the inner loop has begun to expand
 
     def explore(self, observe: Callable[[Progress], None] | None) -> Exploration:
         with gc_disabled():
@@ -111,8 +115,9 @@ class MemoizedSearch(MemoTables, reference.ReferenceSearch):
         # The search was suspended in that state, and now has a model with more steps. The last
         # entry of `levels` is the id at which the interrupted level ends.
         if self.failed_state is not None:
-            for i in range(self.failed_state, self.levels[-1]):
-                self.expand(i)
+            i = self.failed_state
+            while i < self.levels[-1]:
+                i = self.expand_from(i, self.levels[-1])
         super().run(observe)
 
     def prepare_loop(self) -> None:
@@ -120,8 +125,6 @@ class MemoizedSearch(MemoTables, reference.ReferenceSearch):
         self.constraint_checks = self.checks_by_step(self.model.constraints)
         self.index_invariants()
         if native.is_built():
-            from roamcheck.native.extension import SearchLoop
-
             self.inner_loop = SearchLoop(self, NEVER_ENABLED, BY_CHANNEL, PRUNED).fire_steps
 
     def index_invariants(self) -> None:
@@ -150,30 +153,36 @@ class MemoizedSearch(MemoTables, reference.ReferenceSearch):
         row = super().encode(state)
         return row if self.canonical is None else self.canonical(row)
 
-    def expand(self, i: int) -> None:
-        """Fire every enabled step in state i, and record the edges. Raises StepFailed."""
+    def expand_from(self, i: int, end: int) -> int:
+        """Expand state i, and perhaps further ones before `end`. Raises StepFailed."""
+        # The loop returns only the edges of the last state that it expands.
+        needs_all_edges = self.keeps_edges or self.admissions.awaited
         self.current_step = -1  # the loop sets it if the exception is a step's
         try:
-            steps, targets, is_active = self.inner_loop(i)
+            steps, targets, is_active = self.inner_loop(i, i if needs_all_edges else end)
         except Exception as cause:
             # Only a step's own exception is reported as a failed step.
             if self.current_step < 0 or isinstance(cause, MemoryError):
                 raise
-            self.failed_state = i
+            i = self.failed_state = self.current_state
             failed = self.model.steps[self.current_step]
             error = self.reference_error(failed, self.states[i], cause)
             raise StepFailed(failed, self.current_step, *self.path(i), error) from cause
+        i = self.current_state
         if self.admissions.awaited:
             self.admissions.report(self.model, self.states[i], steps, targets, self.state)
         # Even if edges are not kept, this call checks a state in which no node can act.
         if self.keeps_edges or not is_active:
             self.record_edges(i, steps, targets, is_active)
+        return i + 1
 
-    def fire_steps(self, i: int) -> Edges:
+    def fire_steps(self, i: int, end: int = 0) -> Edges:
         """Discover the successors of state i, and return its edges.
 
         `SearchLoop` in native/memoized.pxi does the same, and must change with this and `discover`.
+        While all its lookups hit and a node is active, it goes on to the next state before `end`.
         """
+        self.current_state = i
         fired, lookup, canonical = self.fired, self.ids.get, self.canonical  # locals are faster
         steps, targets = [], []
         is_active = False  # whether a node's step leaves the state

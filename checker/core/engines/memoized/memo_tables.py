@@ -23,6 +23,7 @@ from itertools import chain, groupby
 from operator import attrgetter, getitem, itemgetter
 from typing import Any, NamedTuple, NoReturn, TypeVar, cast
 
+from roamcheck import native
 from roamcheck.model.effects import Effects, StepGroup, Translation, step_groups
 from roamcheck.model.interface import (
     Disabled,
@@ -37,6 +38,9 @@ from roamcheck.model.interface import (
 )
 from roamcheck.nodes.records import record
 from roamcheck.nodes.values.identity import ExactTuple, encode_tuple, identity
+
+if native.is_built():
+    from roamcheck.native import extension
 
 Row = tuple[Any, ...]  # the id of each slot's value
 T = TypeVar("T")
@@ -427,7 +431,8 @@ class MemoTables(Translation):
                     parts.append(not values[row[slot]])
                 return tuple(parts)
 
-            self.key_functions[reads, channels] = key
+            twin = extension.KeyFunction(project, channels, values) if native.is_built() else key
+            self.key_functions[reads, channels] = twin
         return self.key_functions[reads, channels]
 
     def evaluate_action(

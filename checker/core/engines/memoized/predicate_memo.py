@@ -6,7 +6,7 @@ are therefore keyed by equivalence classes of values rather than by their ids.
 
 from __future__ import annotations
 
-from collections.abc import Hashable, Sequence
+from collections.abc import Callable, Hashable, Sequence
 from typing import Any
 
 from roamcheck.model.interface import Predicate, Projection, Slot, Value
@@ -52,6 +52,7 @@ class PredicateMemo:
     def __init__(self, memos: PredicateMemos, predicate: Predicate) -> None:
         self.values = memos.values
         self.predicate = predicate
+        self.test: Callable[[Any], bool] = predicate.test or predicate.fails
         self.unread = {slot: memos.classes(slot, p) for slot, p in predicate.observed.items()}
         self.columns: list[tuple[Slot, ValueClasses]] = []
         self.results: dict[tuple[int, ...], bool] = {}  # the columns' classes -> whether it fails
@@ -63,22 +64,21 @@ class PredicateMemo:
         """Return whether the state violates the predicate. Exceptions propagate."""
         key = tuple([classes[row[slot]] for slot, classes in self.columns])
         result = self.results.get(key)
-        if result is None:
-            result = self.compute(row)
-            if len(self.results) >= MAX_RESULTS:  # bounds the memory
-                self.results.clear()
-            self.results[key] = result  # if `columns` has grown, this key is too short to match
-        return result
+        return self.compute(row, key) if result is None else result
 
-    def compute(self, row: Sequence[int]) -> bool:
-        """Evaluate the predicate, and add the slots that it newly reads to `columns`."""
-        if not self.predicate.reads_lazily:
-            return self.predicate.fails(self.arguments(row))
-        # A lazy predicate indexes only the slots that it needs. The tracker records which.
-        state: Any = ReadTracker(self.values, row)
-        result = self.predicate.fails(state)
-        for slot in sorted(state.read_slots & self.unread.keys()):
-            self.columns.append((slot, self.unread.pop(slot)))
+    def compute(self, row: Sequence[int], key: tuple[int, ...]) -> bool:
+        """Evaluate the predicate, store the result, and add newly read slots to `columns`."""
+        if self.predicate.reads_lazily:
+            # It indexes only the slots that it needs. The tracker records which.
+            state = ReadTracker(self.values, row)
+            result = self.test(state)
+            for slot in sorted(state.read_slots & self.unread.keys()):
+                self.columns.append((slot, self.unread.pop(slot)))
+        else:
+            result = self.test(self.arguments(row))
+        if len(self.results) >= MAX_RESULTS:  # bounds the memory
+            self.results.clear()
+        self.results[key] = result  # if `columns` has grown, this key is too short to match
         return result
 
     def violation(self, row: Sequence[int]) -> Violation | None:
@@ -87,7 +87,10 @@ class PredicateMemo:
 
     def arguments(self, row: Sequence[int]) -> tuple[Value, ...]:
         """Return the values of the slots that the predicate reads."""
-        return tuple([self.values[row[slot]] for slot in self.predicate.reads])
+        arguments = []
+        for slot in self.predicate.reads:  # before Python 3.12, a comprehension costs another call
+            arguments.append(self.values[row[slot]])
+        return tuple(arguments)
 
 
 class PredicateMemos:

@@ -190,9 +190,10 @@ def memo_of_a_property_is_corrupted_during_the_search(patch):
     # Only the search's own table has the wrong entry: any new evaluation is right.
     calls = []
 
-    def compute(original, memo, row):
+    def compute(original, memo, row, key):
         calls.append(row)
-        return len(calls) != 2 and original(memo, row)
+        result = memo.results[key] = len(calls) != 2 and original(memo, row, key)
+        return result
 
     wrap(patch, predicate_memo.PredicateMemo, "compute", compute)
     return told(FrozenLog(), "x", always=[has_no_x])

@@ -12,7 +12,7 @@ from roamcheck import native
 from roamcheck.checker.core.audit.lockstep import MAX_LENGTH, Claims
 from roamcheck.checker.core.audit.run import DISAGREES, default_budget, lockstep_for, outcome
 from roamcheck.checker.core.dispatch import Observer
-from roamcheck.checker.core.engines.auto import SLOT_BYTES, STATE_BYTES
+from roamcheck.checker.core.engines.handover import SLOT_BYTES, STATE_BYTES
 from roamcheck.checker.core.engines.memoized.resumption import adopt
 from roamcheck.checker.core.search.reference import PROGRESS_INTERVAL
 from roamcheck.checker.core.support.collector import gc_disabled

@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from typing import TYPE_CHECKING, Any
 
+from roamcheck.model.interface import Projection, Slot
 from roamcheck.model.network import Net
+from roamcheck.nodes.analysis.field_reads import NodeReads
 from roamcheck.nodes.class_node import Node
 from roamcheck.nodes.snapshot import unpack
 from roamcheck.nodes.values.set_order import convert_sets, property_view
@@ -108,3 +110,26 @@ def in_flight(compiler: NetworkCompiler, values: Sequence[Any]) -> tuple[tuple[s
 
 
 NET_ATTRIBUTES = {getter.__name__: getter for getter in (nodes, links, down, in_flight)}
+
+
+def net_projections(
+    compiler: NetworkCompiler, projection: Projection, reads: NodeReads, named: Collection[Slot]
+) -> dict[Slot, Projection | None] | None:
+    """Return the projections of a function that takes `net`, and the nodes in `named`.
+
+    The result maps each slot that matters to its key function, or to None for the whole value.
+    It is None if the function uses `net` in an unknown way. `net.in_flight` lists the messages
+    in flight, so it reads the channels and ended TCP connections; the other attributes read
+    every node.
+    """
+    used = {"in_flight" if a == "under_way" else a for a in reads.net_attributes}
+    if used - {"nodes", "links", "down", "in_flight"}:
+        return None
+    # The nodes occupy the first slots.
+    nodes = range(len(compiler.nodes)) if used - {"in_flight"} else named
+    projections: dict[Slot, Projection | None] = dict.fromkeys(nodes, projection)
+    if "in_flight" in used:
+        ended = [name for name in compiler.fault_slots if has_tag(name, "ended")]
+        queues = (*ended, *compiler.channels, *compiler.further_lanes)
+        projections |= {compiler.slot[name]: None for name in queues}
+    return projections

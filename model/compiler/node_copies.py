@@ -25,6 +25,7 @@ from roamcheck.nodes.analysis.is_operator import redirect_is
 from roamcheck.nodes.class_node import is_record
 from roamcheck.nodes.errors import ModelError
 from roamcheck.nodes.guards.reachability import Scan
+from roamcheck.nodes.snapshot import PropertyCall
 from roamcheck.nodes.values.identity import is_same
 
 Show = Callable[[str, Any], Any]  # maps a node's name and value to the object that a property sees
@@ -100,6 +101,23 @@ class NodeIdentity:
     def is_needed(self) -> bool:
         """Whether any of the code can tell a node from its copy."""
         return bool(self.redirected) or self.reads_addresses
+
+    def call_on_copies(
+        self, call: PropertyCall, bindings: dict[str, str], arguments: dict[str, Any]
+    ) -> bool | str:
+        """Call a property on copies of its arguments. `bindings` has each parameter's node."""
+
+        def call_showing(show: Show) -> bool | str:
+            return call(
+                {
+                    name: value.from_state(value.compiler, value.values, show)
+                    if name == "net"
+                    else show(bindings[name], value)
+                    for name, value in arguments.items()
+                }
+            )
+
+        return self.evaluate(call_showing)
 
     def evaluate(self, call: Callable[[Show], bool | str]) -> bool | str:
         """Return the result of `call`, which shows the property its nodes through its argument.

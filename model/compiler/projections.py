@@ -19,7 +19,6 @@ from roamcheck.nodes.records import record
 from roamcheck.nodes.snapshot import ObjectLayer, is_snapshot, node_class
 from roamcheck.nodes.values.identity import encode_tuple, identity
 
-from .layout import has_tag
 from .network_compiler import NetworkCompiler
 
 if TYPE_CHECKING:
@@ -121,33 +120,13 @@ class PropertyReads:
         value. None as the result means that the analysis knows nothing.
         """
         if "net" in self.by_parameter:
-            return self.net_projections(self.by_parameter["net"], slots.values())
+            from .lazy_net import net_projections
+
+            of_net = self.by_parameter["net"]
+            return net_projections(self.compiler, of_net, of_net.reads, slots.values())
         if not self.by_parameter:
             return None
         projections: dict[Slot, Projection | None] = {}
         for name, slot in slots.items():  # a node that is passed twice counts as a whole
             projections[slot] = None if slot in projections else self.by_parameter.get(name)
-        return projections
-
-    def net_projections(
-        self, projection: NodeProjection, named: Collection[Slot]
-    ) -> dict[Slot, Projection | None] | None:
-        """Return the projections of a function that takes `net`, and the nodes in `named`.
-
-        The result maps each slot that matters to its key function, or to None for the whole value.
-        It is None if the function uses `net` in an unknown way. `net.in_flight` lists the messages
-        in flight, so it reads the channels and ended TCP connections; the other attributes read
-        every node.
-        """
-        compiler = self.compiler
-        used = {"in_flight" if a == "under_way" else a for a in projection.reads.net_attributes}
-        if used - {"nodes", "links", "down", "in_flight"}:
-            return None
-        # The nodes occupy the first slots.
-        nodes = range(len(compiler.nodes)) if used - {"in_flight"} else named
-        projections: dict[Slot, Projection | None] = dict.fromkeys(nodes, projection)
-        if "in_flight" in used:
-            ended = [name for name in compiler.fault_slots if has_tag(name, "ended")]
-            queues = (*ended, *compiler.channels, *compiler.further_lanes)
-            projections |= {compiler.slot[name]: None for name in queues}
         return projections

@@ -36,8 +36,6 @@ from .projections import PropertyReads
 if TYPE_CHECKING:
     from roamcheck.nodes.analysis.none_results import OtherResults
 
-    from .node_copies import NodeIdentity, Show
-
 PropertyFunction = Callable[..., bool | str | None]
 OTHER_CLASS = Violation("the nodes have other classes in this execution")
 # Parameter names that mean one node at two moments.
@@ -419,7 +417,7 @@ def guarded_call(
         reads_nodes = "net" in bindings and (not of_net or "nodes" in of_net.reads.net_attributes)
         call = FrozenWrites(function_label(func), call, reads_nodes)
     if reads.identity is not None:
-        call = partial(call_on_copies, call, reads.identity, bindings)
+        call = partial(reads.identity.call_on_copies, call, bindings)
     seeks_true = SEEKS_TRUE.get(property_kind, False)
 
     def call_in_any_order(arguments: dict[str, Any]) -> bool | str:
@@ -444,24 +442,6 @@ def may_change_frozen_nodes(compiler: NetworkCompiler) -> bool:
     can_unfreeze = compiler.guards.properties.can_unfreeze
     frozen = (node for node in compiler.nodes.values() if not isinstance(node, Snapshot))
     return any(can_unfreeze or MUTABLE in node_identity(node) for node in frozen)
-
-
-def call_on_copies(
-    call: PropertyCall, identity: NodeIdentity, bindings: dict[str, str], arguments: dict[str, Any]
-) -> bool | str:
-    """Call a property that may apply `is` to frozen nodes. `bindings` has each parameter's node."""
-
-    def call_showing(show: Show) -> bool | str:
-        return call(
-            {
-                name: value.from_state(value.compiler, value.values, show)
-                if name == "net"
-                else show(bindings[name], value)
-                for name, value in arguments.items()
-            }
-        )
-
-    return identity.evaluate(call_showing)
 
 
 class PropertyCaller:

@@ -5,15 +5,13 @@ Its results match the reference explorer's wherever the switch happens.
 
 from __future__ import annotations
 
-import sys
 from collections.abc import Callable
 from dataclasses import replace
-from functools import cached_property, partial
+from functools import cached_property
 from time import monotonic
 from typing import TYPE_CHECKING, Any
 
 from roamcheck.checker.core.search.context import NO_CONTEXT, SearchContext
-from roamcheck.checker.core.support.interrupts import defer_interrupts
 from roamcheck.checker.core.support.options import UNREDUCED, EngineOptions
 from roamcheck.checker.core.support.system_memory import MemoryLimitTooLow
 from roamcheck.checker.core.verdicts.verdict import RECURRENCE_KINDS, Exploration, Progress
@@ -30,9 +28,6 @@ if TYPE_CHECKING:
     from .memoized.partial_order.attempt import ReductionAttempt
 
 COMPILE_THRESHOLD = 10_000  # a smaller model is neither reduced nor handed over
-MAX_ATTEMPT_MEMORY = 0.25  # of `max_memory`; the states of a reduced search cannot spill to disk
-STATE_BYTES = 150  # of a state in the memoized search, besides its slots
-SLOT_BYTES = 8
 NO_CHECKPOINT = "no checkpoint was written: the reduced search was too short to need one"
 
 
@@ -93,17 +88,7 @@ def explore(
 def hand_over_if_wide(search: MemoizedSearch) -> int | None:
     from . import handover  # a small search never gets this far
 
-    if len(search.states) >= states_that_fit(search.model, search.context.max_memory):
-        return handover.hand_over()
     return handover.hand_over_if_wide(search)
-
-
-def states_that_fit(model: Model, max_memory: int | None) -> int:
-    """Return how many states a search in Python may keep, since it cannot spill them."""
-    if max_memory is None:
-        return sys.maxsize
-    state_bytes = STATE_BYTES + SLOT_BYTES * len(model.layout.slots)
-    return int(max_memory * MAX_ATTEMPT_MEMORY / state_bytes)
 
 
 def needs_python(model: Model) -> bool:
@@ -206,6 +191,7 @@ class PythonPhase:
         That search can neither spill nor be saved. So it counts only if it fits in `max_memory`,
         and leaves nothing for a resumed search to do.
         """
+        from .handover import states_that_fit
         from .memoized.partial_order.attempt import ReductionAttempt, is_decided
 
         if self.decisions.has_tried_reduction or (
@@ -243,27 +229,18 @@ class PythonPhase:
         may_hand_back: bool = True,
     ) -> Exploration:
         """Run the compiled engine. If the levels prove narrow, start again in Python, once."""
-        # The compiled engine needs time to find the violations again.
-        self.context.findings.publish(is_urgent=True)
-        with defer_interrupts():  # an interrupted import would leave NumPy half loaded
-            from .compiled import engine as compiled  # slow to import
-            from .compiled.tables.value_table import Memos
-        from .handover import TooNarrow, hand_back_if_narrow
+        from .handover import TooNarrow, explore_compiled
 
         search = self.search
-        depth = 0 if search is None else len(search.levels)
-        max_states = states_that_fit(self.model, options.max_memory)
-        on_level = partial(hand_back_if_narrow, depth, max_states)
-        may_hand_back &= checkpoint is None and not options.debug
         try:
-            return compiled.explore(
+            return explore_compiled(
                 self.model,
                 options,
+                search=search,
+                may_hand_back=may_hand_back and checkpoint is None and not options.debug,
                 observe=observe,
                 checkpoint=checkpoint,
                 context=self.context,
-                memos=None if search is None else Memos(search, search.predicates),
-                on_level=on_level if may_hand_back else None,
                 # Smaller models are not reduced. 0 skips that test for one known to be larger.
                 reduction_threshold=COMPILE_THRESHOLD if self.discovered < COMPILE_THRESHOLD else 0,
             )

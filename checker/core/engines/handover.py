@@ -9,9 +9,15 @@ from __future__ import annotations
 
 import logging
 import sys
-from functools import cache
+from functools import cache, partial
+from typing import Any
 
 from roamcheck import native
+from roamcheck.checker.core.search.context import SearchContext
+from roamcheck.checker.core.support.interrupts import defer_interrupts
+from roamcheck.checker.core.support.options import EngineOptions
+from roamcheck.checker.core.verdicts.verdict import Exploration
+from roamcheck.model.interface import Model
 
 from .memoized.engine import MemoizedSearch
 
@@ -32,6 +38,17 @@ MIN_COMPILED_LEVELS = 100  # beyond the hand-over, before a search can be too na
 # fraction of a fixed hand-over point.
 LONG_QUEUE_RATIO = 0.45
 EARLY_DECISION_RATIO = 0.3
+MAX_ATTEMPT_MEMORY = 0.25  # of `max_memory`; the states of a reduced search cannot spill to disk
+STATE_BYTES = 150  # of a state in the memoized search, besides its slots
+SLOT_BYTES = 8
+
+
+def states_that_fit(model: Model, max_memory: int | None) -> int:
+    """Return how many states a search in Python may keep, since it cannot spill them."""
+    if max_memory is None:
+        return sys.maxsize
+    state_bytes = STATE_BYTES + SLOT_BYTES * len(model.layout.slots)
+    return int(max_memory * MAX_ATTEMPT_MEMORY / state_bytes)
 
 
 def queue_length(search: MemoizedSearch) -> int:
@@ -55,6 +72,8 @@ def note_missing_kernels() -> None:
 def hand_over_if_wide(search: MemoizedSearch) -> int | None:
     """Return the number of states at which to decide again, or None to hand over now."""
     states = len(search.states)
+    if states >= states_that_fit(search.model, search.context.max_memory):
+        return hand_over()
     is_slow = search.keeps_edges or search.canonical is not None
     weighted = SLOW_STATE_WEIGHT * states if is_slow else states
     entries = len(search.values) + sum(search.evaluated)
@@ -74,6 +93,29 @@ def hand_back_if_narrow(depth: int, max_states: int, levels: int, states: int) -
     is_deep = levels > depth + MIN_COMPILED_LEVELS
     if is_deep and states < min(STATES_PER_LEVEL * levels, max_states, MAX_DISCOUNTED_STATES):
         raise TooNarrow(states)
+
+
+def explore_compiled(
+    model: Model,
+    options: EngineOptions,
+    *,
+    search: MemoizedSearch | None,
+    may_hand_back: bool,
+    context: SearchContext,
+    **keywords: Any,
+) -> Exploration:
+    """Run the compiled engine on the tables of `search`. Raises TooNarrow if it `may_hand_back`."""
+    context.findings.publish(is_urgent=True)  # it needs time to find the violations again
+    with defer_interrupts():  # an interrupted import would leave NumPy half loaded
+        from .compiled import engine as compiled  # slow to import
+        from .compiled.tables.value_table import Memos
+    if search is not None:
+        keywords["memos"] = Memos(search, search.predicates)
+    if may_hand_back:
+        depth = 0 if search is None else len(search.levels)
+        max_states = states_that_fit(model, options.max_memory)
+        keywords["on_level"] = partial(hand_back_if_narrow, depth, max_states)
+    return compiled.explore(model, options, context=context, **keywords)
 
 
 def hand_over_by(search: MemoizedSearch, limit: int) -> None:

@@ -14,7 +14,6 @@ from roamcheck.model.compiler.projections import PropertyReads
 from roamcheck.model.compiler.properties import (
     PropertyCaller,
     PropertyFunction,
-    call_on_copies,
     function_label,
     has_repeats,
     required_parameters,
@@ -157,7 +156,7 @@ class DirectProperty:
         }
         if function.identity is None:
             return function.call(arguments) is True
-        return call_on_copies(function.call, function.identity, bindings, arguments) is True
+        return function.identity.call_on_copies(function.call, bindings, arguments) is True
 
 
 class DirectStepProperty:
@@ -196,5 +195,5 @@ class DirectStepProperty:
             return False
         call = objects.with_globals(function.func, self.caller)
         if function.reads.identity is not None:
-            call = partial(call_on_copies, call, function.reads.identity, function.bindings(name))
+            call = partial(function.reads.identity.call_on_copies, call, function.bindings(name))
         return call(function.arguments(old, new)) is not True and (not is_large or has_changed())

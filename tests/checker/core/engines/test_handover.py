@@ -167,9 +167,9 @@ def evaluations(monkeypatch):
     """Return the list of the inputs on which any engine evaluates a step."""
     inputs, evaluate = [], StepGroup.evaluate
 
-    def record(group, footprint, head, values):
+    def record(group, footprint, head, values, *rest):
         inputs.append((group.key, footprint.reads, identity((footprint.message, head, *values))))
-        return evaluate(group, footprint, head, values)
+        return evaluate(group, footprint, head, values, *rest)
 
     monkeypatch.setattr(StepGroup, "evaluate", record)
     return inputs

@@ -5,6 +5,7 @@ from __future__ import annotations
 import subprocess
 import sys
 from dataclasses import dataclass
+from functools import partial
 from pathlib import Path
 from types import SimpleNamespace
 
@@ -169,9 +170,9 @@ def evaluations(monkeypatch):
 
     def record(group, footprint, head, values, *rest):
         inputs.append((group.key, footprint.reads, identity((footprint.message, head, *values))))
-        return evaluate(group, footprint, head, values, *rest)
+        return evaluate.__get__(group)(footprint, head, values, *rest)
 
-    monkeypatch.setattr(StepGroup, "evaluate", record)
+    monkeypatch.setattr(StepGroup, "evaluate", property(lambda group: partial(record, group)))
     return inputs
 
 

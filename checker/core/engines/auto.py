@@ -248,7 +248,8 @@ class PythonPhase:
             (self.decisions.handed_back_at,) = narrow.args
         self.decisions.hand_over = None
         if search is not None and self.context.cache.get(MemoizedSearch) is None:
-            self.context.cache.put(search)  # for its tables
+            search.failed_state = None  # so it starts afresh, but keeps its tables
+            self.context.cache.put(search)
         self.context = self.context._replace(max_memory=options.max_memory)
         return self.run(observe) or self.run_compiled(options, None, observe, may_hand_back=False)
 

@@ -178,6 +178,7 @@ class ScriptedCall(Effects, ScriptedOrders):
         exception in the user's code, and ModelError for misuse.
         """
         definition, guards, node = self.definition, self.definition.guards, self.node
+        result: Any
         is_new = call.event in CONSTRUCTION  # the constructor runs, at launch or on a restart
         try:
             packed = (definition.arguments,) if is_new else call.arguments

@@ -172,7 +172,8 @@ class Merger:
 
     def __init__(self, table: LocalStateTable, learned: Learned, excluded: Container[str]) -> None:
         self.table = table
-        self.run_handler = table.react  # a search without overlaps replaces it
+        # A search without overlaps replaces it. The last argument is the `call_key`.
+        self.run_handler: Callable[[LocalState, HandlerCall, str], tuple[Any, ...]] = table.react
         self.learned = learned
         self.excluded = excluded
         self.by_digest: dict[str, MergedSnapshot] = {}

@@ -59,7 +59,8 @@ def freeze(
     image = None
     if HAS_IMAGES and not (unordered or ignore or references.readers):
         image = extension.image_of(value, references, copies_containers, has_current_hashes)
-        if (known := references.by_image.get(image)) is not None:
+        known: Frozen | None = references.by_image.get(image)
+        if known is not None:
             return known
     options = FreezeOptions(unordered=unordered, ignore=ignore, copies_containers=copies_containers)
     freezer, form = run_freezer(value, references, options)

@@ -170,12 +170,12 @@ class ScriptedCall(Effects, ScriptedOrders):
             return repr(value)
         return repr(untraced(partial(freeze, lenient=True), value, self.references).form)
 
-    def run(self, call: HandlerCall, is_guarded: bool = False) -> Any:
+    def run(self, call: HandlerCall, is_guarded: bool = False, has_stubs: bool = False) -> Any:
         """Run the constructor, handler or query (`timers` or `actions`) that `call` names.
 
         Returns a query's items, or else whether the event was handled rather than deferred. With
-        `is_guarded`, calls of clocks, randomness and I/O are refused. Raises NodeFailure for an
-        exception in the user's code, and ModelError for misuse.
+        `is_guarded`, calls of clocks, randomness and I/O are refused. With `has_stubs`, the caller
+        has installed the stubs. Raises NodeFailure if user code raises, and ModelError for misuse.
         """
         definition, guards, node = self.definition, self.definition.guards, self.node
         result: Any
@@ -189,8 +189,8 @@ class ScriptedCall(Effects, ScriptedOrders):
             if is_guarded and (guard := definition.argument_guard):
                 find_copies = guard.watch(self, arguments[0] if is_new else None)
             run = RUNNERS.get(call.event) or (run_handler if call.cut is None else run_cut_handler)
-            stubs = definition.stubs
-            if stubs.patches:  # a `with` would cost every class two calls
+            stubs = None if has_stubs or not definition.stubs.patches else definition.stubs
+            if stubs:  # a `with` would cost every class two calls
                 stubs.__enter__()
             outer, ORDERS.value = ORDERS.value, self
             try:
@@ -200,7 +200,7 @@ class ScriptedCall(Effects, ScriptedOrders):
                     result = run(self, node, call, arguments)
             finally:
                 ORDERS.value = outer
-                if stubs.patches:
+                if stubs:
                     stubs.__exit__()
             if find_copies:
                 self.copies = find_copies()

@@ -159,7 +159,7 @@ class LocalState:
             node = allocate(self.definition.kind)
         if history:
             # Their lines have been recorded already, and to watch them is slow.
-            with self.kind.__runtime__.stepping():
+            with self.kind.__runtime__.stepping(), self.definition.stubs:
                 recorded(None, self.repeat, node, reversed(history))
         return node
 
@@ -167,7 +167,7 @@ class LocalState:
         for previous, call, script in history:
             timers = () if previous is None else previous.timers
             try:
-                ScriptedCall(self.definition, node, timers, script).run(call)
+                ScriptedCall(self.definition, node, timers, script).run(call, has_stubs=True)
             except NodeFailure:
                 raise not_repeatable(self.definition, call) from None
 

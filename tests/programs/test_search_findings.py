@@ -199,7 +199,7 @@ def test_confirming_and_showing_a_long_finding_is_linear(monkeypatch):
 
     calls = []
     run = ScriptedCall.run
-    monkeypatch.setattr(ScriptedCall, "run", lambda *given: calls.append(1) or run(*given))
+    monkeypatch.setattr(ScriptedCall, "run", lambda *a, **k: calls.append(1) or run(*a, **k))
     for module in (following, recorded):
         monkeypatch.setattr(module, "NUMBERED_STEPS", 3)
     monkeypatch.setattr(choices, "MANY_INPUTS", 3)

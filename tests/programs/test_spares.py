@@ -61,7 +61,7 @@ def test_the_cost_of_a_step_does_not_grow_along_a_chain(monkeypatch, no_collecti
     table, state = started(Counter())
     calls = []
     run = ScriptedCall.run
-    monkeypatch.setattr(ScriptedCall, "run", lambda *args: calls.append(1) or run(*args))
+    monkeypatch.setattr(ScriptedCall, "run", lambda *a, **k: calls.append(1) or run(*a, **k))
     for _ in range(20):
         (timer,) = dict(state.timers)
         (result,) = table.react(state, HandlerCall("p", "timeout", (timer,)))

@@ -39,7 +39,7 @@ class OwningGuards(ProgramGuards):
     def should_repeat(self) -> bool:
         """Also doubt sets, whose order may depend on addresses, and clocks that are not served."""
         references: Any = self.shared.references
-        if super().should_repeat() or self.names_sets or references.hashes.has_met_order:
+        if super().should_repeat() or self.names_sets or references.hashes.has_loose_order:
             return True
         self.live_watch.review_scan()
         return self.live_watch.needs_hook

@@ -44,6 +44,8 @@ from .real_times import WARNING, real_times
 from .variables import Cache, Environment, Global, Store, Variable, changed_global, native_variable
 
 ADDRESS = re.compile(r"(0x|\.\.\.x?)[0-9a-f]+(?=>)")  # in the text of a dict's key, maybe shortened
+ASYNCIO = frozenset({"asyncio", "_asyncio"})
+SERVED_MODULES = frozenset({"time", "random", "secrets", "uuid"})  # other nodes get the real ones
 
 
 class ImportAlarm:
@@ -66,9 +68,8 @@ class OwnGlobals(SharedState):
     """
 
     def __init__(self, kinds: list[object], *arguments: Any) -> None:
-        self.modelled = frozenset({"asyncio", "_asyncio"})
-        if all(runtime_of(kind).has_event_loop for kind in kinds):  # others get the real clock
-            self.modelled |= {"time"}
+        are_programs = all(runtime_of(kind).has_event_loop for kind in kinds)
+        self.modelled = ASYNCIO | SERVED_MODULES if are_programs else ASYNCIO
         self.owned: dict[str, Global] = {}  # by label
         self.keys: set[tuple[int, str | None]] = set()  # the targets' addresses, and the names
         self.changers = defaultdict[str, set[str]](set)  # by label, the nodes that changed it

@@ -105,6 +105,7 @@ class ConstantHashes:
         self.created: weakref.WeakKeyDictionary[object, Objects] = weakref.WeakKeyDictionary()
         self.current: Objects = {}  # those that the running loop has created
         self.has_met_order = False
+        self.has_loose_order = False  # whether one of those sets had a member with another hash
         self.add(asyncio.StreamWriter)  # also for a set that lasts less than a step
 
     def has_fixed_order(self, members: Sequence[Any]) -> bool:
@@ -113,7 +114,9 @@ class ConstantHashes:
         for part in hashed_parts(members):
             if type(part) not in self.twins and self.is_own(part) and self.can_patch(type(part)):
                 self.add(type(part))
-        return all(type(member) not in ATOMS and hash(member) == 0 for member in members)
+        is_fixed = all(type(member) not in ATOMS and hash(member) == 0 for member in members)
+        self.has_loose_order |= len(members) > 1 and not is_fixed
+        return is_fixed
 
     def is_own(self, value: object) -> bool:
         """Return whether each copy has an object of its own, unlike a constant or a class."""

@@ -32,6 +32,7 @@ class Case:
     max_reduced_states: int | None = None
     naive: bool = False
     has_class_nodes: bool = False
+    has_programs: bool = False
 
     @property
     def is_scenario(self) -> bool:
@@ -75,6 +76,10 @@ CASES: dict[str, Case | Sampling] = {
         f"search-{strategy}": Sampling(CLASS_RAFT, f"--strategy {strategy} --examples 500")
         for strategy in ("hypothesis", "random", "swarm")
     },
+    "program-locks": Case(
+        "tests/programs/models/lock_service.py", "overlaps=1", 2_467, has_programs=True
+    ),
+    "program-upload": Case("benchmarks/models/upload.py", "", 1_853, has_programs=True),
     "paxos-small": Case("examples/paxos.py", "", 16_668, naive=True),
     "history": Case("benchmarks/models/history.py", "", 34_940, naive=True),
     "window-wide": Case(

@@ -154,6 +154,7 @@ def headlines() -> str:
     rows = published_rows()
     groups: dict[str, list[Record]] = {
         "Class nodes": [],
+        "Programs": [],
         "Frozen nodes, mid-size": [],
         "Frozen nodes, large": [],
     }
@@ -164,6 +165,8 @@ def headlines() -> str:
             rates.append(median_of(row, "roamcheck", "rate"))
         elif case.has_class_nodes:
             groups["Class nodes"].append(row)
+        elif case.has_programs:
+            groups["Programs"].append(row)
         elif not case.is_scenario:
             size = "large" if case.states > LARGE_STATES else "mid-size"
             groups[f"Frozen nodes, {size}"].append(row)

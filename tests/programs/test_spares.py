@@ -45,8 +45,8 @@ class Littering(Program):
         Litter(self)
 
 
-def started(program):
-    nodes = ProgramNodes(Network({"p": program}), merges_dicts=False)
+def started(program, **options):
+    nodes = ProgramNodes(Network({"p": program}, **options), merges_dicts=False)
     (result,) = nodes.table.react(nodes.initial_states[0]["p"], HandlerCall("p", "start"))
     return nodes.table, result.state
 
@@ -181,3 +181,15 @@ def test_reading_a_frame_does_not_make_a_profile_hook_keep_its_variables_alive()
         assert next(generator) is None
     finally:
         sys.setprofile(None)
+
+
+class Reader(Program):
+    async def main(self):
+        with open(__file__, "rb") as file:
+            self.reader = type(file.raw)
+
+
+def test_repeated_inputs_get_the_real_files_if_the_model_asks_for_them():
+    _, state = started(Reader(), harmless=["open"])
+    state.spares.clear()
+    assert state.describe_change(state.restore()) is None

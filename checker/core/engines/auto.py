@@ -232,12 +232,15 @@ class PythonPhase:
         from .handover import TooNarrow, explore_compiled
 
         search = self.search
+        # The levels before a hand-over are known to lead to a wide one.
+        depth = len(search.levels) if search is not None and self.discovered else 0
+        may_hand_back &= checkpoint is None and not options.debug
         try:
             return explore_compiled(
                 self.model,
                 options,
                 search=search,
-                may_hand_back=may_hand_back and checkpoint is None and not options.debug,
+                hand_back_after=depth if may_hand_back else None,
                 observe=observe,
                 checkpoint=checkpoint,
                 context=self.context,

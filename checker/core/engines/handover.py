@@ -16,7 +16,7 @@ from roamcheck import native
 from roamcheck.checker.core.search.context import SearchContext
 from roamcheck.checker.core.support.interrupts import defer_interrupts
 from roamcheck.checker.core.support.options import EngineOptions
-from roamcheck.checker.core.verdicts.verdict import Exploration
+from roamcheck.checker.core.verdicts.verdict import LIVENESS_KINDS, Exploration
 from roamcheck.model.interface import Model
 
 from .memoized.engine import MemoizedSearch
@@ -51,6 +51,12 @@ def states_that_fit(model: Model, max_memory: int | None) -> int:
     return int(max_memory * MAX_ATTEMPT_MEMORY / state_bytes)
 
 
+def state_weight(model: Model, context: SearchContext) -> int:
+    has_liveness = any(prop.kind in LIVENESS_KINDS for prop in model.properties)
+    is_slow = has_liveness or model.semantics.has_move_budget or context.symmetry is not None
+    return SLOW_STATE_WEIGHT if is_slow else 1
+
+
 def queue_length(search: MemoizedSearch) -> int:
     """Return the number of states that are not fully expanded."""
     return len(search.states) - search.origin[-1]
@@ -74,8 +80,7 @@ def hand_over_if_wide(search: MemoizedSearch) -> int | None:
     states = len(search.states)
     if states >= states_that_fit(search.model, search.context.max_memory):
         return hand_over()
-    is_slow = search.keeps_edges or search.canonical is not None
-    weighted = SLOW_STATE_WEIGHT * states if is_slow else states
+    weighted = state_weight(search.model, search.context) * states
     entries = len(search.values) + sum(search.evaluated)
     cost = STATES_PER_TABLE_ENTRY * entries + STATES_PER_LEVEL * len(search.levels)
     discount = min(cost, MAX_DISCOUNTED_STATES)
@@ -88,10 +93,9 @@ class TooNarrow(Exception):
     """The compiled engine's levels have cost more than this number of states does in Python."""
 
 
-def hand_back_if_narrow(depth: int, max_states: int, levels: int, states: int) -> None:
-    """Raise TooNarrow if that is so. The hand-over was at `depth`; `max_states` fit in Python."""
-    is_deep = levels > depth + MIN_COMPILED_LEVELS
-    if is_deep and states < min(STATES_PER_LEVEL * levels, max_states, MAX_DISCOUNTED_STATES):
+def hand_back_if_narrow(depth: int, width: int, max_states: int, levels: int, states: int) -> None:
+    """Raise TooNarrow well beyond `depth`, if the average level has fewer than `width` states."""
+    if levels > depth + MIN_COMPILED_LEVELS and states < min(width * levels, max_states):
         raise TooNarrow(states)
 
 
@@ -100,21 +104,24 @@ def explore_compiled(
     options: EngineOptions,
     *,
     search: MemoizedSearch | None,
-    may_hand_back: bool,
+    hand_back_after: int | None,
     context: SearchContext,
     **keywords: Any,
 ) -> Exploration:
-    """Run the compiled engine on the tables of `search`. Raises TooNarrow if it `may_hand_back`."""
+    """Run the compiled engine on the tables of `search`.
+
+    Raises TooNarrow, but only beyond the depth `hand_back_after`.
+    """
     context.findings.publish(is_urgent=True)  # it needs time to find the violations again
     with defer_interrupts():  # an interrupted import would leave NumPy half loaded
         from .compiled import engine as compiled  # slow to import
         from .compiled.tables.value_table import Memos
     if search is not None:
         keywords["memos"] = Memos(search, search.predicates)
-    if may_hand_back:
-        depth = 0 if search is None else len(search.levels)
-        max_states = states_that_fit(model, options.max_memory)
-        keywords["on_level"] = partial(hand_back_if_narrow, depth, max_states)
+    if hand_back_after is not None:
+        max_states = min(states_that_fit(model, options.max_memory), MAX_DISCOUNTED_STATES)
+        width = STATES_PER_LEVEL // state_weight(model, context)
+        keywords["on_level"] = partial(hand_back_if_narrow, hand_back_after, width, max_states)
     return compiled.explore(model, options, context=context, **keywords)
 
 

@@ -18,8 +18,10 @@ cdef extern from "Python.h":
 cdef extern from *:
     """
     #define GUARDS_CLASS_DICT(kind) (((PyTypeObject *)(kind))->tp_dict)
+    #define GUARDS_C_NAME(f) (PyCFunction_Check(f) ? ((PyCFunctionObject *)f)->m_ml->ml_name : 0)
     """
     PyObject* class_dict "GUARDS_CLASS_DICT"(object)
+    const char* c_function_name "GUARDS_C_NAME"(object)
 
 from sys import setprofile as set_python_profiler
 
@@ -36,6 +38,7 @@ cdef class HookFilter:
     cdef dict executed
     cdef dict cached
     cdef frozenset names
+    cdef u8[4096] may_be_named  # by `name_hash`; reading `__name__` would create a string
 
     def __init__(
         self, hook, dict executed not None, dict cached not None, frozenset names not None
@@ -44,22 +47,34 @@ cdef class HookFilter:
         self.executed = executed
         self.cached = cached
         self.names = names
+        for name in names:
+            self.may_be_named[name_hash(name.encode())] = True
 
     def __call__(self, frame, event, argument):
         """Filter nothing, if other code has saved the hook and put it back with `setprofile`."""
         self.hook(frame, event, argument)
 
     cdef int on_event(self, ProfiledFrame* frame, int event, object argument) except -1:
+        cdef const char* name
         if event == EVENT_CALL:
             if address_of_code(frame) not in self.executed:
                 self.hook(<object><PyObject*>frame, "call", argument)
         elif event == EVENT_C_CALL:
-            if argument.__name__ in self.names:
+            name = c_function_name(argument)
+            if (not name or self.may_be_named[name_hash(name)]) and argument.__name__ in self.names:
                 self.hook(<object><PyObject*>frame, "c_call", argument)
         elif event == EVENT_RETURN:
             if self.cached and address_of_code(frame) in self.cached:
                 self.hook(<object><PyObject*>frame, "return", argument)
         return 0
+
+
+cdef inline u32 name_hash(const char* name) noexcept:
+    cdef u32 total = 0
+    while name[0]:
+        total = 31 * total + <u8>name[0]
+        name += 1
+    return total % 4096
 
 
 cdef inline object address_of_code(ProfiledFrame* frame):

@@ -94,7 +94,9 @@ cdef class ImageWriter:
         layout = (<tuple>described)[0]
         base = layout.base
         # A subclass may override `maxlen` or `default_factory`.
-        if layout.is_program or (kind is not base and base in (deque_type, defaultdict_type)):
+        if kind is not base and (base is deque_type or base is defaultdict_type):
+            return False
+        if layout.is_program:
             return False
         if not (self.put_address(b"{", layout.kind) and self.write_content(value, base, depth)):
             return False

@@ -11,7 +11,7 @@ This module is independent of nodes and of publish/subscribe.
 from __future__ import annotations
 
 from collections.abc import Callable, Hashable, Iterable, Mapping, Sequence
-from dataclasses import InitVar, field
+from dataclasses import InitVar, dataclass, field
 from enum import Enum
 from typing import TYPE_CHECKING, Any
 from warnings import warn
@@ -141,7 +141,7 @@ class StepContext(dict[Slot, Any]):
 
 
 @deprecated.former_keywords(for_good="permanent")
-@record(frozen=True, slots=True)
+@dataclass(frozen=True, slots=True)
 class Disabled:
     """The result of a step that is not enabled. `guard` states the condition that is not met.
 

@@ -266,7 +266,7 @@ def frozen_calls() -> Any:
 
 def encode_node_state(state: NodeState) -> str:
     """Return the `identity` of a node state. Stored digests depend on the tag "Place"."""
-    return f"Place({node_identity(state.node)},{identity(state.links)},{state.up})"
+    return f"Place({node_identity(state.node)},{identity(state.links)},{state.up!r})"
 
 
 encoders[NodeState] = encode_node_state

@@ -45,9 +45,6 @@ class Outcome(NamedTuple):
 class StepExecution:
     """A step in progress: the current values of the slots it reads, and its pending appends."""
 
-    sync_queue: Sequence[tuple[str, str, Any]] = ()  # undelivered messages on synchronous links
-    error: Exception | None = None  # of a handler that raised in this branch only
-
     def __init__(self, layout: NodeLayout, values: Mapping[SlotName, Any]) -> None:
         """Begin a step on a copy of `values`, the slots that it reads, by name."""
         self.layout = layout
@@ -55,6 +52,8 @@ class StepExecution:
         self.source = values  # as the step found them
         self.appended: dict[SlotName, list[Any]] = {}
         self.events: list[Event] = []
+        self.sync_queue: Sequence[tuple[str, str, Any]] = ()  # undelivered, on synchronous links
+        self.error: Exception | None = None  # of a handler that raised in this branch only
 
     def fork(self) -> Self:
         """Return an independent copy, for another nondeterministic branch."""

@@ -75,17 +75,12 @@ class NodeLayout(ABC):
     objects = NO_OBJECTS
     learned = NOTHING_LEARNED
     faults: Sequence[Any] = ()  # see `faults/base.py`
-    step_checks: Any = None  # a `StepChecks`, if the model has step properties
     cuts: Any = None  # a `Cuts`, if a crash may fall within a handler
     lanes = 1  # the live TCP connections that two nodes can have; see `faults/tcp.py`
     programs: frozenset[str] = frozenset()  # the nodes whose TCP connections are sockets
     connections: float = 1  # as in `Network`
     late_accepts = False  # likewise
-    wraps_nodes = False  # whether slots need `wrap_node`
     calls_start = True  # on a node that a change has reset
-    # Only an exhaustive check of a network sets these two, to report what it never reached.
-    recorder: Recorder | None = None
-    cut_offs: Any = None  # a `CutOffs`, if the network has bounds
 
     def __init__(
         self,
@@ -114,6 +109,12 @@ class NodeLayout(ABC):
         self.further_lanes = {
             name: channel for channel in self.channels for name in self.lane_slots(channel)[1:]
         }
+        # Every step reads these, and Python 3.11 is slow to read a default from the class.
+        self.wraps_nodes = type(self).wrap_node is not NodeLayout.wrap_node
+        self.step_checks: Any = None  # a `StepChecks`, if the model has step properties
+        # Only an exhaustive check of a network sets these two, to report what it never reached.
+        self.recorder: Recorder | None = None
+        self.cut_offs: Any = None  # a `CutOffs`, if the network has bounds
         self.has_shown_in_flight = False  # whether user code has read `net.in_flight`
         self.can_receive = cache(lambda name: self.has_handler(name, "receive"))
 

@@ -384,8 +384,8 @@ class NetworkLayout(NodeLayout):
             state = state.with_clocks()
         is_frozen = not isinstance(state.node, Digested)  # a class node has its own memo and guards
         if is_frozen:
-            inputs = identity(state), encode_tuple(arguments), connection
-            key = node_name, event, self.policy.has_dialling, inputs
+            inputs = encode_tuple(arguments)
+            key = node_name, event, self.policy.has_dialling, connection, identity(state), inputs
             if (outcomes := self.reactions.get(key)) is not None:
                 return outcomes  # type: ignore[no-any-return]
         if event == "noted" and is_return(unpack(arguments[0])):

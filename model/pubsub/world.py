@@ -200,8 +200,6 @@ class World(NodeLayout):
 
     # ---- nodes -----------------------------------------------------------------------------------
 
-    wraps_nodes = True
-
     def wrap_node(self, name: SlotName, value: Any) -> Any:
         """Wrap a broker's or client's local state as a node; other slots are unchanged."""
         return party(value, self.family) if name in self.nodes else value

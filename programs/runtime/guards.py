@@ -85,8 +85,8 @@ class ProgramGuards(Guards):
     def enter(self, frame: FrameType) -> None:
         prepare(frame)
         effects: Any = RUNNING.effects
-        is_open = effects and ONE_ORDER not in effects.precision.assumed and is_program_code(frame)
-        if is_open and may_use_set(frame, type(effects.node)):
+        is_open = effects and not (self.names_sets and ONE_ORDER in effects.precision.assumed)
+        if is_open and is_program_code(frame) and may_use_set(frame, type(effects.node)):
             effects.precision.assume(effects.name, ONE_ORDER)
             self.names_sets = True
         if effects is None:

@@ -105,17 +105,18 @@ class ConstantHashes:
         self.created: weakref.WeakKeyDictionary[object, Objects] = weakref.WeakKeyDictionary()
         self.current: Objects = {}  # those that the running loop has created
         self.has_met_order = False
-        self.has_loose_order = False  # whether one of those sets had a member with another hash
+        self.has_loose_order = False  # whether a state has had a set that addresses may order
         self.add(asyncio.StreamWriter)  # also for a set that lasts less than a step
 
     def has_fixed_order(self, members: Sequence[Any]) -> bool:
         """Return whether a set iterates alike in every copy and process. Learns its classes."""
         self.has_met_order |= len(members) > 1
-        for part in hashed_parts(members):
+        parts = [*hashed_parts(members)]
+        for part in parts:
             if type(part) not in self.twins and self.is_own(part) and self.can_patch(type(part)):
                 self.add(type(part))
         is_fixed = all(type(member) not in ATOMS and hash(member) == 0 for member in members)
-        self.has_loose_order |= len(members) > 1 and not is_fixed
+        self.has_loose_order |= len(members) > 1 and bool(parts) and not is_fixed
         return is_fixed
 
     def is_own(self, value: object) -> bool:

@@ -14,9 +14,13 @@ from roamcheck.nodes.outcomes import HandlerCall
 from roamcheck.programs.checking.nodes import ProgramNodes
 
 
+async def wait_for_two():
+    await asyncio.wait([asyncio.create_task(asyncio.sleep(1)) for _ in "ab"])
+
+
 class Sleeper(Program):
     async def main(self):
-        await asyncio.wait([asyncio.create_task(asyncio.sleep(n)) for n in (1, 2)])
+        await wait_for_two()
 
 
 class Stamper(Program):
@@ -70,7 +74,8 @@ def started(*nodes, **options):
         ([Stamper(), Plain()], [], False),
         ([Sleeper()], ["id"], False),
         ([LocalSet()], [], False),
-        ([GivenSet({"a", "b"})], [], False),
+        ([GivenSet({"a", "b"})], [], True),
+        ([GivenSet({min, max})], [], False),
         ([UnservedClock()], [], False),
         ([OtherModule()], [], False),
     ],
@@ -84,7 +89,7 @@ class LateSet(Program):
     overlaps = 0
 
     async def main(self):
-        await asyncio.sleep(1)
+        await wait_for_two()  # its set of tasks has a fixed order
         self.count()
 
     def count(self):

@@ -16,7 +16,7 @@ from collections.abc import Callable, Mapping
 from contextlib import suppress
 from functools import cached_property
 from operator import attrgetter, is_
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from roamcheck.model.compiler.guards import function_moves, property_functions
 from roamcheck.model.compiler.validation import may_restart
@@ -27,9 +27,6 @@ from roamcheck.nodes.guards.reachability import Scan
 from roamcheck.nodes.guards.watches import Watch, touched
 
 from .packets import is_immutable
-
-if TYPE_CHECKING:
-    from .calls import ScriptedCall
 
 READS_ORIGINAL = (
     "{} changes its copy of a constructor argument ({}), but a property, move or frozen node reads"
@@ -131,15 +128,16 @@ class ArgumentGuard:
     def select(self, watches: list[Watch], paths: Paths) -> Copies:
         return [(watch, paths[path]) for watch in watches if (path := path_of(watch)) in paths]
 
-    def watch(self, run: ScriptedCall, arguments: Any) -> Callable[[], Paths] | None:
-        """Return what to call after a run, which gives the paths to the copies; None if none exist.
+    def watch(
+        self, name: str, node: Node, known: Paths | None, arguments: Any
+    ) -> Callable[[], Paths]:
+        """Return what to call after a handler, which gives the paths to the copies.
 
-        `run.copies` are those before it. `arguments` are the constructor's, if that is what runs.
+        `known` are those before it. `arguments` are the constructor's, if that is what runs.
         """
-        node = run.node
-        run.copies = paths = self.anywhere if run.copies is None else run.copies
+        paths = self.anywhere if known is None else known
         if arguments is None and not paths and not self.lost_change:
-            return None
+            return lambda: paths
         self.has_restarted |= arguments is not None and bool(vars(node))
         holders = {path.partition("[")[0] for path in paths}
         before = [part_at(node, path) for path in holders]
@@ -153,7 +151,7 @@ class ArgumentGuard:
             for watch, warning in copies:
                 # Each restart repeats what `__init__` does to an argument.
                 if watch in changed and (arguments is None or warning is not RESET):
-                    self.report(run.name, watch, warning)
+                    self.report(name, watch, warning)
             if self.has_restarted and self.lost_change:
                 self.warn(RESET, self.lost_change)
             if arguments is None:

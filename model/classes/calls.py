@@ -187,7 +187,8 @@ class ScriptedCall(Effects, ScriptedOrders):
             )
             find_copies = None
             if is_guarded and (guard := definition.argument_guard):
-                find_copies = guard.watch(self, arguments[0] if is_new else None)
+                given = arguments[0] if is_new else None
+                find_copies = guard.watch(self.name, node, self.copies, given)
             run = RUNNERS.get(call.event) or (run_handler if call.cut is None else run_cut_handler)
             stubs = None if has_stubs or not definition.stubs.patches else definition.stubs
             if stubs:  # a `with` would cost every class two calls

@@ -40,7 +40,7 @@ class NodeProjection:
         up are included only if the property uses `net.links` or `net.down`.
         """
         node = state.node
-        kind = type(node) if type(node) in self.by_class else node_class(node)
+        kind: Any = type(node) if type(node) in self.by_class else node_class(node)
         if kind not in self.by_class:
             self.by_class[kind] = self.key_function(node)
         key = self.by_class[kind](node)

@@ -212,4 +212,7 @@ def commands() -> None:
 
     A MODEL is your own protocol in Python (FILE.py, FILE.py:NAME or package.module:NAME), or a
     scenario for one of the published protocols (FILE.toml, or the name of a bundled one).
+
+    A model can also run your asyncio services and clients, unmodified. For an example, run
+    `roamcheck init --example payment`.
     """

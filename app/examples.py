@@ -9,14 +9,22 @@ from roamcheck.nodes.errors import UsageError
 
 # `examples/` lies beside `app/`, in a checkout as in the installed package.
 FOLDER = Path(__file__).resolve().parents[1] / "examples"
-# What `check` needs for an example whose defaults are meant for `search`.
-SMALL_SIZES = {FOLDER / "raft.py": " --set servers=3"}
+# What `check` needs to end soon.
+CHECK_OPTIONS = {
+    FOLDER / "raft.py": " --set servers=3",  # its defaults are meant for `search`
+    FOLDER / "programs" / "payment.py": " --first",  # the tutorial adds its bound later
+}
 FROM_IMPORT = re.compile(r"^from \.?(\w+) import ", re.MULTILINE)
+PLAIN_IMPORT = re.compile(r"^import (\w+)$", re.MULTILINE)
 
 
 def example_files() -> dict[str, Path]:
     """Return the examples by name. Where one has both styles of node, NAME has class nodes."""
     files = models_in(FOLDER / "classes")
+    for name, path in models_in(FOLDER / "programs").items():
+        # The other files are the services that these models run.
+        if "roamcheck" in FROM_IMPORT.findall(path.read_text(encoding="utf-8")):
+            files[name] = path
     for name, path in models_in(FOLDER).items():
         files[f"frozen/{name}" if name in files else name] = path
     return dict(sorted(files.items(), key=lambda item: ("/" in item[0], item[0])))
@@ -49,7 +57,7 @@ def standalone_sources(path: Path) -> dict[str, str]:
     """
     text = path.read_text(encoding="utf-8")
     sources = {path.name: FROM_IMPORT.sub(r"from \1 import ", text)}
-    for module in FROM_IMPORT.findall(text):
+    for module in FROM_IMPORT.findall(text) + PLAIN_IMPORT.findall(text):
         if (sibling := path.with_name(f"{module}.py")).exists():
             sources |= standalone_sources(sibling)
     return sources

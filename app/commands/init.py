@@ -151,8 +151,8 @@ def init_example(file: str | None, name: str) -> None:
     for path, text in texts.items():
         write_new_file(str(path), text)
     report.say(f"wrote {' and '.join(map(str, texts))}; check it:")
-    size = examples.SMALL_SIZES.get(source, "")
-    report.say(f"  roamcheck check {shlex.quote(str(target))} --strict{size}")
+    options = examples.CHECK_OPTIONS.get(source, "")
+    report.say(f"  roamcheck check {shlex.quote(str(target))} --strict{options}")
 
 
 def init_variant(file: str, algorithm: str) -> None:

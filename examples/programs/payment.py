@@ -1,31 +1,30 @@
-"""The client of bank.py repeats an order after a timeout. Is it charged only once?"""
+"""An asyncio client retries a payment after a timeout. Is it charged only once?"""
 
-from bank import Bank, pay
+import bank
 
 from roamcheck import Network, Program
 
 
 class Server(Program):
-    overlaps = 0  # this bug needs none; see the guide
-
-    def __init__(self):
-        self.bank = Bank()
+    overlaps = 0
 
     async def main(self):
-        await self.bank.serve()
+        await bank.main()
 
 
 class Client(Program):
-    overlaps = 0  # this bug needs none; see the guide
+    overlaps = 0
+    exits_with_main = True
 
     async def main(self):
-        self.reply = await pay("server", b"order 1\n")
+        self.reply = await bank.pay("server")
 
 
 def charged_once(server):
-    return len(server.bank.charges) <= 1
+    return len(bank.charges) == len(set(bank.charges))
 
 
-def payment():
-    nodes = {"client": Client(), "server": Server()}
+def payment(clients=1):
+    nodes = {f"client{n + 1}": Client() for n in range(clients)}
+    nodes["server"] = Server()
     return Network(nodes, transport="tcp", always=[charged_once])

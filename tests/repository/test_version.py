@@ -24,7 +24,8 @@ def test_the_changelog_has_this_version() -> None:
 
 def test_every_package_is_declared_in_pyproject() -> None:
     declared = PYPROJECT["tool"]["setuptools"]["packages"]
-    actual = {"roamcheck", "roamcheck.examples", "roamcheck.examples.classes"} | {
+    examples = {f"roamcheck.examples{folder}" for folder in ("", ".classes", ".programs")}
+    actual = {"roamcheck", *examples} | {
         ".".join(("roamcheck", *init.relative_to(ROOT).parent.parts))
         for package in (
             "native",

@@ -50,6 +50,22 @@ def test_example_is_written_with_its_imports_and_can_be_checked(name, tmp_path):
     assert roamcheck("init", "--example", name, "again.py", cwd=tmp_path).returncode == 0
 
 
+@pytest.mark.parametrize(("model", "service"), [("payment", "bank"), ("checkout", "shop")])
+def test_asyncio_example_is_written_with_its_service(model, service, tmp_path):
+    assert roamcheck("init", "--example", model, cwd=tmp_path).returncode == 0
+    assert {path.stem for path in tmp_path.iterdir()} == {model, service}
+    assert "unknown example" in roamcheck("init", "--example", service, cwd=tmp_path).stderr
+
+
+@pytest.mark.integration
+def test_help_leads_to_a_counterexample_in_an_asyncio_service(tmp_path):
+    text = " ".join(roamcheck("--help").stdout.split())
+    assert "asyncio" in text
+    written = roamcheck(*text.split("`")[1].split()[1:], cwd=tmp_path)
+    checked = roamcheck(*written.stdout.splitlines()[-1].split()[1:], cwd=tmp_path)
+    assert (checked.returncode, "charged_once is violated" in checked.stdout) == (1, True)
+
+
 @pytest.mark.parametrize(
     "args",
     [

@@ -1,4 +1,4 @@
-# make demo               set up .venv and check one scenario
+# make demo               set up .venv and find a lost event
 # make sweep              enumerate and draw scenarios, check them on Spark, write one report; your variant: PROTOCOL=mine.py
 # make check              lint, types and the fast tests
 # make check-integration  the slower tests: Spark, browser, proofs, documented commands, samples of the long tables; then check-newest
@@ -41,10 +41,10 @@ endef
 .PHONY: demo sweep check check-integration check-newest check-all bench docs install clean lint types fast-tests FORCE
 
 demo: $(VENV)/installed-for-use
-	@echo '$$ roamcheck check client-then-broker'
-	@$(BIN)/roamcheck check client-then-broker; code=$$?; \
+	@echo '$$ roamcheck check client-then-broker --property delivered'
+	@$(BIN)/roamcheck check client-then-broker --property delivered; code=$$?; \
 	case $$code in \
-	1) echo; echo 'Exit code 1: violations were found, as this scenario is meant to show.' ;; \
+	1) echo; echo 'Exit code 1: the event e1 was lost, as this scenario is meant to show.' ;; \
 	0) echo; echo 'Exit code 0, but this scenario has violations to find: something is wrong.'; exit 1 ;; \
 	*) exit $$code ;; \
 	esac

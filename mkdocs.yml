@@ -18,66 +18,54 @@ validation:
   anchors: warn
 nav:
   - roamcheck: README.md
-  - Installation: docs/install.md
-  - Tutorial: docs/tutorial.md
-  - Your protocol:
-      - Writing a model: docs/your-protocol.md
-      - Timers and bounds: docs/guides/timers.md
-      - Choosing a fault model: docs/guides/faults.md
-      - Recipes: docs/guides/recipes.md
-      - Checking a library: docs/guides/libraries.md
-      - Checking an asyncio program: docs/guides/asyncio.md
-      - Testing with pytest: docs/guides/tests.md
-      - Continuous integration: docs/guides/ci.md
-      - Traces: docs/guides/traces.md
-      - Probabilities: docs/guides/probability.md
-      - Simulation: docs/guides/simulate.md
-      - Running nodes: docs/guides/run.md
-      - Large state spaces: docs/guides/large.md
-      - Sweeps: docs/guides/sweeps.md
-      - One search on Spark: docs/guides/one-scenario-on-spark.md
-  - Reference:
+  - Contents: docs/README.md
+  - Start:
+      - Installation: docs/install.md
+      - "Tutorial: a protocol": docs/tutorial.md
+      - "Tutorial: an asyncio service": docs/tutorial-asyncio.md
       - Glossary: docs/reference/glossary.md
-      - Network semantics: docs/reference/networks.md
-      - Faults and time: docs/reference/faults.md
-      - Probabilities under loss: docs/reference/probability.md
-      - Class nodes: docs/reference/class-nodes.md
-      - Programs: docs/reference/programs.md
-      - State identity: docs/reference/state.md
-      - What a check can change: docs/reference/isolation.md
-      - Python API: docs/reference/api.md
-      - Commands: docs/reference/commands.md
-      - Files: docs/reference/files.md
-      - Wire protocol: docs/reference/wire.md
-      - Limits: docs/reference/limits.md
-      - Performance: docs/performance.md
-      - Compatibility: docs/reference/compatibility.md
-  - Bundled protocols:
-      - Papers: docs/reference/papers.md
+  - The papers:
+      - Findings: FINDINGS.md
       - Scenarios: docs/guides/scenarios.md
-      - Scenarios in other commands: docs/guides/scenario-tools.md
-      - Vary an algorithm: docs/guides/variants.md
-      - Comparing protocols: docs/guides/scenario-sweeps.md
-      - Radio evaluation: docs/guides/radio.md
-      - Brokers for applications: docs/guides/brokers.md
+      - Vary, compare, prove: docs/guides/variants.md
+      - What is transcribed: docs/reference/papers.md
       - Scenario semantics: docs/semantics.md
-      - Readings: docs/reference/readings.md
-      - Verdicts: docs/reference/verdicts.md
-      - Proofs: docs/guides/proofs.md
-  - Findings:
-      - Summary: FINDINGS.md
-      - Published protocols: docs/findings/protocols.md
-      - Heartbeat overlay: docs/findings/overlay.md
-      - Phoenix: docs/findings/phoenix.md
-      - Repaired protocol: docs/findings/repair.md
-      - Checks of the repair: docs/findings/repair-checks.md
-      - Odds under radio loss: docs/findings/odds.md
-      - Simulation and TCP runs: docs/findings/evaluation.md
-      - Failures in h2: docs/findings/h2.md
-      - Failures in asyncio libraries: docs/findings/asyncio.md
-      - Failures in distributed systems: docs/findings/systems.md
-  - Development:
+      - The published bugs: docs/findings/protocols.md
+      - The repair and its proof: docs/findings/repair.md
+      - Radio: docs/findings/radio.md
+      - The broker: docs/guides/brokers.md
+  - Guides:
+      - Writing a model: docs/your-protocol.md
+      - Faults, timers and time: docs/guides/faults.md
+      - Libraries, stubs and refusals: docs/guides/libraries.md
+      - Recipes: docs/guides/recipes.md
+      - pytest and CI: docs/guides/tests.md
+      - Reading a counterexample: docs/guides/traces.md
+      - When a search is too large: docs/guides/large.md
+      - Odds: docs/guides/probability.md
+      - Spark: docs/guides/spark.md
+      - Running nodes: docs/guides/run.md
+  - Reference:
+      - Networks, faults and time: docs/reference/networks.md
+      - Nodes, state and known holes: docs/reference/nodes.md
+      - Programs: docs/reference/programs.md
+      - Probability: docs/reference/probability.md
+      - Isolation: docs/reference/isolation.md
+      - Python API: docs/reference/api.md
+      - Commands and limits: docs/reference/commands.md
+      - Files: docs/reference/files.md
+      - Performance: docs/performance.md
+      - Bugs found in libraries: docs/findings/libraries.md
+  - Project:
+      - Compatibility: docs/reference/compatibility.md
+      - Changelog: CHANGELOG.md
       - Architecture: ARCHITECTURE.md
       - Contributing: CONTRIBUTING.md
       - Tests: tests/README.md
-      - Changelog: CHANGELOG.md
+  - Appendix:
+      - Help texts: docs/appendix/help.md
+      - Verdicts: docs/appendix/verdicts.md
+      - Readings: docs/appendix/readings.md
+      - Tables of the findings: docs/appendix/findings.md
+      - Benchmarks: docs/appendix/benchmarks.md
+      - Old releases: docs/appendix/old-releases.md

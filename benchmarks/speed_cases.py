@@ -31,8 +31,6 @@ class Case:
     exit_code: int = 0
     max_reduced_states: int | None = None
     naive: bool = False
-    has_class_nodes: bool = False
-    has_programs: bool = False
 
     @property
     def is_scenario(self) -> bool:
@@ -54,7 +52,7 @@ WINDOW = "benchmarks/models/window.py"
 
 def class_nodes(model: str, states: int, twin: Twin | None = None) -> Case:
     """Return the case for a model with class nodes and its default parameters."""
-    return Case(model, "", states, twin, naive=True, has_class_nodes=True)
+    return Case(model, "", states, twin, naive=True)
 
 
 def raft_liveness(check: str, *, is_slow: bool = False) -> Case:
@@ -77,9 +75,9 @@ CASES: dict[str, Case | Sampling] = {
         for strategy in ("hypothesis", "random", "swarm")
     },
     "program-locks": Case(
-        "tests/programs/models/lock_service.py", "overlaps=1", 2_467, has_programs=True
+        "tests/programs/models/lock_service.py", "overlaps=1", 2_467
     ),
-    "program-upload": Case("benchmarks/models/upload.py", "", 1_853, has_programs=True),
+    "program-upload": Case("benchmarks/models/upload.py", "", 1_853),
     "paxos-small": Case("examples/paxos.py", "", 16_668, naive=True),
     "history": Case("benchmarks/models/history.py", "", 34_940, naive=True),
     "window-wide": Case(

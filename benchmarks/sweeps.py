@@ -6,7 +6,7 @@
 
 Throughput: whole `roamcheck sweep` commands alternate, and each Spark run is compared with the mean
 of the single-process runs before and after it. Every job checks two-phase commit with five
-workers. Start-up is the time of the same command with one trivial job per core.
+workers.
 
 Memory: the peak resident size of the driver's Python process and of its JVM, for trivial jobs.
 
@@ -126,25 +126,19 @@ def median_ratio(single: list[float], spark: list[float]) -> float:
     return round(median(mean(single[i : i + 2]) / seconds for i, seconds in enumerate(spark)), 2)
 
 
-def measure_throughput(master: str, cores: int, jobs: int, rounds: int) -> dict[str, Any]:
-    """Return the times of alternating commands, and their ratios with and without start-up."""
+def measure_throughput(master: str, jobs: int, rounds: int) -> dict[str, Any]:
+    """Return the times of alternating commands, and their ratio."""
     run_sweep("none", 1, TYPICAL)  # fills the file cache
-    single_start = run_sweep("none", cores, TRIVIAL).seconds
-    single, spark, spark_starts = [run_sweep("none", jobs, TYPICAL).seconds], [], []
+    single, spark = [run_sweep("none", jobs, TYPICAL).seconds], []
     for _ in range(rounds):
         spark.append(run_sweep(master, jobs, TYPICAL).seconds)
-        spark_starts.append(run_sweep(master, cores, TRIVIAL).seconds)
         single.append(run_sweep("none", jobs, TYPICAL).seconds)
-    spark_start = min(spark_starts)  # a slow start must not improve the ratio
-    is_measurable = min(spark) > 1.5 * spark_start
-    net_times = [s - single_start for s in single], [s - spark_start for s in spark]
     return {
         "jobs": jobs,
         "states": STATES[TYPICAL],
-        "single": {"seconds": single, "startup": single_start},
-        "spark": {"seconds": spark, "startup": spark_start},
+        "single": {"seconds": single},
+        "spark": {"seconds": spark},
         "ratio": median_ratio(single, spark),
-        "ratio_after_startup": median_ratio(*net_times) if is_measurable else None,
     }
 
 
@@ -297,7 +291,7 @@ def main() -> None:
         "load_average": round(os.getloadavg()[0], 1),
     }
     if args.only in (None, "throughput"):
-        record["throughput"] = measure_throughput(master, args.cores, args.jobs, args.rounds)
+        record["throughput"] = measure_throughput(master, args.jobs, args.rounds)
     if args.only in (None, "memory"):
         record["memory"] = [measure_memory(master, jobs) for jobs in args.memory_jobs]
     if args.only == "seeds":

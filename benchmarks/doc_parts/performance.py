@@ -1,4 +1,4 @@
-"""The tables of docs/performance.md, except those of speed.py."""
+"""The tables of docs/appendix/benchmarks.md, except those of speed.py."""
 
 from statistics import median
 
@@ -87,9 +87,6 @@ def sweep_overhead_table() -> str:
             f"{timing['ratio']:.2f}×",
         ]
     ]
-    if ratio := timing["ratio_after_startup"]:
-        net_times = (f"{median(run['seconds']) - run['startup']:.1f} s" for run in runs)
-        times.append(["without start-up", *net_times, f"{ratio:.2f}×"])
     memory = [
         [label, f"{small[key]:,} MB", f"{large[key]:,} MB", f"{large[key] / small[key] - 1:+.0%}"]
         for label, key in (("Python", "python"), ("JVM", "jvm"))
@@ -127,14 +124,13 @@ def sweep_seeds_table() -> str:
 
 
 def tool_table() -> str:
-    """Return the speed of proofs, log validation and a broker on TCP."""
-    proofs, runs, relay = map(load_results, ("proofs", "runs", "relay"))
+    """Return the speed of log validation and a broker on TCP."""
+    runs, relay = map(load_results, ("runs", "relay"))
     results = {
-        "proofs.py": f"all proofs take {proofs['seconds']:.0f} s on one core",
         "runs.py speed": f"`validate` checks {runs['speed']['999999 lines']:,} lines per second"
         " in a million-line log of a three-node ring",
         "relay.py": f"a `phoenix` broker forwards {relay['broker']:,} events per second over TCP;"
-        f" a plain JSON relay, {relay['relay']:,}. An [application broker](guides/brokers.md)"
+        f" a plain JSON relay, {relay['relay']:,}. An [application broker](../guides/brokers.md)"
         f" delivers {relay['application']:,} from client to client, in batches:"
         f" {relay['application_ratio']} times the relay (median of alternating runs). It occupies"
         f" {relay['application_mib'][0]} MiB after 10,000 events and"

@@ -8,7 +8,12 @@ from speed_cases import CASES, Case, Sampling
 from .tables import Record, load_results, table
 
 MISSING = "–"
-LARGE_STATES = 500_000
+HEADLINES = {  # by case: the model, and how it is written
+    "raft": ("Raft", "frozen dataclasses"),
+    "mutex": ("Lamport's mutex", "frozen dataclasses"),
+    "class-window": ("Selective repeat", "classes"),
+    "program-locks": ("A lock service", "asyncio programs"),
+}
 TOOL_NAMES = {
     "roamcheck": "roamcheck",
     "baseline": "baseline",
@@ -91,17 +96,21 @@ def method(rows: Record) -> str:
     return "\n".join([*lines, f"The load average at the start of a case was at most {load}."])
 
 
-def comparison(rows: Record) -> str:
-    """Return the tables of CPU time, sampling rate and peak memory, and the conditions."""
+def tables(rows: Record) -> list[str]:
+    """Return the tables of CPU time, sampling rate and peak memory, as far as they have rows."""
     checks = {name: row for name, row in rows.items() if isinstance(CASES[name], Case)}
     searches = {name: row for name, row in rows.items() if name not in checks}
-    tables = [
+    kinds = [
         ("CPU seconds", checks, TIME_COLUMNS),
         ("steps per CPU second", searches, RATE_COLUMNS),
         ("peak memory, MB", rows, MEMORY_COLUMNS),
     ]
-    parts = [measurement_table(title, some, columns) for title, some, columns in tables if some]
-    return "\n\n".join([*parts, method(rows)])
+    return [measurement_table(title, some, columns) for title, some, columns in kinds if some]
+
+
+def comparison(rows: Record) -> str:
+    """Return all tables, and the conditions."""
+    return "\n\n".join([*tables(rows), method(rows)])
 
 
 def published_rows() -> Record:
@@ -114,9 +123,15 @@ def published_rows() -> Record:
     return rows
 
 
-def published_comparison() -> str:
-    """Return the manual's tables."""
-    return comparison(published_rows())
+def published_times() -> str:
+    """Return the table of CPU times, and the conditions."""
+    rows = published_rows()
+    return f"{tables(rows)[0]}\n\n{method(rows)}"
+
+
+def published_details() -> str:
+    """Return the tables of sampling rates and memory."""
+    return "\n\n".join(tables(published_rows())[1:])
 
 
 def case_table() -> str:
@@ -134,51 +149,15 @@ def case_table() -> str:
     return table(["case", "model and parameters", "states", "after reduction"], rows, 2)
 
 
-def ratio_sentence(rows: Sequence[Record], tool: str) -> str:
-    """Return the range of a tool's ratios, or "" if it ran on none of the rows."""
-    ratios = [ratio for row in rows if (ratio := median_of(row, tool, "ratio"))]
-    if not ratios:
-        return ""
-    subject = {
-        "naive": "A memoizing search in Python with no guards",
-        "spin": "Spin, including its C compilation,",
-    }[tool]
-    if len(ratios) == 1:
-        return f"{subject} takes {ratios[0]:.1f} times as long (1 case)."
-    span = f"{min(ratios):.1f} to {max(ratios):.1f}"
-    return f"{subject} takes {span} times as long ({len(ratios)} cases)."
-
-
 def headlines() -> str:
-    """Return the README's figures, which cover every case with a Python model."""
-    rows = published_rows()
-    groups: dict[str, list[Record]] = {
-        "Class nodes": [],
-        "Programs": [],
-        "Frozen nodes, mid-size": [],
-        "Frozen nodes, large": [],
-    }
-    rates = []
-    for name, row in rows.items():
-        case = CASES[name]
-        if isinstance(case, Sampling):
-            rates.append(median_of(row, "roamcheck", "rate"))
-        elif case.has_class_nodes:
-            groups["Class nodes"].append(row)
-        elif case.has_programs:
-            groups["Programs"].append(row)
-        elif not case.is_scenario:
-            size = "large" if case.states > LARGE_STATES else "mid-size"
-            groups[f"Frozen nodes, {size}"].append(row)
-    lines = []
-    for title, group in groups.items():
-        if group:
-            seconds = [median_of(row, "roamcheck", "cpu") for row in group]
-            own = f"`check` takes {min(seconds):.1f} to {max(seconds):.1f} s."
-            others = [ratio_sentence(group, tool) for tool in ("naive", "spin")]
-            lines.append(" ".join(filter(None, [f"* **{title}.**", own, *others])))
-    if rates:
-        span = f"{min(rates):,.0f} to {max(rates):,.0f}"
-        lines.append(f"* **`search`** takes {span} steps per second on Raft with class nodes.")
-    processors = ", ".join(sorted({row["processor"] for row in rows.values()}))
-    return "\n".join([*lines, "", f"These are CPU times of whole commands, on {processors}."])
+    """Return the README's table, and its conditions."""
+    stored = published_rows()
+    rows = []
+    for name, (model, style) in HEADLINES.items():
+        row = stored[name]
+        runs = [row["runs"].get(tool) for tool in ("roamcheck", "spin", "naive")]
+        seconds = [f"{median(map(cost, each)):.1f} s" if each else MISSING for each in runs]
+        rows.append([model, style, f"{median_of(row, 'roamcheck', 'states'):,.0f}", *seconds])
+    header = ["Model", "Written as", "States", "roamcheck", "Spin", "Naive Python"]
+    processors = ", ".join(sorted({stored[name]["processor"] for name in HEADLINES}))
+    return f"{table(header, rows, 2)}\n\nCPU time of whole commands on {processors}, with Spin's compilation."

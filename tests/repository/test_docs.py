@@ -75,19 +75,27 @@ def test_docs_never_say_to_install_roamcheck_from_pypi() -> None:
     assert [name for name, text in PAGES.items() if by_name.search(text)] == []
 
 
-def test_every_docs_page_is_linked_from_readme_or_findings_md() -> None:
-    index = PAGES["README.md"] + PAGES["FINDINGS.md"]
-    assert [page for page in DOCS if f"]({page.relative_to(ROOT)}" not in index] == []
+def test_every_docs_page_is_in_the_table_of_contents() -> None:
+    index = ROOT / "docs" / "README.md"
+    links = re.findall(r"\]\(([^)#]+)", PAGES["docs/README.md"])
+    assert {*DOCS} - {index, *((index.parent / link).resolve() for link in links)} == set()
+
+
+def test_the_manual_is_short():
+    manual = [text for name, text in PAGES.items() if not name.startswith("docs/appendix/")]
+    assert sum(len(text.split()) for text in manual) <= 48_000
 
 
 def test_the_readme_is_short():
     assert len(PAGES["README.md"].splitlines()) <= 150
 
 
-def test_the_readme_quotes_algorithm_6_as_it_is():
-    excerpt = next(text for kind, text in FENCED.findall(PAGES["README.md"]) if kind == "python")
-    source = (ROOT / "spec" / "algorithms" / "alg6_bmig.py").read_text(encoding="utf-8")
-    assert indent(excerpt, " " * 8) in source
+def test_the_readme_has_the_demo_and_quotes_its_program():
+    (command,) = re.findall(r"/(roamcheck check [^;]*);", (ROOT / "Makefile").read_text("utf-8"))
+    assert f"\n{command}\n" in PAGES["README.md"]
+    shown = [text for kind, text in FENCED.findall(PAGES["README.md"]) if kind == "python"][-1]
+    source = (ROOT / "examples" / "programs" / "redis_reply.py").read_text(encoding="utf-8")
+    assert shown in source.replace("\n\n\n", "\n\n")
 
 
 # ---- links ---------------------------------------------------------------------------------------

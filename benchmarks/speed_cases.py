@@ -74,9 +74,7 @@ CASES: dict[str, Case | Sampling] = {
         f"search-{strategy}": Sampling(CLASS_RAFT, f"--strategy {strategy} --examples 500")
         for strategy in ("hypothesis", "random", "swarm")
     },
-    "program-locks": Case(
-        "tests/programs/models/lock_service.py", "overlaps=1", 2_467
-    ),
+    "program-locks": Case("tests/programs/models/lock_service.py", "overlaps=1", 2_467),
     "program-upload": Case("benchmarks/models/upload.py", "", 1_853),
     "paxos-small": Case("examples/paxos.py", "", 16_668, naive=True),
     "history": Case("benchmarks/models/history.py", "", 34_940, naive=True),

@@ -10,7 +10,6 @@ import subprocess
 import sys
 from collections.abc import Iterator
 from pathlib import Path
-from textwrap import indent
 
 import pytest
 import update_docs
@@ -145,7 +144,6 @@ SLOW_PREFIXES = (  # commands that take more than a few seconds
     "roamcheck simulate C8",
     "roamcheck search hunt-child-above-parent",
 )
-FAILING_COMMANDS = re.findall(r"`(roamcheck check [^`]*)`", PAGES["README.md"])
 
 
 @pytest.fixture
@@ -198,10 +196,14 @@ def test_slow_documented_commands_run(block, folder):
     run_all(BLOCKS[block], folder)
 
 
-@pytest.mark.parametrize("command", FAILING_COMMANDS)
 @pytest.mark.integration
-def test_readme_commands_for_protocol_bugs_find_a_violation(command, folder):
-    assert run_in_shell(command, folder).returncode == 1
+def test_the_variant_of_the_readme_fixes_its_scenario(folder):
+    blocks = FENCED.findall(PAGES["README.md"])
+    variant = next(text for kind, text in blocks if kind == "python")
+    (folder / "mine.py").write_text(variant, encoding="utf-8")
+    commands = re.findall(r"^(roamcheck .*)# (violated|holds)$", PAGES["README.md"], re.MULTILINE)
+    codes = {verdict: run_in_shell(command, folder).returncode for command, verdict in commands}
+    assert codes == {"violated": 1, "holds": 0}
 
 
 def test_retry_example_violates_at_most_once_unless_its_state_is_durable() -> None:
@@ -225,7 +227,6 @@ def test_documented_scenarios_are_valid(tmp_path):
 @pytest.mark.parametrize(
     ("page", "preamble", "passed", "failed"),
     [
-        ("README.md", "from classes.phone import call\n\n\n", 0, 1),
         ("docs/tutorial.md", "", 1, 0),
         ("docs/guides/tests.md", "", 3, 0),
         ("docs/guides/scenario-tools.md", "", 2, 0),

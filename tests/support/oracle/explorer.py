@@ -1,4 +1,4 @@
-"""An independent explorer of networks.md and faults.md in docs/reference, for frozen nodes.
+"""An independent explorer of docs/reference/networks.md, for frozen nodes.
 
 It shares only the user's vocabulary with roamcheck. It omits function moves, monitors, notes,
 `within`, several initial states and requests of more than two parts.

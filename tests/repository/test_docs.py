@@ -232,7 +232,7 @@ def test_documented_scenarios_are_valid(tmp_path):
         ("docs/guides/scenario-tools.md", "", 2, 0),
         ("docs/guides/recipes.md", "", 1, 0),
         ("docs/guides/large.md", "", 1, 0),
-        ("docs/reference/class-nodes.md", "", 1, 0),
+        ("docs/reference/nodes.md", "", 1, 0),
     ],
 )
 @pytest.mark.integration

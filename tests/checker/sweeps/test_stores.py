@@ -1,6 +1,7 @@
 """Output locations, resuming, and sweeps of Python models, all without Spark."""
 
 import json
+import re
 import shutil
 from pathlib import Path
 
@@ -151,6 +152,7 @@ def test_sweep_function_refuses_bad_arguments(target, keywords, message):
 
 def test_documented_columns_match_the_schemas():
     page = (ROOT / "docs" / "reference" / "files.md").read_text(encoding="utf-8")
-    lines = page.partition("Both tables begin with")[2].splitlines()
-    documented = [line.split("`")[1] for line in lines if line.startswith("| `")]
-    assert documented == [*dict.fromkeys(JOBS.names + VIOLATIONS.names)]
+    section = page.partition("Both tables begin with")[2].partition("```")[0]
+    outcomes = {"holds", "violated", "undecided", "not-applicable"}  # values, not columns
+    documented = set(re.findall(r"`(.+?)`", section)) - outcomes
+    assert documented == {*JOBS.names, *VIOLATIONS.names}

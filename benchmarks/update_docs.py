@@ -22,6 +22,7 @@ import libraries
 import roaming
 from doc_parts import (
     accuracy,
+    asyncio_tutorial,
     evaluation,
     odds,
     performance,
@@ -38,6 +39,7 @@ GENERATORS: dict[str, Callable[..., str]] = {
     "$": transcripts.transcript,
     "fault": transcripts.counterexample_chart,
     "file": transcripts.source_file,
+    "payment": asyncio_tutorial.transcript,
     "help": transcripts.command_help,
     "readings": verdicts.readings_table,
     "verdicts": verdicts.verdict_table,

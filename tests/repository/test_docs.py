@@ -13,6 +13,7 @@ from pathlib import Path
 
 import pytest
 import update_docs
+from doc_parts import asyncio_tutorial
 from doc_parts.transcripts import without_elapsed_time
 
 from roamcheck import check, load
@@ -259,6 +260,16 @@ def test_documented_pytest_examples_have_the_stated_outcome(
     )
     if failed:
         assert "north detects that its link to phone is down" in process.stdout
+
+
+@pytest.mark.integration
+def test_asyncio_tutorial_ends_with_tests_that_pass_in_strict_mode(tmp_path):
+    asyncio_tutorial.write_example(tmp_path)
+    blocks = FENCED.findall(PAGES["docs/tutorial-asyncio.md"])
+    tests = next(text for _, text in blocks if "def test_" in text)
+    (tmp_path / "test_payment.py").write_text(tests, encoding="utf-8")
+    process = run_in_shell("pytest -q --roamcheck-strict", tmp_path)
+    assert (process.returncode, "2 passed" in process.stdout) == (0, True), process.stdout
 
 
 def test_semantics_page_names_every_property_network_assumption_and_preset():

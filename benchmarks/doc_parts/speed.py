@@ -160,4 +160,5 @@ def headlines() -> str:
         rows.append([model, style, f"{median_of(row, 'roamcheck', 'states'):,.0f}", *seconds])
     header = ["Model", "Written as", "States", "roamcheck", "Spin", "Naive Python"]
     processors = ", ".join(sorted({stored[name]["processor"] for name in HEADLINES}))
-    return f"{table(header, rows, 2)}\n\nCPU time of whole commands on {processors}, with Spin's compilation."
+    note = f"CPU time of whole commands on {processors}, with Spin's compilation."
+    return f"{table(header, rows, 2)}\n\n{note}"

@@ -6,7 +6,7 @@ common implementation bugs.
 
 Hello messages, local repair and gratuitous replies are omitted. There are no precursor lists: a
 route error is broadcast to all neighbours. `aodv_rfc.RfcRouter` adds previous-hop routes and a rate
-limit. docs/findings/evaluation.md lists the remaining deviations from the RFC.
+limit. docs/findings/radio.md lists the remaining deviations from the RFC.
 """
 
 from __future__ import annotations

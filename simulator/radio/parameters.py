@@ -6,7 +6,7 @@
 * guessed: the original value is unknown.
 * fitted: it is unknown, and this one was chosen so that results match the published data.
 
-docs/findings/evaluation.md lists what each inferred or fitted value was chosen to match.
+docs/findings/radio.md lists what each inferred or fitted value was chosen to match.
 """
 
 from __future__ import annotations

@@ -56,12 +56,14 @@ def test_generated_documentation_sections_are_up_to_date():
     [
         "README.md",
         "docs/performance.md",
-        "docs/findings/evaluation.md",
-        "docs/findings/repair-checks.md",
+        "docs/findings/radio.md",
+        "docs/findings/repair.md",
+        "docs/appendix/findings.md",
     ],
 )
 def test_numbers_in_the_docs_match_the_stored_benchmark_results(name: str) -> None:
-    prefixes = tuple(update_docs.GENERATORS.keys() - {"$"})  # transcripts are in the slow tier
+    run_commands = {"$", "fault", "odds"}  # these parts are in the slow tier
+    prefixes = tuple(update_docs.GENERATORS.keys() - run_commands)
     assert update_docs.regenerate(PAGES[name], prefixes) == PAGES[name]
 
 
@@ -141,8 +143,6 @@ SLOW_PREFIXES = (  # commands that take more than a few seconds
     "roamcheck check examples/paxos.py --",
     "roamcheck check --enumerate --overlay",
     "roamcheck prove m",
-    "roamcheck simulate C2",
-    "roamcheck simulate C8",
     "roamcheck search hunt-child-above-parent",
 )
 

@@ -12,7 +12,7 @@ from roamcheck import RoamcheckError, check, load, replay
 ROOT = Path(__file__).parents[2]
 HTTP2 = ROOT / "examples" / "http2.py"
 WEBSOCKET = ROOT / "examples" / "websocket_close.py"
-FINDINGS = ROOT / "docs" / "findings" / "h2.md"
+FINDINGS = ROOT / "docs" / "findings" / "scripts" / "h2_rejects.txt"
 
 
 def test_h2_reproducers_raise_the_documented_errors_without_roamcheck():

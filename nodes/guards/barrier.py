@@ -269,6 +269,9 @@ def frames_under_test(frame: FrameType | None) -> list[FrameType]:
         module = str(frame.f_globals.get("__name__"))
         if id(frame) == THIS_THREAD.collection_start:
             return frames if any(map(is_finalizer_under_test, frames)) else []
+        if module == Diversions.__module__:  # without the extension, it stands in for a C function
+            frame = frame.f_back
+            continue
         origin = origin_of(frame.f_globals)
         if origin is not Origin.USER and module.startswith(EXEMPT_MODULES):
             return []

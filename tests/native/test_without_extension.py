@@ -52,3 +52,19 @@ def test_an_option_of_the_kernels_is_refused_with_the_fix(option, tmp_path):
     (line,) = process.stderr.splitlines()
     assert "is unavailable" in line
     assert native.REINSTALL in line
+
+
+def test_a_handler_may_import_a_module_whose_bytecode_is_then_written(tmp_path, monkeypatch):
+    monkeypatch.delenv("PYTHONDONTWRITEBYTECODE", raising=False)
+    (tmp_path / "model.py").write_text(
+        "import sys\n"
+        "from roamcheck import Network, Node\n"
+        "sys.pycache_prefix = 'bytecode'\n"
+        "class Lazy(Node):\n"
+        "    def start(self):\n"
+        "        self.most = int(__import__('colorsys').ONE_THIRD * 3)\n"
+        "def model():\n"
+        "    return Network({'a': Lazy()}, always=[lambda a: a.most == 1])\n"
+    )
+    process = without_extension(tmp_path, "check", "model.py")
+    assert process.returncode == 0, process.stderr

@@ -16,7 +16,7 @@ from roamcheck.nodes.class_node import Blueprint, has_handler
 from roamcheck.nodes.errors import HandlerError, UsageError
 from roamcheck.nodes.frozen_calls import handler_outcomes
 from roamcheck.nodes.handlers import ACTION_PARAMETERS, METHODS, QUERIES, REQUIRED_HANDLERS
-from roamcheck.nodes.interface import NodeState, call_actions, call_timers, method_of
+from roamcheck.nodes.interface import call_query, method_of
 from roamcheck.nodes.outcomes import CONNECTION_EVENTS, LATER, HandlerCall
 from roamcheck.nodes.sends import Note, ResetTimer, Send
 from roamcheck.nodes.snapshot import unpack
@@ -177,8 +177,7 @@ class FrozenSubject:
 
     def query(self, name: str) -> Any:
         """Return the node's "timers" or "actions", as `name` says; () if it has no such method."""
-        query = call_timers if name == "timers" else call_actions
-        return query(NodeState(self.node, frozenset())) if self.has_handler(name) else ()
+        return call_query(self.node, name) if self.has_handler(name) else ()
 
     def react(self, call: HandlerCall, chooser: Chooser) -> Sequence[Any] | None:
         """Run a handler and return the chosen alternative's sends, or None if it defers."""

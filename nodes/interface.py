@@ -63,7 +63,7 @@ from .sends import Note as Note
 from .sends import Open as Open
 from .sends import ResetTimer as ResetTimer
 from .sends import Send as Send
-from .snapshot import Digested, is_snapshot, node_class
+from .snapshot import Digested, node_class
 from .values.identity import (
     encoders,
     identity,
@@ -212,12 +212,11 @@ class NodeState:
                 )
             else:
                 record_link_down(me, pair[0])
+                returned = HandlerCall(me, "returned", tuple(pair))
                 branches = [
                     (after, (*sent, *resent))
                     for state, sent in branches
-                    for after, resent in state.react(
-                        me, "returned", *pair, known=known, order=order, run=run
-                    )
+                    for after, resent in state.respond(returned, known, order, run)
                 ]
         return branches
 
@@ -276,19 +275,12 @@ encoders[MarkedState] = lambda state: (
 )
 
 
-def call_timers(state: NodeState) -> Any:
-    """Return the node's timers, in an order that is the same in every process."""
-    if is_snapshot(state.node):
-        return state.node.timers()
-    return frozen_calls().frozen_timers(state.node)
-
-
-def call_actions(state: NodeState) -> tuple[Any, ...]:
-    """Return the node's application actions, in an order that is the same in every process."""
-    if is_snapshot(state.node):
-        return state.node.actions()
-    actions: tuple[Any, ...] = frozen_calls().frozen_actions(state.node)
-    return actions
+def call_query(node: Any, event: str) -> Any:
+    """Return a node's "timers" or "actions", in an order that is the same in every process."""
+    if isinstance(node, Digested):
+        return getattr(node, event)()
+    calls = frozen_calls()
+    return calls.frozen_timers(node) if event == "timers" else calls.frozen_actions(node)
 
 
 def method_of(node: Any, name: str) -> Any:

@@ -25,5 +25,5 @@ ACTIVE = PerThread[CodeGuards]()
 
 def warn(text: str) -> None:
     """Leave a warning about the running call, if it is a guarded one."""
-    if (guards := ACTIVE.get()) is not None:
+    if (guards := ACTIVE.value) is not None:
         guards.warn(text)

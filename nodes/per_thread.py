@@ -17,9 +17,6 @@ class PerThread(local, Generic[T]):
 
     value: T | None = None
 
-    def get(self) -> T | None:
-        return self.value
-
     def set(self, value: T | None) -> T | None:
         """Return the previous value, for `reset`."""
         previous = self.value

@@ -161,7 +161,7 @@ def monitoring_tool() -> int | None:
 
 def on_line(code: CodeType, line: int) -> object:
     """Record a line for `sys.monitoring`, and switch it off unless a recorder still awaits it."""
-    if (recorder := ACTIVE.get()) is not None and (watch := recorder.watches.get(id(code))):
+    if (recorder := ACTIVE.value) is not None and (watch := recorder.watches.get(id(code))):
         watch.hit(line)
     watches = (each.watches.get(id(code)) for each in [*MONITORED])
     return None if any(watch and line in watch.groups for watch in watches) else MONITORING.DISABLE
@@ -221,5 +221,5 @@ if native.is_built():
 
 def record_link_down(sender: str, receiver: str) -> None:
     """Record that a handler has sent a message over a link that it knows to be down."""
-    if (recorder := ACTIVE.get()) is not None:
+    if (recorder := ACTIVE.value) is not None:
         recorder.disturbed.add((LINK_DOWN, sender, receiver))

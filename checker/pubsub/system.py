@@ -129,11 +129,6 @@ class ScenarioSystem(System):
             names = select_properties(config.scenario, config.protocol, config.readings, names)
         return replace(self, config=replace(config, properties=names), selected=tuple(properties))
 
-    def with_all_properties(self) -> Self:
-        config = self.config
-        names = select_properties(config.scenario, config.protocol, config.readings, ())
-        return replace(self, config=replace(config, properties=names), selected=())
-
     def assuming(self, **assumptions: Any) -> Self:
         """Return a copy with the given network assumptions replaced."""
         assume = replace(self.config.assume, **assumptions)

@@ -24,6 +24,7 @@ from roamcheck.nodes.snapshot import NO_OBJECTS, Snapshot
 from roamcheck.nodes.values.identity import serialized_as
 
 Channel = tuple[str, str]  # sender, receiver
+Inputs = tuple[Any, ...]  # the arguments of a handler
 # Identifies a slot. Besides a node, a channel and the constants below, there are ("back", u, v) for
 # u's undelivered messages, (HALF_OPEN, u, v) for a disconnect that u has yet to detect, and
 # ("wish", u, "") for u's link requests. Stored slot labels are derived from these tags.
@@ -130,12 +131,7 @@ class NodeLayout(ABC):
 
     @abstractmethod
     def react(
-        self,
-        node_name: str,
-        state: NodeState,
-        event: str,
-        arguments: tuple[Any, ...],
-        connection: int = 0,
+        self, node_name: str, state: NodeState, event: str, arguments: Inputs, connection: int = 0
     ) -> tuple[tuple[NodeState, Any], ...]:
         """Call one of a node's handlers, and return each of its possible outcomes.
 
@@ -169,12 +165,7 @@ class NodeLayout(ABC):
         """Return a node's state after a restart."""
 
     def react_deterministically(
-        self,
-        node_name: str,
-        state: NodeState,
-        event: str,
-        arguments: tuple[Any, ...],
-        connection: int = 0,
+        self, node_name: str, state: NodeState, event: str, arguments: Inputs, connection: int = 0
     ) -> tuple[NodeState, Any]:
         """Return a handler's only outcome. Raises ModelError if it has several."""
         outcomes = self.react(node_name, state, event, arguments, connection)

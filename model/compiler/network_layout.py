@@ -12,8 +12,8 @@ from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from dataclasses import replace
 from enum import Flag, auto
 from functools import cached_property, partial
-from itertools import combinations, permutations
-from typing import Any, TypeVar
+from itertools import combinations, permutations, repeat
+from typing import Any
 
 from roamcheck.model.interface import SlotSpec, Value, extend
 from roamcheck.model.network import (
@@ -30,7 +30,7 @@ from roamcheck.model.network import (
 from roamcheck.nodes.errors import ModelError, pass_interruption
 from roamcheck.nodes.guards.lint import Mentions, accepted_warnings
 from roamcheck.nodes.handlers import METHODS, handler_error
-from roamcheck.nodes.interface import NodeState, call_actions, call_timers, method_of
+from roamcheck.nodes.interface import NodeState, call_query, method_of
 from roamcheck.nodes.learned import Learned
 from roamcheck.nodes.outcomes import HandlerCall
 from roamcheck.nodes.recording import DIAL_DROPPED, recorded
@@ -54,6 +54,7 @@ from .layout import (
     ORIGIN,
     Accesses,
     Channel,
+    Inputs,
     LinkPolicy,
     NodeLayout,
     RestartOrigin,
@@ -63,8 +64,6 @@ from .layout import (
 )
 from .validation import flatten_moves, frozen_findings, require_node, validate_network
 
-T = TypeVar("T")
-MAX_REACTIONS = 20_000  # memoized handler calls
 MONITOR_EVENTS = {"sent", "arrived", "noted"}
 DIAL_EVENTS = ("opened", "open_failed", "link_up")
 WAITING_RECONNECT = "waiting reconnect"  # a pseudo event in `events_seen`
@@ -85,6 +84,7 @@ class NetworkLayout(NodeLayout):
 
     execution_class = StepExecution
     pairing = Pairing.DISTINCT
+    max_reactions = 20_000  # memoized handler calls
 
     def __init__(self, net: Network, learned: Learned) -> None:
         """Validate `net`, and work out which links, faults and slots it can ever use."""
@@ -367,12 +367,7 @@ class NetworkLayout(NodeLayout):
         }
 
     def react(
-        self,
-        node_name: str,
-        state: NodeState,
-        event: str,
-        arguments: tuple[Any, ...],
-        connection: int = 0,
+        self, node_name: str, state: NodeState, event: str, arguments: Inputs, connection: int = 0
     ) -> tuple[tuple[NodeState, Any], ...]:
         """Call the node's handler `event`, and return each outcome as (new state, sends).
 
@@ -408,35 +403,35 @@ class NetworkLayout(NodeLayout):
                 f"{node_name}.returned keeps resending to a disconnected peer, so the message"
                 " bounces forever; store it until the link is up"
             ) from None
-        if len(self.reactions) >= MAX_REACTIONS:
-            self.reactions.clear()
         self.reactions[key] = outcomes
+        if len(self.reactions) > self.max_reactions:
+            self.reactions.clear()
         return outcomes  # type: ignore[no-any-return]
 
-    def query(self, event: str, ask: Callable[[NodeState], T], state: NodeState) -> T:
-        """Return the memoized answer of a node's "timers" or "actions", which `ask` calls."""
+    def query(self, event: str, state: NodeState) -> Any:
+        """Return the memoized answer of a node's "timers" or "actions"."""
         if state.clocks:
             state = state.with_clocks()
         key = None, event, identity(state)
         if (answer := self.reactions.get(key)) is None:
             if isinstance(state.node, Digested):
-                answer = recorded(self.recorder, ask, state)
+                answer = recorded(self.recorder, answer_query, event, state)
             else:
                 where = f"{type(state.node).__name__}.{event}()"
-                guarded = self.guards.steps.call
-                answer = recorded(self.recorder, guarded, where, identity, ask, state)
-            if len(self.reactions) >= MAX_REACTIONS:
+                call = self.guards.steps.call
+                answer = recorded(self.recorder, call, where, identity, answer_query, event, state)
+            if len(self.reactions) >= self.max_reactions:
                 self.reactions.clear()
             self.reactions[key] = answer
         return answer
 
     def timers(self, state: Any) -> Mapping[str, float]:
         """Return a node's active timers, in seconds by name. A crashed node has none."""
-        return self.query("timers", active_timers, state)
+        return self.query("timers", state)  # type: ignore[no-any-return]
 
     def actions(self, state: Any) -> tuple[Any, ...]:
         """Return what the node's `actions()` lists; nothing if it is down or has no `act`."""
-        return self.query("actions", listed_actions, state)
+        return self.query("actions", state)  # type: ignore[no-any-return]
 
     def restarted_state(self, name: str, state: Any, origin: RestartOrigin | None = None) -> Any:
         """Return the result of the node's `restart`, or its value in initial state `origin`."""
@@ -581,35 +576,23 @@ class NetworkLayout(NodeLayout):
         )
 
 
-def active_timers(state: NodeState) -> Mapping[str, float]:
-    """Return the result of a running node's `timers()`. Raises HandlerError, ModelError."""
+def answer_query(event: str, state: NodeState) -> Any:
+    """Return the result of a node's "timers" or "actions". Raises HandlerError, ModelError."""
     node = state.node
-    if not state.up or method_of(node, "timers") is None:
-        return {}
+    if not state.up or method_of(node, "act" if event == "actions" else event) is None:
+        return () if event == "actions" else {}
     try:
-        timers = call_timers(state)
+        answer = call_query(node, event)
     except BaseException as error:
         pass_interruption(error)
-        raise handler_error(f"{type(node).__name__}.timers()", node.timers, (), error) from error
-    if type(timers) is dict or isinstance(timers, Mapping):
-        for name in timers:
-            if not isinstance(name, str):
-                break
-        else:
-            return timers
+        where = f"{type(node).__name__}.{event}()"
+        raise handler_error(where, getattr(node, event), (), error) from error
+    is_mapping = type(answer) is dict or isinstance(answer, Mapping)
+    if event == "actions" or (is_mapping and all(map(isinstance, answer, repeat(str)))):
+        return answer
     raise ModelError(
-        f"{type(node).__name__}.timers() must return {{name: seconds}}, got {timers!r}"
+        f"{type(node).__name__}.timers() must return {{name: seconds}}, got {answer!r}"
     )
-
-
-def listed_actions(state: NodeState) -> tuple[Any, ...]:
-    """Return the result of a running node's `actions()`. Raises HandlerError, ModelError."""
-    node = state.node
-    try:
-        return call_actions(state) if state.up and method_of(node, "act") else ()
-    except BaseException as error:
-        pass_interruption(error)
-        raise handler_error(f"{type(node).__name__}.actions()", node.actions, (), error) from error
 
 
 def uses_sockets(node: object) -> bool:

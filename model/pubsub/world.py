@@ -19,6 +19,7 @@ from roamcheck.model.compiler.layout import (
     HALF_OPEN,
     Accesses,
     Channel,
+    Inputs,
     LinkPolicy,
     NodeLayout,
     SlotName,
@@ -216,12 +217,7 @@ class World(NodeLayout):
         return StepExecution(self, values)
 
     def react(
-        self,
-        node_name: str,
-        state: Any,
-        event: str,
-        arguments: tuple[Any, ...],
-        connection: int = 0,
+        self, node_name: str, state: Any, event: str, arguments: Inputs, connection: int = 0
     ) -> tuple[tuple[Any, Any], ...]:
         """Call a handler directly: the bundled nodes are deterministic and need no validation.
 

@@ -3,17 +3,16 @@
 from __future__ import annotations
 
 from abc import abstractmethod
-from collections.abc import Callable, Iterator, Mapping, Sequence
-from typing import Any, Protocol, TypeVar
+from collections.abc import Iterator, Mapping, Sequence
+from typing import Any, Protocol
 
 from roamcheck.model.compiler.execution import StepExecution
 from roamcheck.model.compiler.layout import Channel, NodeLayout, SlotName
 from roamcheck.model.compiler.network_compiler import NetworkCompiler
+from roamcheck.model.compiler.network_layout import answer_query
 from roamcheck.nodes.interface import NodeState
 from roamcheck.nodes.sends import Close, Send
 from roamcheck.nodes.snapshot import Snapshot
-
-T = TypeVar("T")
 
 
 class RandomSource(Protocol):
@@ -94,20 +93,10 @@ class SocketLayout(NetworkCompiler):
 class LiveLayout(SocketLayout):
     """A layout that memoizes nothing, because a live object must see every call."""
 
-    def react(
-        self,
-        node_name: str,
-        state: NodeState,
-        event: str,
-        arguments: tuple[Any, ...],
-        connection: int = 0,
-    ) -> tuple[tuple[NodeState, Any], ...]:
-        """Call the handler `event`, after emptying the cache of earlier calls' results."""
-        self.reactions.clear()
-        return super().react(node_name, state, event, arguments, connection)
+    max_reactions = 0
 
-    def query(self, event: str, ask: Callable[[NodeState], T], state: NodeState) -> T:
-        return ask(state.with_clocks())
+    def query(self, event: str, state: NodeState) -> Any:
+        return answer_query(event, state.with_clocks())
 
 
 def node_classes(layout: NodeLayout) -> set[Any]:

@@ -244,7 +244,7 @@ def decide(path: str, frame: FrameType | None, arguments: tuple[Any, ...]) -> ob
         advice = "import that module at the top of the model, or move the call out of its top level"
     text = f"calls {caller.function or rule.name}() {caller.place}, which would {rule.harm.value}"
     text = f"{text}: {advice}"
-    if effects := CURRENT.get():
+    if effects := CURRENT.value:
         effects.refusal = effects.refusal or text
     if THIS_THREAD.collection_start is None:  # else the garbage may be that of another test
         block.failure = block.failure or f"the model {text}"

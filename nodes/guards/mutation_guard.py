@@ -27,7 +27,7 @@ class MutationGuard:
         self.own = node_identity(node)
         self.encoding = encoding = self.own + encode_tuple(arguments)
         # Outside a network, as in a unit test, no scan vouches for the code.
-        self.guards = guards = ACTIVE.get()
+        self.guards = guards = ACTIVE.value
         if guards is not None:
             guards.add_input(encoding)
         self.can_unfreeze = guards is None or guards.can_unfreeze

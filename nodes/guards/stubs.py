@@ -153,7 +153,7 @@ def dispatcher(
     """Return a function that calls `stub` inside a handler. Other threads get the original."""
 
     def dispatch(*args: Any, **kwargs: Any) -> Any:
-        node = getattr(CURRENT.get(), "node", None)
+        node = getattr(CURRENT.value, "node", None)
         if node is None:
             return original(*args, **kwargs)
         note_call()

@@ -116,7 +116,7 @@ class SetIterator:
             if not rest:
                 self.source = None  # as in Python, the set may change from now on
                 raise StopIteration
-            orders = ORDERS.get()
+            orders = ORDERS.value
             chosen.append(rest.pop(orders.pick_order(len(rest)) if orders else 0))
         self.position += 1
         return chosen[self.position - 1]
@@ -181,7 +181,7 @@ def view_class(base: Any) -> Any:
             if result is NotImplemented:
                 return result
             result = kind(result)
-            if (orders := ORDERS.get()) is not None:
+            if (orders := ORDERS.value) is not None:
                 orders.on_derived(result, self)
             return result
 
@@ -189,7 +189,7 @@ def view_class(base: Any) -> Any:
 
     def text(self: Any) -> str:
         """Show the members in the chosen order if the caller may keep the text; else sorted."""
-        orders = ORDERS.get()
+        orders = ORDERS.value
         if orders is None or untraced(untraced(set_usage).is_only_displayed, sys._getframe(1)):
             parts = sorted(map(repr, base.__iter__(self)))
         else:

@@ -142,7 +142,7 @@ def outside_caller() -> tuple[FrameType, str]:
 def current_draws(name: str) -> Draws | None:
     """Return the running program's draws, or None if this call of `name` gets the real result."""
     draws = RUNNING.draws
-    if draws is None or CURRENT.get() is not draws.effects:  # as during an import
+    if draws is None or CURRENT.value is not draws.effects:  # as during an import
         return None
     frame, outer_name = outside_caller()
     origin = origin_of(frame.f_globals)

@@ -51,11 +51,6 @@ def is_group(host: str) -> bool:
     return bool(address and address.is_multicast) or host.endswith(".255")
 
 
-@lru_cache(1_000)
-def nth_address(n: int) -> str:
-    return str(FIRST_ADDRESS + n)
-
-
 def with_port(family: int, host: str, port: int) -> Address:
     """Return an address in the form that sockets of this family use."""
     if family != socket.AF_INET6:
@@ -76,7 +71,7 @@ class Resolver:
         self.hosts = {**{node: node for node in nodes}, **hosts}
         # A node has the address that `hosts` gives it, so that it equals the configured one.
         given = {node: host for host, node in reversed([*hosts.items()]) if parsed(host)}
-        free = (text for text in map(nth_address, count()) if text not in self.hosts)
+        free = (text for n in count() if (text := str(FIRST_ADDRESS + n)) not in self.hosts)
         self.addresses = {node: given.get(node) or next(free) for node in nodes}
         # A program written for one machine may call it by any of its names.
         self.localhost = next((hosts[host] for host in hosts if is_own_machine(host)), name)

@@ -142,7 +142,7 @@ def gap(clock: Source, one: Moment, other: Moment, difference: float, unit: int)
 
 
 def note_use_of_class() -> None:
-    program = getattr(CURRENT.get(), "node", None)
+    program = getattr(CURRENT.value, "node", None)
     loop = getattr(program, "_loop", None) if runtime_of(type(program)).has_event_loop else None
     if loop is not None and not module_of(sys._getframe(2)).startswith(INDIFFERENT):
         loop.clock.need_plainer()

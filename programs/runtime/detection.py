@@ -213,7 +213,7 @@ def frame_tracer(clock: Source, frame: FrameType, other: Tracer | None) -> Trace
 @contextmanager
 def tracing(clock: Source) -> Iterator[None]:
     previous: Any = sys.gettrace()
-    recorder = ACTIVE.get()
+    recorder = ACTIVE.value
     is_native = previous is not None and recorder is not None and previous is recorder.native_tracer
     other: Any = recorder.trace_call if recorder is not None and is_native else previous
 

@@ -63,7 +63,7 @@ def make_log_record(_node: Node, /, *arguments: Any, **options: Any) -> None:
 
 def import_unless_missing(_node: Node, name: str, importer: object) -> object:
     """Remember a failed import, which is slow. Some libraries try one on every call."""
-    effects: Any = CURRENT.get()
+    effects: Any = CURRENT.value
     missing = effects.references.globals.missing_modules
     if (key := (name, *sys.path)) in missing and name not in sys.modules:
         raise ModuleNotFoundError(missing[key], name=name)

@@ -82,7 +82,7 @@ class Task(asyncio.Task[Any], metaclass=StandsForBase):
         if name not in DEFAULT_NAMES:
             return name
         caller = sys._getframe(1)
-        if not self.name_number and CURRENT.get() is not None and is_program_code(caller):
+        if not self.name_number and CURRENT.value is not None and is_program_code(caller):
             loop: Any = self.get_loop()
             used = {getattr(task, "name_number", 0) for task in loop.unfinished_tasks().values()}
             self.name_number = next(n for n in count(loop.named_tasks + 1) if n not in used)

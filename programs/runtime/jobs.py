@@ -106,7 +106,7 @@ class Job(Future[Any]):
 
     def require_repeatable(self) -> None:
         """Refuse a job unless one more run up to its dial changes nothing and makes no note."""
-        effects: Any = CURRENT.get()
+        effects: Any = CURRENT.value
 
         def state() -> object:
             with effects.references.globals.applied(None):  # which moves them into the node
@@ -316,7 +316,7 @@ class Workers:
     _shutdown = False
 
     def submit(self, function: Any, /, *arguments: Any) -> Job:
-        effects: Any = CURRENT.get()
+        effects: Any = CURRENT.value
         return submit(effects.node, self, function, *arguments)
 
 

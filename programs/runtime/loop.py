@@ -216,7 +216,7 @@ class Loop(RefusingLoop, SelectorLoop):  # type: ignore[misc]
         self.clock.forget_timers()
         # Code that was still to run must not be finalized within this step.
         tasks = self.unfinished_tasks()
-        effects: Any = CURRENT.get()
+        effects: Any = CURRENT.value
         COPIES.hold(effects.node).earlier_lives.append(({**tasks}, [*self._ready], self.jobs))
         tasks.clear()
         self._ready.clear()
@@ -243,7 +243,7 @@ class Loop(RefusingLoop, SelectorLoop):  # type: ignore[misc]
         self.unfinished_tasks()[id(task)] = task
 
     def unfinished_tasks(self) -> dict[int, asyncio.Task[Any]]:
-        effects: Any = CURRENT.get()
+        effects: Any = CURRENT.value
         # A finalizer or a property may create a task, which will never run.
         return {} if effects is None else COPIES.hold(effects.node).tasks
 

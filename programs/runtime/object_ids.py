@@ -40,7 +40,7 @@ def stable_id(program: Any, value: object) -> int:
 
 def own_id(value: object, /) -> int:
     """Replace `id` in a program that has turned out to need numbers."""
-    effects: Any = CURRENT.get()
+    effects: Any = CURRENT.value
     if effects is None or not is_program_call(sys._getframe(1)):
         return REAL_ID(value)
     effects.precision.assume(effects.name, ONE_NUMBERING)

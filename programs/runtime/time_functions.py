@@ -51,7 +51,7 @@ def conversion(name: str) -> Callable[..., Any]:
             seconds = read(program, as_date=True)
             given = (localtime(seconds) if name in ("asctime", "strftime") else seconds,)
         # The guards cannot count the arguments of this call.
-        effects: Any = CURRENT.get()
+        effects: Any = CURRENT.value
         return effects.unguarded(original, *arguments[:position], *map(bare, map(revealed, given)))
 
     return convert
@@ -83,7 +83,7 @@ def date_method(owner: type, function: Callable[..., Any]) -> tuple[type, str, A
     original = vars(owner)[function.__name__]
 
     def method(kind: type, *arguments: Any, **options: Any) -> Any:
-        program = getattr(CURRENT.get(), "node", None)
+        program = getattr(CURRENT.value, "node", None)
         if program is None:  # in another thread
             return original.__get__(None, kind)(*arguments, **options)
         return function(kind, read(program, as_date=True), *arguments, **options)

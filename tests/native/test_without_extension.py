@@ -54,17 +54,20 @@ def test_an_option_of_the_kernels_is_refused_with_the_fix(option, tmp_path):
     assert native.REINSTALL in line
 
 
-def test_a_handler_may_import_a_module_whose_bytecode_is_then_written(tmp_path, monkeypatch):
-    monkeypatch.delenv("PYTHONDONTWRITEBYTECODE", raising=False)
-    (tmp_path / "model.py").write_text(
-        "import sys\n"
-        "from roamcheck import Network, Node\n"
-        "sys.pycache_prefix = 'bytecode'\n"
-        "class Lazy(Node):\n"
-        "    def start(self):\n"
-        "        self.most = int(__import__('colorsys').ONE_THIRD * 3)\n"
-        "def model():\n"
-        "    return Network({'a': Lazy()}, always=[lambda a: a.most == 1])\n"
-    )
-    process = without_extension(tmp_path, "check", "model.py")
+WITH_REPORT = f"""
+import sys
+sys.modules[{native.EXTENSION!r}] = None
+from roamcheck import check
+
+def report(progress):
+    open("progress.txt", "w").close()
+
+check(sys.argv[1], progress=report).assert_holds()
+"""
+
+
+def test_a_callback_of_the_user_may_write_a_file(tmp_path):
+    command = [sys.executable, "-c", WITH_REPORT, EXAMPLES / "two_phase_commit.py"]
+    process = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, check=False)
     assert process.returncode == 0, process.stderr
+    assert (tmp_path / "progress.txt").exists()

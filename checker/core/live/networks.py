@@ -20,6 +20,7 @@ from roamcheck.model.compiler.channels import sort_key
 from roamcheck.model.compiler.execution import Outcome
 from roamcheck.model.compiler.faults.base import Fault
 from roamcheck.model.compiler.faults.timer_resets import TimerResets
+from roamcheck.model.compiler.layout import Inputs
 from roamcheck.model.compiler.network_compiler import NetworkCompiler
 from roamcheck.model.compiler.properties import declared_properties
 from roamcheck.model.compiler.steps import (
@@ -132,12 +133,7 @@ class LiveCompiler(NetworkCompiler):
         return self.pick_one(options)
 
     def react(
-        self,
-        node_name: str,
-        state: NodeState,
-        event: str,
-        arguments: tuple[Any, ...],
-        connection: int = 0,
+        self, node_name: str, state: NodeState, event: str, arguments: Inputs, connection: int = 0
     ) -> tuple[tuple[NodeState, Any], ...]:
         # The step tries each timer or action in turn. All but the chosen one count as deferred.
         if event in ("timeout", "act") and not is_same(arguments[0], self.trigger[0]):

@@ -38,7 +38,7 @@ def is_called_by_model(frame: FrameType | None) -> bool:
         if module in ("bdb", "pdb"):  # a breakpoint needs its prompt
             return False
         origin = origin_of(frame.f_globals)
-        is_own_program = module.startswith(OWN_PROGRAMS) and CURRENT.get() is not None
+        is_own_program = module.startswith(OWN_PROGRAMS) and CURRENT.value is not None
         if origin.is_checked or is_own_program or module.startswith(PROGRAM_RUNTIME):
             return True
         if origin is Origin.CHECKER and frame.f_globals is not globals():

@@ -132,10 +132,6 @@ def projection(slots: tuple[Slot, ...]) -> Callable[[Row], Hashable]:
     return itemgetter(*slots) if slots else lambda row: None
 
 
-def constant(result: T) -> Callable[[int], T]:
-    return lambda _: result
-
-
 def reraise(error: Exception, _: object) -> NoReturn:
     """Raise an exception that was postponed until the search reaches its step."""
     raise error
@@ -200,9 +196,8 @@ class MemoTables(Translation):
         # For each run: its trigger's value id -> the cases that the value may enable.
         self.cases: list[ValueCache[tuple[Case, ...]]] = []
         for trigger, actions in groupby(self.make_actions(), attrgetter("trigger")):
-            select = partial(self.select_cases, [*actions])
             triggers.append(trigger or 0)  # without a trigger, any slot will do
-            self.cases.append(ValueCache(select if trigger is not None else constant(select(0))))
+            self.cases.append(ValueCache(partial(self.select_cases, [*actions])))
         self.trigger_values = itemgetter(*triggers, 0, 0)  # padded, so that it returns a tuple
         self.budget_spent = memoize(model.budget, model.spent)
         self.current_step = 0  # identifies the step if `transitions` raises

@@ -12,6 +12,7 @@ from dataclasses import replace
 from itertools import pairwise
 from typing import Any, NamedTuple
 
+from roamcheck.model.compiler.layout import Inputs
 from roamcheck.model.compiler.network_compiler import NetworkCompiler
 from roamcheck.model.network import Change
 from roamcheck.model.text import stable_str
@@ -52,12 +53,7 @@ class SymmetricCompiler(NetworkCompiler):
         self.action_check = QueryCheck(swaps, "actions", super().actions)
 
     def react(
-        self,
-        node_name: str,
-        state: NodeState,
-        event: str,
-        arguments: tuple[Any, ...],
-        connection: int = 0,
+        self, node_name: str, state: NodeState, event: str, arguments: Inputs, connection: int = 0
     ) -> tuple[tuple[NodeState, Any], ...]:
         # Raise ModelError if the handler treats symmetric names differently. That check ignores the
         # timers' clocks, which `with_clocks()` removes.

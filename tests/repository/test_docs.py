@@ -10,6 +10,7 @@ import subprocess
 import sys
 from collections.abc import Iterator
 from pathlib import Path
+from textwrap import indent
 
 import pytest
 import update_docs
@@ -98,6 +99,13 @@ def test_the_readme_has_the_demo_and_quotes_its_program():
     shown = [text for kind, text in FENCED.findall(PAGES["README.md"]) if kind == "python"][-1]
     source = (ROOT / "examples" / "programs" / "redis_reply.py").read_text(encoding="utf-8")
     assert shown in source.replace("\n\n\n", "\n\n")
+
+
+def test_the_guide_to_variants_quotes_algorithm_6_as_it_is():
+    blocks = FENCED.findall(PAGES["docs/guides/variants.md"])
+    excerpt = next(text for kind, text in blocks if kind == "python")
+    source = (ROOT / "spec" / "algorithms" / "alg6_bmig.py").read_text(encoding="utf-8")
+    assert indent(excerpt, " " * 8) in source
 
 
 # ---- links ---------------------------------------------------------------------------------------
@@ -197,12 +205,12 @@ def test_slow_documented_commands_run(block, folder):
     run_all(BLOCKS[block], folder)
 
 
+@pytest.mark.parametrize("page", ["README.md", "docs/guides/variants.md"])
 @pytest.mark.integration
-def test_the_variant_of_the_readme_fixes_its_scenario(folder):
-    blocks = FENCED.findall(PAGES["README.md"])
-    variant = next(text for kind, text in blocks if kind == "python")
+def test_the_documented_variant_fixes_its_scenario(page, folder):
+    variant = next(text for _, text in FENCED.findall(PAGES[page]) if "= variant(" in text)
     (folder / "mine.py").write_text(variant, encoding="utf-8")
-    commands = re.findall(r"^(roamcheck .*)# (violated|holds)$", PAGES["README.md"], re.MULTILINE)
+    commands = re.findall(r"^(roamcheck .*)# (violated|holds)$", PAGES[page], re.MULTILINE)
     codes = {verdict: run_in_shell(command, folder).returncode for command, verdict in commands}
     assert codes == {"violated": 1, "holds": 0}
 
@@ -216,7 +224,7 @@ def test_retry_example_violates_at_most_once_unless_its_state_is_durable() -> No
 @pytest.mark.integration
 def test_documented_scenarios_are_valid(tmp_path):
     page = FENCED.findall(PAGES["docs/guides/scenarios.md"])
-    blocks = [text for kind, text in page if kind == "toml"]
+    blocks = [text for kind, text in page if kind == "toml" and text.startswith("format")]
     assert len(blocks) == 2
     for example in blocks:
         (tmp_path / "shown.toml").write_text(example, encoding="utf-8")
@@ -230,7 +238,7 @@ def test_documented_scenarios_are_valid(tmp_path):
     [
         ("docs/tutorial.md", "", 1, 0),
         ("docs/guides/tests.md", "", 3, 0),
-        ("docs/guides/scenario-tools.md", "", 2, 0),
+        ("docs/guides/scenarios.md", "", 1, 0),
         ("docs/guides/recipes.md", "", 1, 0),
         ("docs/guides/large.md", "", 1, 0),
         ("docs/reference/nodes.md", "", 1, 0),

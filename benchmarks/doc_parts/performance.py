@@ -134,8 +134,8 @@ def tool_table() -> str:
         f" delivers {relay['application']:,} from client to client, in batches:"
         f" {relay['application_ratio']} times the relay (median of alternating runs). It occupies"
         f" {relay['application_mib'][0]} MiB after 10,000 events and"
-        f" {relay['application_mib'][1]} MiB after 100,000, not including the events that a broker"
-        " keeps from its first minute",
+        f" {relay['application_mib'][1]} MiB after 100,000. Both fall in its first minute, in which"
+        " a broker keeps events",
     }
     rows = [[f"`python benchmarks/{script}`", result] for script, result in results.items()]
     return table(["command", "result"], rows)

@@ -59,6 +59,7 @@ def test_generated_documentation_sections_are_up_to_date():
         "docs/performance.md",
         "docs/findings/radio.md",
         "docs/findings/repair.md",
+        "docs/appendix/benchmarks.md",
         "docs/appendix/findings.md",
     ],
 )
@@ -234,24 +235,22 @@ def test_documented_scenarios_are_valid(tmp_path):
 
 
 @pytest.mark.parametrize(
-    ("page", "preamble", "passed", "failed"),
+    ("page", "passed"),
     [
-        ("docs/tutorial.md", "", 1, 0),
-        ("docs/guides/tests.md", "", 3, 0),
-        ("docs/guides/scenarios.md", "", 1, 0),
-        ("docs/guides/recipes.md", "", 1, 0),
-        ("docs/guides/large.md", "", 1, 0),
-        ("docs/reference/nodes.md", "", 1, 0),
+        ("docs/tutorial.md", 1),
+        ("docs/guides/tests.md", 3),
+        ("docs/guides/scenarios.md", 1),
+        ("docs/guides/recipes.md", 1),
+        ("docs/guides/large.md", 1),
+        ("docs/reference/nodes.md", 1),
     ],
 )
 @pytest.mark.integration
 @pytest.mark.sample(3)
-def test_documented_pytest_examples_have_the_stated_outcome(
-    page, preamble, passed, failed, tmp_path
-):
+def test_documented_pytest_examples_pass(page, passed, tmp_path):
     blocks = [text for kind, text in FENCED.findall(PAGES[page]) if kind == "python"]
     tests = [text for text in blocks if "def test_" in text]
-    (tmp_path / "test_shown.py").write_text(preamble + "\n\n".join(tests), encoding="utf-8")
+    (tmp_path / "test_shown.py").write_text("\n\n".join(tests), encoding="utf-8")
     process = subprocess.run(
         [sys.executable, "-m", "pytest", "-q", "--rootdir=."],
         env={**os.environ, "PYTHONPATH": str(ROOT / "examples")},
@@ -260,14 +259,7 @@ def test_documented_pytest_examples_have_the_stated_outcome(
         cwd=tmp_path,
         check=False,
     )
-    counts = {
-        outcome: int(n) for n, outcome in re.findall(r"(\d+) (passed|failed)", process.stdout)
-    }
-    assert counts == {outcome: n for outcome, n in (("passed", passed), ("failed", failed)) if n}, (
-        process.stdout
-    )
-    if failed:
-        assert "north detects that its link to phone is down" in process.stdout
+    assert (process.returncode, f"{passed} passed" in process.stdout) == (0, True), process.stdout
 
 
 @pytest.mark.integration

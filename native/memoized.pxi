@@ -371,7 +371,7 @@ cdef class SearchLoop(TransitionLoop):
         else:
             self.fired[step] += 1
             # Equal ids are nearly always one object, so most self-loops need no lookup.
-            differs = memcmp(memo_items(after), memo_items(self.row), len(after) * sizeof(PyObject*))
+            differs = memcmp(memo_items(after), memo_items(self.row), len(after) * sizeof(void*))
             target = self.ids.get(after) if differs else self.source
             if target is not None and <Py_ssize_t>target == <Py_ssize_t>self.source:
                 # A self-loop. A step that needs an effect does not count as enabled here.

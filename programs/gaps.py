@@ -74,4 +74,4 @@ def start_orders(answers: Collection[FirstAnswer]) -> Iterator[tuple[str, str]]:
     refused = {(each.node, each.peer, each.port) for each in answers if each.is_refusal}
     for node, peer, port, _ in sorted(answers):
         if refused.isdisjoint({(node, peer, port), (node, peer, 0)}):
-            yield f"{peer} starts listening before {{}} first dials it", node
+            yield f"{peer} starts listening before it is first dialled by {{}}", node

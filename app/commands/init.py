@@ -169,7 +169,8 @@ def init_variant(file: str, algorithm: str) -> None:
     option = f"--protocol {shlex.quote(file)}"
     report.say(f"wrote {file}, a variant of {base}; edit it, check it, and compare them:")
     report.say(f"  roamcheck check {SCENARIO} {option} --strict")
-    report.say(f"  roamcheck sweep bundled --protocol {base} {option} --out results")
+    report.say(f"  roamcheck sweep bundled --protocol {base} {option} \\")
+    report.say("    --max-states 2000 --seeds 0 --out results")
     report.say("  roamcheck report results")
 
 

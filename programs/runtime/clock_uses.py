@@ -136,6 +136,6 @@ class Uses:
             )
         else:
             self.precision.warnings["reading"] = (
-                f"{use}, but it moves in whole ticks of the model; set tick to the precision that"
-                " matters to the program"
+                f"{use}, but it moves in whole ticks of the model; set tick in the program's class"
+                " to the precision that matters to it"
             )

@@ -39,6 +39,7 @@ MODEL_PACKAGES = (
     "roamcheck.spec.",
     "roamcheck.model.",
     "roamcheck.checker.core.live.",
+    "roamcheck.checker.core.networks.idle_properties",
     "roamcheck.checker.pubsub.variants.linking",
 )
 PRESENTERS = "roamcheck.checker.core.presenter."  # they call a network's `describe`

@@ -172,9 +172,10 @@ def test_finished_runs_are_freed_unnoticed(model, shelf, tmp_path, capsys):
             print("goodbye")
             open({str(tmp_path / "left")!r}, "w")
     """
+    earlier = {*COPIES.held}  # other tests may still refer to theirs
     sample(model(body), examples=20)
     COPIES.collect()
     gc.collect()
-    assert len(COPIES.held) < 20
+    assert len(COPIES.held.keys() - earlier) < 20
     assert (shelf.ITEMS, (tmp_path / "left").exists()) == ([], False)
     assert "goodbye" not in capsys.readouterr().out

@@ -32,6 +32,7 @@ from roamcheck.nodes.analysis.bytecode import CONSTANT_LOADS
 from roamcheck.nodes.analysis.none_results import is_numpy_bool
 from roamcheck.nodes.analysis.origins import origin_of
 from roamcheck.nodes.analysis.tracing import started_frames
+from roamcheck.nodes.guards.barrier import contained
 
 if TYPE_CHECKING:
     from roamcheck.model.classes.lowering import Lowering
@@ -121,7 +122,8 @@ def constant_result(compiler: NetworkCompiler, func: PropertyFunction) -> bool |
         for name in required_parameters(func)
     }
     with suppress(Exception):
-        with started_frames() as frames:
+        # A tripwire may lead it where no state does, so harm is stopped here, but not refused.
+        with contained(compiler.net.harmless), started_frames() as frames:
             result = callable_by_name(func)(**arguments)
         codes = {frame.f_code for frame in frames if origin_of(frame.f_globals).is_checked}
         if not uses and not (arguments and any(map(may_use_unseen, codes))):

@@ -222,6 +222,13 @@ def test_no_way_changes_the_outside_from_any_kind_of_code(way, kind, outside):
     assert "describe raised" in done.stdout or "harmful.py:" in done.stderr
 
 
+def test_the_probe_for_vacuous_properties_changes_nothing(outside):
+    code = "def p(n):\n    try: return n.got < 2\n    except LookupError: harm(); return True"
+    done = use("property", outside.model(network(code, options="always=[p]"), *WAYS["delete"]))
+    outside.assert_unchanged()
+    assert done.returncode == 0, done.stderr
+
+
 @pytest.mark.slow
 @pytest.mark.parametrize("way", WAYS)
 @pytest.mark.parametrize(

@@ -245,7 +245,7 @@ AGES = {
     "cutoff": lambda start: start <= monotonic() - 3,
     "remaining": lambda start: max(0, start + 3 - monotonic()) == 0,
     "scaled": lambda start: min(30, (monotonic() - start) * 10) == 30,
-    "min": lambda start: min(start + 2.5, monotonic()) < monotonic(),
+    "min": lambda start: min(start + 2.5, now := monotonic()) < now,
     "rounded": lambda start: math.ceil(monotonic() + 0.5) - 4 >= start,
 }
 

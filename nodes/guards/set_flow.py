@@ -79,6 +79,7 @@ from .set_taints import (
     is_set,
     joined,
     members_of,
+    outside_objects,
     part_at,
     parts_of,
     renamed,
@@ -754,7 +755,10 @@ class Body:
         self.iterate(node, joined(arguments) if name == "dict" else given, is_blind)
         # Sets are only partially ordered, so a sort leaves them much as they come.
         compares_sets = name in ORDERING and members_of(given) & ANY_SET
-        if (compares_sets and is_set(given)) or (holds_set(given) and not (is_blind or is_shallow)):
+        # An object such as a web application has sets that its user cannot sort. The verdict on a
+        # program states that it tries one order of those.
+        held = given if self.flow.follows_libraries else outside_objects(given)
+        if (compares_sets and is_set(given)) or (holds_set(held) and not (is_blind or is_shallow)):
             self.report(node)
         gets_keys = name in PASSING | ORDERING | {"enumerate", "zip", "reversed"}
         members = members_of(given) if gets_keys else parts_of(given)

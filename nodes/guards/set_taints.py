@@ -99,6 +99,11 @@ def holds_set(taint: Taint) -> bool:
     return any(path[-1] in (BUILT, FIXED, SUBSET, SENDS) and RESULT not in path for path in taint)
 
 
+def outside_objects(taint: Taint) -> Taint:
+    """Return the paths that lead through containers alone, and through no attribute."""
+    return frozenset(p for p in taint if {*p[:-1]} <= {MEMBER, FIRST, SECOND, KEY, VALUE})
+
+
 def taint_of(value: Any, leaf: str | None = None, depth: int = MAX_PATH - 1) -> Taint:
     """Return the taint of an existing value. `leaf` overrides the kind of its sets."""
     kind = type(value)

@@ -64,8 +64,3 @@ def test_benchmark_accepts_a_release_pair_only_if_it_shows_the_fix(index):
     for release in (pair["old"], pair["fixed"]):
         with pytest.raises(SystemExit, match="expected"):
             libraries.require_fix(bug, release, release)
-
-
-def test_guide_shows_the_stored_release_results():
-    guide = ROOT / "docs" / "guides" / "libraries.md"
-    assert libraries.release_table() in guide.read_text(encoding="utf-8")

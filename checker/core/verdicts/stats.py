@@ -98,9 +98,10 @@ class Stats:
             )
             if 0 < self.live_examples < self.examples:
                 states = f"{self.live_examples:,} of the runs {states}"
+            limit = " (the limit of --steps)" if self.depth >= self.sampling.max_steps else ""
             return (
                 f"{self.examples:,} run{'s' * (self.examples != 1)} {self.sampling}:"
-                f" {self.transitions:,} steps, the longest run {self.depth}, {states}"
+                f" {self.transitions:,} steps, the longest run {self.depth}{limit}, {states}"
             )
         scope = "stopped after" if not self.complete else "reduced to" if self.reductions else "all"
         states = f"{scope} {plural(self.states, 'state')}"

@@ -161,10 +161,10 @@ def outcome_sentence(name: str, counts: Counter[str]) -> str:
 def comparison_sentence(comparison: Row) -> str:
     fixed = required_configurations(comparison, "fixed")
     broken = required_configurations(comparison, "broken")
+    breaks = f"breaks one in {len(broken):,}" if broken else "breaks none"
     sentence = (
         f"Compared with {comparison['first']}, {comparison['second']} fixes a required property in"
-        f" {len(fixed):,} of {plural(comparison['pairs'], 'configuration')} and breaks one in"
-        f" {len(broken):,}"
+        f" {len(fixed):,} of {plural(comparison['pairs'], 'configuration')} and {breaks}"
     )
     if incomplete := comparison["incomplete"]:
         return f"{sentence}; {incomplete:,} could not be compared in full."

@@ -144,9 +144,13 @@ def image_of(value, references, bint copies_containers, has_current_hashes):
     cdef char[MAX_IMAGE_BYTES] buffer
     cdef ImageWriter writer = ImageWriter.__new__(ImageWriter)
     buffer[0] = writer.copies_containers = copies_containers
-    writer.buffer, writer.size, writer.offsets = buffer, 1, {}
-    writer.code_terms, writer.constants = references.terms, references.constants
-    writer.classes, writer.tables = references.classes, []
+    writer.buffer = buffer
+    writer.size = 1
+    writer.offsets = {}
+    writer.tables = []
+    writer.code_terms = references.terms
+    writer.constants = references.constants
+    writer.classes = references.classes
     try:
         is_written = writer.write(value, MAX_IMAGE_DEPTH)
         for base, table in writer.tables:

@@ -37,7 +37,10 @@ def record(
         )(plain)
         # From these, `dataclass` tells whether a subclass may be frozen.
         params = cls.__dataclass_params__
-        params.init, params.repr, params.eq, params.frozen = True, repr, eq, frozen
+        params.init = True
+        params.repr = repr
+        params.eq = eq
+        params.frozen = frozen
         methods: dict[str, Any] = {"__init__": Deferred(cls, "__init__", init_lines)}
         if repr:
             methods["__repr__"] = format_record
@@ -60,10 +63,13 @@ class Deferred:
     """Stands for a method until it is first looked up, and then compiles it from its `lines`."""
 
     def __init__(self, cls: Any, name: str, lines: Callable[[Any], Iterator[str]]) -> None:
-        self.cls, self.name, self.lines = cls, name, lines
+        self.cls = cls
+        self.name = name
+        self.lines = lines
 
     def __get__(self, instance: object, owner: type | None = None) -> Any:
-        cls, name = self.cls, self.name
+        cls = self.cls
+        name = self.name
         # The method finds the helpers in its closure, so its globals can be the class's module.
         lines = ["def make(_fields, _set, _from_factory):", *self.lines(cls), f"return {name}"]
         scope: dict[str, Any] = {}

@@ -177,7 +177,9 @@ class ScriptedCall(Effects, ScriptedOrders):
         `is_guarded`, calls of clocks, randomness and I/O are refused. With `has_stubs`, the caller
         has installed the stubs. Raises NodeFailure if user code raises, and ModelError for misuse.
         """
-        definition, guards, node = self.definition, self.definition.guards, self.node
+        definition = self.definition
+        guards = definition.guards
+        node = self.node
         result: Any
         is_new = call.event in CONSTRUCTION  # the constructor runs, at launch or on a restart
         try:

@@ -107,7 +107,8 @@ class Guards:
         was_collecting = gc.isenabled()
         try:
             gc.disable()  # the finalizers of unrelated objects must not run under the hook
-            self.is_hooked, self.refuse_call = True, refuse
+            self.is_hooked = True
+            self.refuse_call = refuse
             install_hook(self.hook)
             return function(*args)
         finally:

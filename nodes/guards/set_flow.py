@@ -602,7 +602,8 @@ class Body:
     def visit_operator(self, left: ast.expr, operator: ast.operator, right: ast.expr) -> Taint:
         """Return the taint of an operation's result, whether it is built in or the user's."""
         visit = self.visit_result if isinstance(operator, ast.Add) else self.visit
-        first, second = visit(left), visit(right)
+        first = visit(left)
+        second = visit(right)
         taint = self.apply_operator(first, operator, right, second)
         if (name := OPERATOR_METHODS.get(type(operator))) and not first & ANY_SET:
             for method in (f"__{name}__", f"__i{name}__"):

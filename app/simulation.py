@@ -28,6 +28,7 @@ from roamcheck.model.compiler.layout import NodeLayout
 from roamcheck.model.interface import Disabled, Model, PropertyKind, fire
 from roamcheck.model.runtime.faults import latency_range
 from roamcheck.nodes.errors import ModelError, UsageError
+from roamcheck.nodes.guards.barrier import as_callback
 from roamcheck.nodes.violation import Violation
 from roamcheck.simulator.events import Agenda, EventTable
 from roamcheck.simulator.scheduler import Scheduler
@@ -236,6 +237,7 @@ def simulate_system(
     system.refuse_cut_handlers("`simulate`")
     # A single run needs no limit on queue lengths, which only keeps a search finite.
     builder = system.without_capacity().builder()
+    progress = as_callback(progress)
 
     def simulate_model(model: Model, layout: NodeLayout) -> SimulationResult:
         properties = {

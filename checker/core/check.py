@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, NoReturn
 
 from roamcheck.model.interface import Model
 from roamcheck.nodes.errors import RebuildModel, RoamcheckError
+from roamcheck.nodes.guards.barrier import as_callback
 from roamcheck.nodes.records import record
 
 from . import dispatch
@@ -75,6 +76,7 @@ def check_system(
     """
     options = options or EngineOptions()
     options.validate(engine.name)
+    progress = as_callback(progress)
     # An opaque node is restored from its history, which stays in the process that searched it.
     if not engine.is_local:
         system.refuse_opaque_nodes(f"--engine {engine.name}", "use the default engine")

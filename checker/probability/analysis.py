@@ -28,6 +28,7 @@ from roamcheck.checker.core.verdicts.verdict import Holds, NotApplicable, Progre
 from roamcheck.model.compiler.layout import Channel, NodeLayout
 from roamcheck.model.interface import Model, Property, PropertyKind
 from roamcheck.nodes.errors import UsageError
+from roamcheck.nodes.guards.barrier import as_callback
 
 from .coins import keys_of, validate_loss
 from .deferrals import refuse_observable_deferrals
@@ -68,7 +69,7 @@ def probability_of(
     builder = system.with_random_losses(keys if is_keyed else None).builder()
     obstacle = "it would merge executions that differ in fairness"
     builder.prepare(Uses(merged_dicts=True, symmetry_obstacle=obstacle))
-    analysis = Analysis(builder, losses, options, progress, monotonic())
+    analysis = Analysis(builder, losses, options, as_callback(progress), monotonic())
     results = []
     try:
         # Bounds are sound only once the model is built and its deferred checks have passed. So

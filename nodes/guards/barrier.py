@@ -14,6 +14,7 @@ from __future__ import annotations
 import gc
 import logging
 import os
+import signal
 import sys
 import threading
 from collections.abc import Callable, Iterable, Iterator, Mapping
@@ -21,7 +22,7 @@ from contextlib import ExitStack, contextmanager
 from functools import cache
 from inspect import CO_ASYNC_GENERATOR, CO_COROUTINE
 from types import FrameType
-from typing import Any, NamedTuple
+from typing import Any, NamedTuple, TypeVar
 
 from roamcheck.nodes.analysis.origins import OWN_PROGRAMS, Origin, is_user_code, location, origin_of
 from roamcheck.nodes.class_node import CURRENT
@@ -30,6 +31,8 @@ from roamcheck.nodes.errors import Interruption, ModelError
 from .external import declaration
 from .interception import Diversions, listen_to_events
 from .outside import EVENTS, FUNCTIONS, Harm, Rule, names_a_file
+
+T = TypeVar("T")
 
 # These packages perform no I/O themselves, and whatever they call is under test.
 MODEL_PACKAGES = (
@@ -42,10 +45,9 @@ MODEL_PACKAGES = (
     "roamcheck.checker.core.networks.idle_properties",
     "roamcheck.checker.pubsub.variants.linking",
 )
-PRESENTERS = "roamcheck.checker.core.presenter."  # they call a network's `describe`
-# The other packages call a user's callbacks, which may write a report. Of the model, they call only
-# special methods, such as `__repr__` and `__eq__`.
-CALLBACK_METHODS = ("__call__", "__enter__", "__exit__")
+# The other packages do their own I/O. A user's code that they call is under test too, except for
+# `as_callback`, signal handlers, and these methods of the user's streams and log handlers.
+OUTPUT_METHODS = ("write", "flush", "emit")
 # An import writes bytecode, and a library may fill a cache or probe the machine as it loads. Only
 # what a user's own module does at its top level is under test.
 IMPORTERS = ("_frozen_importlib", "importlib._bootstrap")
@@ -142,6 +144,11 @@ def uncontained() -> Iterator[None]:
         yield
     finally:
         THIS_THREAD.is_live = previous
+
+
+def as_callback(function: Callable[[T], None] | None) -> Callable[[T], None] | None:
+    """Let the caller's own function, such as `progress`, write a report during a check."""
+    return None if function is None else uncontained()(function)
 
 
 def keep_finalizable(reachable: Mapping[int, object]) -> None:
@@ -280,7 +287,7 @@ def frames_under_test(frame: FrameType | None) -> list[FrameType]:
             if not any(origin_of(each.f_globals) is Origin.USER for each in frames):
                 return []
         elif origin is Origin.CHECKER and not module.startswith(OWN_PROGRAMS):
-            is_under_test = module.startswith(MODEL_PACKAGES) or is_called_on_model(module, frames)
+            is_under_test = module.startswith(MODEL_PACKAGES) or is_called_on_model(frames)
             return [*frames, frame] if is_under_test else []
         frames.append(frame)
         frame = frame.f_back
@@ -295,12 +302,13 @@ def is_finalizer_under_test(frame: FrameType) -> bool:
     return origin is Origin.USER or (origin is Origin.LIBRARY and is_programs)
 
 
-def is_called_on_model(module: str, frames: list[FrameType]) -> bool:
-    """Return whether the checker's `module` has called the model, and not a callback or library."""
-    names = [each.f_code.co_name for each in frames if origin_of(each.f_globals) is Origin.USER]
-    if not names or module.startswith(PRESENTERS):
-        return bool(names)
-    return names[-1].startswith("__") and names[-1] not in CALLBACK_METHODS
+def is_called_on_model(frames: list[FrameType]) -> bool:
+    """Return whether the checker has called a user's code, and not a stream or signal handler."""
+    codes = [each.f_code for each in frames if origin_of(each.f_globals) is Origin.USER]
+    if not codes or codes[-1].co_name in OUTPUT_METHODS:
+        return False
+    handlers = map(signal.getsignal, signal.valid_signals())
+    return all(getattr(handler, "__code__", None) is not codes[-1] for handler in handlers)
 
 
 def find_caller(frame: FrameType | None) -> Caller:

@@ -3,7 +3,6 @@
 import asyncio
 import json
 import os
-import signal
 import subprocess
 import sys
 from contextlib import suppress
@@ -15,6 +14,7 @@ from roamcheck.checker.core.support.options import STRATEGIES
 from roamcheck.checker.explorer.sampling import live_runs
 from roamcheck.checker.explorer.sampling.following import StepFollower
 from roamcheck.checker.explorer.sampling.program_findings import ProgramFindings
+from support.commands import press_ctrl_c
 
 from .models import sampled
 from .models.sampled import NETWORKS, Pinger, Store, grows, pings
@@ -139,7 +139,7 @@ def test_an_interrupt_ends_a_run_at_its_next_step(monkeypatch):
     advance = live_runs.LiveRuns.advance
 
     def interrupting(runs, *arguments):
-        steps.append(signal.raise_signal(signal.SIGINT))
+        steps.append(press_ctrl_c())
         return advance(runs, *arguments)
 
     monkeypatch.setattr(live_runs.LiveRuns, "advance", interrupting)

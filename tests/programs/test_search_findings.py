@@ -1,7 +1,6 @@
 """What `search` makes of a run of programs: shrinking, confirmation and the calm phase."""
 
 import asyncio
-import signal
 
 import pytest
 
@@ -13,6 +12,7 @@ from roamcheck.checker.explorer.sampling.sampler import Sampler
 from roamcheck.model.classes import choices
 from roamcheck.model.classes.calls import ScriptedCall
 from roamcheck.nodes.errors import ModelError
+from support.commands import press_ctrl_c
 
 pytestmark = pytest.mark.integration
 STARTS = []
@@ -163,7 +163,7 @@ def test_ctrl_c_while_shrinking_keeps_the_finding(monkeypatch):
     monkeypatch.setattr(
         live_replays.LiveShrinker,
         "shrink",
-        lambda self: (signal.raise_signal(signal.SIGINT), self.adopts([])),
+        lambda self: (press_ctrl_c(), self.adopts([])),
     )
     result = sampled(beats(always=[few], crashes=1), steps=200)
     assert result.stats.interrupted

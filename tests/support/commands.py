@@ -13,6 +13,7 @@ from subprocess import CompletedProcess
 from unittest.mock import patch
 
 from roamcheck.app.cli import main
+from roamcheck.nodes.guards.barrier import uncontained
 
 
 def roamcheck(*args, cwd=None, feed=None):
@@ -37,3 +38,9 @@ def roamcheck(*args, cwd=None, feed=None):
         except SystemExit as exited:
             code = int(exited.code or 0)
     return CompletedProcess(argv, code, stdout.getvalue(), stderr.getvalue())
+
+
+@uncontained()
+def press_ctrl_c():
+    """Interrupt a check from a patched method, which the barrier takes for code under test."""
+    signal.raise_signal(signal.SIGINT)

@@ -34,6 +34,7 @@ from roamcheck.checker.core.verdicts.verdict import LIVENESS_KINDS, Unknown, Vio
 from roamcheck.model import formats
 from roamcheck.model.interface import Model
 from roamcheck.nodes.errors import EngineSetupError
+from roamcheck.nodes.guards.barrier import as_callback
 
 from . import random_walks
 from .lazy_graph import LazyGraph
@@ -56,6 +57,7 @@ def search_system(
     goes on, before they are shrunk.
     """
     options.validate()
+    progress = as_callback(progress)
     builder = system.builder()
     # The protocol cannot run this scenario, so the result has no model and no verdicts.
     if system.why_not_applicable() is not None:

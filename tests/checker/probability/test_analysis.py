@@ -1,7 +1,6 @@
 """Probabilities of small networks and scenarios, against values that are derived by hand."""
 
 import asyncio
-import signal
 from dataclasses import dataclass, replace
 from functools import partial
 from math import expm1, log1p
@@ -33,6 +32,7 @@ from roamcheck.checker.probability import search
 from roamcheck.checker.probability.analysis import probability_of
 from roamcheck.checker.probability.graph import LossGraph
 from roamcheck.checker.probability.iteration import Bounds
+from support.commands import press_ctrl_c
 
 EXAMPLE = Path(__file__).parents[3] / "examples" / "retransmission.py"
 P = 0.1
@@ -576,7 +576,7 @@ def test_ctrl_c_at_any_time_gives_what_the_search_has_found(owner, method, monke
 
     def press_ctrl_c_once(*arguments):
         monkeypatch.setattr(owner, method, original)
-        signal.raise_signal(signal.SIGINT)
+        press_ctrl_c()
         return original(*arguments)
 
     monkeypatch.setattr(owner, method, press_ctrl_c_once)

@@ -14,6 +14,7 @@ from contextlib import closing
 import pytest
 
 from roamcheck import ModelError, check
+from roamcheck.nodes.guards.barrier import contained
 from roamcheck.programs.runtime.discarded import COPIES
 from support.commands import roamcheck
 
@@ -363,6 +364,33 @@ def test_the_caller_keeps_its_files_and_functions(outside):
 
     assert check(outside.model("class node", "", "pass"), progress=report).ok
     assert os.mkfifo in os.supports_dir_fd  # a diverted function has another hash
+
+
+def call_from_the_checker(function):
+    with contained():
+        exec("call()", {**vars(sys.modules[check.__module__]), "call": function})
+
+
+def test_a_function_is_under_test_whichever_part_of_the_checker_calls_it(outside):
+    with pytest.raises(ModelError, match=r"os\.remove"):
+        call_from_the_checker(lambda: os.remove(outside.folder / "old"))
+    outside.assert_unchanged()
+
+
+def test_the_callers_streams_and_signal_handlers_keep_their_files(tmp_path):
+    def flush():
+        (tmp_path / "flushed").touch()
+
+    def on_signal(*_):
+        (tmp_path / "signalled").touch()
+
+    previous = signal.signal(signal.SIGUSR2, on_signal)
+    try:
+        call_from_the_checker(flush)
+        call_from_the_checker(on_signal)
+    finally:
+        signal.signal(signal.SIGUSR2, previous)
+    assert sorted(os.listdir(tmp_path)) == ["flushed", "signalled"]
 
 
 @pytest.mark.integration

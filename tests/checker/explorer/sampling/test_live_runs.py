@@ -1,7 +1,6 @@
 """`search` on live objects: it finds what `check` finds, and reports only what replays."""
 
 import random
-import signal
 
 import pytest
 from hypothesis.database import DirectoryBasedExampleDatabase
@@ -13,6 +12,7 @@ from roamcheck.checker.core.support.options import STRATEGIES
 from roamcheck.checker.explorer.sampling import live_runs
 from roamcheck.checker.explorer.sampling import search as sampling
 from roamcheck.nodes.errors import ModelError
+from support.commands import press_ctrl_c
 
 SEEN = []
 
@@ -299,7 +299,7 @@ def test_ctrl_c_ends_the_live_runs_and_keeps_their_findings(strategy, monkeypatc
     def interrupt_once(self, length):
         count(self, length)
         if self.sampler.run_count == 30:
-            signal.raise_signal(signal.SIGINT)
+            press_ctrl_c()
 
     monkeypatch.setattr(live_runs.LiveRuns, "count", interrupt_once)
     result = search(network(always=[in_order, is_not_two]), strategy=strategy)

@@ -10,6 +10,7 @@ import roamcheck
 from roamcheck import Crash, Network, Node, Restart, Tell
 from roamcheck.checker.spark import engine
 from roamcheck.nodes.errors import EngineSetupError, ModelError
+from roamcheck.nodes.guards.barrier import as_callback
 from roamcheck.nodes.guards.purity import Guards
 from support.local_cluster import PicklingCluster, comparable_result
 
@@ -202,7 +203,8 @@ def test_resume_refuses_a_changed_library(name, counter, library, tmp_path):
 
 
 def test_executor_with_another_library_is_refused(counter, library, monkeypatch):
-    cluster = PicklingCluster(2, before_level=lambda _: library.write_text("call = int"))
+    upgrade = as_callback(lambda _: library.write_text("call = int"))
+    cluster = PicklingCluster(2, before_level=upgrade)
     monkeypatch.setattr(engine, "open_cluster", lambda _: nullcontext(cluster))
     with pytest.raises(ModelError, match="lacks the driver's version of tiny_library"):
         roamcheck.check(counter("tiny_library.call()", "import tiny_library"), engine="spark")

@@ -2,6 +2,7 @@
 
 import gc
 import weakref
+from itertools import pairwise
 from pathlib import Path
 
 import pytest
@@ -47,13 +48,18 @@ def live_objects():
 
 
 def growth(run):
-    """Return the number of objects that survive each call of `run`."""
+    """Return the number of objects that survive each call of `run`.
+
+    A leak shows in every round. What the rest of the process allocates meanwhile does not.
+    """
     for _ in range(2):
         run()
-    before = live_objects()
-    for _ in range(4):
-        run()
-    return (live_objects() - before) / 4
+    counts = [live_objects()]
+    for _ in range(3):
+        for _ in range(2):
+            run()
+        counts.append(live_objects())
+    return min(after - before for before, after in pairwise(counts)) / 2
 
 
 @pytest.mark.integration

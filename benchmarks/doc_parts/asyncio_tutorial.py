@@ -12,7 +12,7 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 
 from .tables import ROOT
-from .transcripts import run, without_elapsed_time
+from .transcripts import reproducible, run
 
 PAGE = ROOT / "docs" / "tutorial-asyncio.md"
 EDIT = re.compile(r"^```diff\n--- (\S+)\n(.*?)^```$", re.DOTALL | re.MULTILINE)
@@ -49,7 +49,7 @@ def transcript(edits: str, length: str, *command: str) -> str:
             check=False,
         )
     assert process.stdout, process.stderr
-    output = without_elapsed_time(process.stdout.rstrip())
+    output = reproducible(process.stdout.rstrip())
     if length == "short":
         output = STEP_DETAIL.sub("", HEADING.sub("…\n", output))
     warnings = "".join(WARNING.findall(process.stderr))  # notes depend on the machine's speed

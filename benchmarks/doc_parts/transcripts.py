@@ -30,8 +30,9 @@ def run(*arguments: str, cwd: str = ".") -> str:
     return process.stdout.rstrip()
 
 
-def without_elapsed_time(output: str) -> str:
-    """Remove the elapsed time that ends a summary line, since it differs from run to run."""
+def reproducible(output: str) -> str:
+    """Remove what differs between runs or machines: the elapsed time and Python's version."""
+    output = re.sub(r"^on Python \d\S*$", "on Python …", output, flags=re.MULTILINE)
     return re.sub(r";\s+\d+\.\d+\s+s *$", "", output, flags=re.MULTILINE)
 
 
@@ -41,7 +42,7 @@ def transcript(program: str, *arguments: str) -> str:
     with TemporaryDirectory() as scratch:
         for folder in ("traces", "examples"):
             Path(scratch, folder).symlink_to(ROOT / folder)
-        output = without_elapsed_time(run(*arguments, cwd=scratch))
+        output = reproducible(run(*arguments, cwd=scratch))
     return f"```\n$ roamcheck {shlex.join(arguments)}\n{output}\n```"
 
 

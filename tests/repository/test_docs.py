@@ -15,7 +15,7 @@ from textwrap import indent
 import pytest
 import update_docs
 from doc_parts import asyncio_tutorial
-from doc_parts.transcripts import without_elapsed_time
+from doc_parts.transcripts import reproducible
 
 from roamcheck import check, load
 from roamcheck.model.scenario import ASSUMPTIONS, WORLDS
@@ -71,7 +71,7 @@ def test_numbers_in_the_docs_match_the_stored_benchmark_results(name: str) -> No
 
 def test_command_output_in_docs_drops_elapsed_time_but_keeps_simulated_time() -> None:
     output = "200 runs of at most 1.5 s\nall 9 states; 1.40 s\n"
-    assert without_elapsed_time(output) == "200 runs of at most 1.5 s\nall 9 states\n"
+    assert reproducible(output) == "200 runs of at most 1.5 s\nall 9 states\n"
 
 
 def test_docs_never_say_to_install_roamcheck_from_pypi() -> None:

@@ -19,9 +19,9 @@ import sys
 import threading
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import ExitStack, contextmanager
-from functools import cache
+from functools import cache, partial
 from inspect import CO_ASYNC_GENERATOR, CO_COROUTINE
-from types import FrameType
+from types import CodeType, FrameType
 from typing import Any, NamedTuple, TypeVar
 
 from roamcheck.nodes.analysis.origins import OWN_PROGRAMS, Origin, is_user_code, location, origin_of
@@ -46,8 +46,8 @@ MODEL_PACKAGES = (
     "roamcheck.checker.pubsub.variants.linking",
 )
 # The other packages do their own I/O. A user's code that they call is under test too, except for
-# `as_callback`, signal handlers, and these methods of the user's streams and log handlers.
-OUTPUT_METHODS = ("write", "flush", "emit")
+# `as_callback`, signal handlers, log handlers, and these methods of the standard streams.
+STREAM_METHODS = ("write", "flush")
 # An import writes bytecode, and a library may fill a cache or probe the machine as it loads. Only
 # what a user's own module does at its top level is under test.
 IMPORTERS = ("_frozen_importlib", "importlib._bootstrap")
@@ -88,6 +88,7 @@ class Block:
     def __init__(self, harmless: Iterable[object]) -> None:
         self.thread = threading.get_ident()
         self.harmless = {str(name) for name in harmless}
+        self.streams = (sys.stdout, sys.stderr)  # a command may redirect them, and still print here
         self.failure: str | None = None
         self.query: str | None = None  # the first use of a real database, which no guard sees
 
@@ -287,8 +288,8 @@ def frames_under_test(frame: FrameType | None) -> list[FrameType]:
             if not any(origin_of(each.f_globals) is Origin.USER for each in frames):
                 return []
         elif origin is Origin.CHECKER and not module.startswith(OWN_PROGRAMS):
-            is_under_test = module.startswith(MODEL_PACKAGES) or is_called_on_model(frames)
-            return [*frames, frame] if is_under_test else []
+            frames.append(frame)
+            return frames if module.startswith(MODEL_PACKAGES) or is_called_on_model(frames) else []
         frames.append(frame)
         frame = frame.f_back
     return []
@@ -303,12 +304,37 @@ def is_finalizer_under_test(frame: FrameType) -> bool:
 
 
 def is_called_on_model(frames: list[FrameType]) -> bool:
-    """Return whether the checker has called a user's code, and not a stream or signal handler."""
-    codes = [each.f_code for each in frames if origin_of(each.f_globals) is Origin.USER]
-    if not codes or codes[-1].co_name in OUTPUT_METHODS:
+    """Return whether the checker has called a user's code, and not for a signal or for output."""
+    users = [i for i, each in enumerate(frames) if origin_of(each.f_globals) is Origin.USER]
+    if not users:
         return False
-    handlers = map(signal.getsignal, signal.valid_signals())
-    return all(getattr(handler, "__code__", None) is not codes[-1] for handler in handlers)
+    entry, *callers = frames[users[-1] :]
+    if issubclass(type(receiver_of(entry)), logging.Handler):
+        return False
+    # A stream or a signal handler may be wrapped, so it is looked for among the callers too.
+    if entry.f_code.co_name in STREAM_METHODS and any(map(is_output, (entry, *callers))):
+        return False
+    handlers = [code_of(signal.getsignal(number)) for number in signal.valid_signals()]
+    return not any(each.f_code is code for each in (entry, *callers) for code in handlers)
+
+
+def is_output(frame: FrameType) -> bool:
+    """Return whether this is a method of a standard stream or of a log handler."""
+    receiver = receiver_of(frame)
+    streams = [sys.stdout, sys.stderr, *(stream for block in BLOCKS for stream in block.streams)]
+    is_stream = receiver is not None and any(receiver is stream for stream in streams)
+    return is_stream or issubclass(type(receiver), logging.Handler)
+
+
+def receiver_of(frame: FrameType) -> object:
+    code = frame.f_code
+    return frame.f_locals.get(code.co_varnames[0]) if code.co_argcount else None
+
+
+def code_of(handler: object) -> CodeType | None:
+    while isinstance(handler, partial):
+        handler = handler.func
+    return getattr(handler, "__code__", None) or getattr(type(handler).__call__, "__code__", None)
 
 
 def find_caller(frame: FrameType | None) -> Caller:

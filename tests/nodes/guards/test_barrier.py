@@ -9,7 +9,8 @@ import sqlite3
 import subprocess
 import sys
 import textwrap
-from contextlib import closing
+from contextlib import closing, redirect_stderr
+from functools import partial
 
 import pytest
 
@@ -377,20 +378,52 @@ def test_a_function_is_under_test_whichever_part_of_the_checker_calls_it(outside
     outside.assert_unchanged()
 
 
-def test_the_callers_streams_and_signal_handlers_keep_their_files(tmp_path):
-    def flush():
-        (tmp_path / "flushed").touch()
+class Copier:
+    """Keeps what it is given in a file, as a stream or as a signal handler."""
 
-    def on_signal(*_):
-        (tmp_path / "signalled").touch()
+    def __init__(self, path):
+        self.path = path
 
-    previous = signal.signal(signal.SIGUSR2, on_signal)
+    def write(self, text="x"):
+        self.path.write_text(text)
+
+    def __call__(self, *_):
+        self.write()
+
+
+def test_a_method_that_is_only_named_like_a_streams_is_under_test(outside):
+    with pytest.raises(ModelError, match="write_text"):
+        call_from_the_checker(Copier(outside.folder / "old").write)
+    outside.assert_unchanged()
+
+
+def test_the_callers_stream_keeps_its_file(tmp_path):
+    with redirect_stderr(Copier(tmp_path / "copy")) as stream:
+        call_from_the_checker(stream.write)
+    assert (tmp_path / "copy").exists()
+
+
+@pytest.mark.parametrize("has_own_class", [True, False])
+def test_the_callers_log_handler_keeps_its_file(has_own_class, tmp_path):
+    copier = Copier(tmp_path / "copy")
+
+    class Handler(logging.Handler):
+        def emit(self, _):
+            copier.write()
+
+    handler = Handler() if has_own_class else logging.StreamHandler(copier)
+    call_from_the_checker(partial(handler.handle, logging.makeLogRecord({})))
+    assert (tmp_path / "copy").exists()
+
+
+@pytest.mark.parametrize("wrap", [lambda f: f, lambda f: f.__call__, partial])
+def test_the_callers_signal_handler_keeps_its_file(wrap, tmp_path):
+    previous = signal.signal(signal.SIGUSR2, wrap(Copier(tmp_path / "copy")))
     try:
-        call_from_the_checker(flush)
-        call_from_the_checker(on_signal)
+        call_from_the_checker(partial(signal.raise_signal, signal.SIGUSR2))
     finally:
         signal.signal(signal.SIGUSR2, previous)
-    assert sorted(os.listdir(tmp_path)) == ["flushed", "signalled"]
+    assert (tmp_path / "copy").exists()
 
 
 @pytest.mark.integration

@@ -110,6 +110,7 @@ def test_the_trace_of_the_requested_property_comes_before_that_of_an_exception(
 @pytest.mark.slow
 @pytest.mark.parametrize("limit", [[], ["--max-states=99"]])
 def test_a_sweep_of_programs_says_how_to_sample_sooner(tmp_path, limit):
+    pytest.importorskip("pyarrow")  # the newest Python is tested without the extras
     words = [MODEL, "--set=client=False", "--master=none", f"--out={tmp_path / 'out'}", *limit]
     result = CliRunner().invoke(sweep_command, words)
     assert result.exit_code == 0

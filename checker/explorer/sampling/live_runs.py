@@ -43,6 +43,8 @@ if TYPE_CHECKING:
     from roamcheck.model.classes.lowering import ClassNodes
 
 SPOT_CHECKS = frozenset(32**n for n in range(5))  # the numbers of the runs that are always followed
+# To compare a late state, a node gets all its inputs again, so the cost is quadratic in the length.
+MAX_SPOT_CHECK_STEPS = 1000
 # The graph takes over once the work beyond one handler call per step exceeds these.
 MAX_REPEATS_PER_STEP = 4  # inputs that are given again to bring an object back to an earlier state
 MAX_FOLLOWED_SHARE = 0.1  # of all runs
@@ -184,20 +186,23 @@ class LiveRuns:
         sampler = self.sampler
         walk = self.walk(seed, weigh)
         is_spot_check = sampler.run_count + 1 in SPOT_CHECKS
-        if not (walk.failures or walk.is_doubtful or is_spot_check):
+        is_suspect = walk.failures or walk.is_doubtful
+        if not (is_suspect or is_spot_check):
             if len(self.lengths) < MAX_REMEMBERED_RUNS:
                 self.lengths[seed] = len(walk.taken)
             self.count(len(walk.taken))
             return False
         self.followed += 1
-        run = follow(self.lockstep, sampler, walk.start, walk.taken)
+        taken = walk.taken if is_suspect else walk.taken[:MAX_SPOT_CHECK_STEPS]
+        run = follow(self.lockstep, sampler, walk.start, taken)
         if isinstance(run, str) or (walk.failures and not run.violations):
             self.report(walk, seed, weigh, run if isinstance(run, str) else "no such failure")
             raise NeedsGraph
-        self.count(len(run.steps))
         if not run.violations:
-            self.lengths[seed] = len(run.steps)
+            self.lengths[seed] = len(walk.taken)
+            self.count(len(walk.taken))
             return False
+        self.count(len(run.steps))
         sampler.record(run)
         self.observer = self.make_observer()
         return True

@@ -141,6 +141,13 @@ def test_every_live_run_is_a_run_of_the_model(case, monkeypatch):
     assert stats.live_examples == stats.examples
 
 
+def test_a_spot_check_follows_only_the_beginning_of_a_long_run(monkeypatch):
+    monkeypatch.setattr(live_runs, "MAX_SPOT_CHECK_STEPS", 1)
+    stats = search(network(always=[in_order]), strategy="random", examples=1).stats
+    assert stats.transitions == 6
+    assert stats.states < 6  # only a followed step adds a state to the graph
+
+
 def test_a_state_whose_steps_change_nothing_is_quiescent():
     def is_even(b):
         return len(b.got) != 2

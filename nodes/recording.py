@@ -12,7 +12,8 @@ just the call of the user's handler, and does nothing once every line has run.
 from __future__ import annotations
 
 import sys
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import contextmanager
 from functools import cache
 from math import inf
 from opcode import opmap
@@ -202,6 +203,26 @@ def traced(function: Callable[..., T], *args: Any) -> T:
             sys.settrace(None)
         else:  # a breakpoint has replaced it, or a stack overflow has removed it
             recorder.has_gaps = True
+
+
+@contextmanager
+def tracer_restored() -> Iterator[None]:
+    """Remove a trace function of roamcheck that is still installed when the block ends.
+
+    An interrupt or a timeout can arrive at any instruction, even in the `finally` clause that
+    would remove it. Later checks would take it for a debugger's, and report no unreached lines.
+    """
+    previous = sys.gettrace()
+    try:
+        yield
+    finally:
+        if (tracer := sys.gettrace()) is not previous and is_own_tracer(tracer):
+            sys.settrace(previous)
+
+
+def is_own_tracer(tracer: object) -> bool:
+    module = getattr(tracer, "__module__", None) or type(tracer).__module__
+    return module.startswith("roamcheck.")
 
 
 def untraced(function: Callable[..., T], *args: Any) -> T:

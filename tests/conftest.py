@@ -2,10 +2,12 @@
 
 import gc
 import signal
+import sys
 
 import pytest
 from hypothesis import settings
 
+from roamcheck.nodes.recording import is_own_tracer
 from support.sampling import assign_tiers
 
 # A shell starts background jobs with these signals ignored, and subprocesses inherit that.
@@ -50,6 +52,16 @@ def collectable_garbage(monkeypatch):
     """Spark's tasks also run in this process, where they would freeze other tests' objects."""
     monkeypatch.setattr(gc, "freeze", lambda: None)
     monkeypatch.setattr(gc, "unfreeze", lambda: None)
+
+
+@pytest.fixture(autouse=True)
+def no_leaked_tracer():
+    """Blame the test that leaves a trace function, not the later one that misses lines."""
+    previous = sys.gettrace()
+    yield
+    if is_own_tracer(leaked := sys.gettrace()):
+        sys.settrace(previous)
+        pytest.fail(f"the test left {leaked!r} installed")
 
 
 @pytest.fixture(params=["reference", "memoized", "compiled"])

@@ -26,6 +26,7 @@ from types import FrameType
 from roamcheck.nodes.errors import Interruption, ModelError, UsageError
 from roamcheck.nodes.guards.barrier import MODEL_PACKAGES, contained
 from roamcheck.nodes.progress import PROGRESS
+from roamcheck.nodes.recording import tracer_restored
 from roamcheck.nodes.records import record
 
 LOG = logging.getLogger("roamcheck")
@@ -118,7 +119,8 @@ if hasattr(os, "register_at_fork"):  # `run` forks a process for each node
 def watch_user_code(harmless: object = ()) -> Iterator[None]:
     """Raise ModelError if user code within the block does harm, or does not return."""
     # `harmless` is validated later, when the model is compiled.
-    with contained(harmless if isinstance(harmless, Iterable) else ()), timed_calls():
+    declared = harmless if isinstance(harmless, Iterable) else ()
+    with tracer_restored(), contained(declared), timed_calls():
         yield
 
 

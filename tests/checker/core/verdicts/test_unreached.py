@@ -2,6 +2,7 @@
 
 import linecache
 import sys
+from contextlib import suppress
 from dataclasses import dataclass, replace
 from enum import Enum
 from functools import cache
@@ -21,7 +22,7 @@ from roamcheck import (
     check,
 )
 from roamcheck.model.compiler.cut_offs import kind_of
-from roamcheck.nodes.recording import monitoring_tool
+from roamcheck.nodes.recording import monitoring_tool, tracer_restored
 
 ENGINES = [
     pytest.param({}, id="default"),
@@ -359,6 +360,39 @@ def test_another_tracer_keeps_its_events_and_causes_no_wrong_report():
         sys.settrace(previous)
     assert "receive" in called
     assert missed(result) == ([] if monitoring_tool() is None else ["yield self"])
+
+
+@pytest.mark.skipif(monitoring_tool() is not None, reason="lines are recorded without a tracer")
+@sees_lines
+def test_interrupt_that_keeps_the_tracer_from_being_removed_spares_the_next_check(monkeypatch):
+    network = Network({"a": Chooser()}, moves=[Tell("a", 0)])
+    settrace = sys.settrace
+    interrupts = [KeyboardInterrupt()]
+
+    def interrupted(tracer):
+        if tracer is None and interrupts:
+            raise interrupts.pop()
+        settrace(tracer)
+
+    monkeypatch.setattr(sys, "settrace", interrupted)
+    with suppress(KeyboardInterrupt):
+        check(network)
+    assert not interrupts
+    assert sys.gettrace() is None
+    assert missed(check(network)) == ["yield self"]
+
+
+def test_debugger_that_a_handler_starts_stays_installed():
+    def debugger(frame, event, argument):
+        return None
+
+    previous = sys.gettrace()
+    try:
+        with tracer_restored():
+            sys.settrace(debugger)
+        assert sys.gettrace() is debugger
+    finally:
+        sys.settrace(previous)
 
 
 # ---- faults --------------------------------------------------------------------------------------

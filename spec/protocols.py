@@ -127,6 +127,7 @@ class Protocol:
     hops: bool = True  # timestamps count hops
     spins: bool = False  # its paper prescribes the reading flush = spin
     sends_unsolicited_filters: bool = False  # a broker may send FILTERS unsolicited
+    repeats_uns: bool = False  # a subscriber that has dropped all filters still answers FILTERS
     broker: type[Broker] = Broker  # the local state of a broker
     # the handler for a link going down, called before any message is returned
     on_link_down: str | None = None
@@ -286,6 +287,7 @@ PROTOCOLS: dict[str, Protocol] = {
             queues=True,
             hops=False,
             sends_unsolicited_filters=True,
+            repeats_uns=True,
             broker=ArrowBroker,
             on_link_down="mftr_alg1_turns.on_link_down",
             returned="mftr_alg2_events.on_return",

@@ -94,6 +94,7 @@ def family(
         timestamps=definition.timestamps,
         queues=definition.queues,
         names_subscribers=definition.names_subscribers,
+        repeats_uns=definition.repeats_uns,
     )
     handlers = behaviour(definition, algorithms)
     return Family(

@@ -20,6 +20,7 @@ class Rules:
     timestamps: bool = True  # subscribers number their messages
     queues: bool = True  # brokers queue undelivered events
     names_subscribers: bool = True  # SUB and UNS identify their subscriber
+    repeats_uns: bool = False  # a subscriber that has dropped all filters still answers FILTERS
 
     def matches(self, f: FilterId, e: EventId) -> bool:
         """Return f(e): whether filter f matches event e."""

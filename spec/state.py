@@ -225,7 +225,7 @@ class Broker:
 
 @dataclass(frozen=True, slots=True)
 class Subscriber:
-    """A subscriber's local state. `asked` to `unwanted` are ghosts, which no guard reads."""
+    """A subscriber's local state. `owed` to `unwanted` are ghosts, which no guard reads."""
 
     me: SubscriberId
     broker: BrokerId | None  # its current or most recent broker

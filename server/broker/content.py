@@ -146,5 +146,6 @@ class ContentRules(Rules):
         return filters.matches(decode_filter(f), validated_attributes(e))
 
 
-RULES = ContentRules(PRINTED)  # without frames, which `link.py` adds around batches of messages
+# Without frames, which `link.py` adds around batches of messages.
+RULES = ContentRules(PRINTED, repeats_uns=True)
 FAMILY = replace(family(REPAIRED, {}), rules=RULES, notes=False)

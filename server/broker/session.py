@@ -67,7 +67,8 @@ class ClientSession:
 
     def apply(self, reaction: clients.ClientReaction) -> None:
         """Adopt the subscriber state that a client algorithm returned, and send its messages."""
-        self.state = replace(reaction.subscriber, asked=())  # a ghost variable, which only grows
+        # `asked` only grows, and `on_filters` reads no more than its first filter.
+        self.state = replace(reaction.subscriber, asked=reaction.subscriber.asked[:1])
         for message in reaction.sends:
             self.send(message)
 

@@ -45,8 +45,15 @@ def detach(s: Subscriber) -> Subscriber:
 
 
 def on_filters(s: Subscriber, m: Filters, rules: Rules) -> ClientReaction:
-    """Handle FILTERS: send SUB for each missing filter and UNS for each obsolete one."""
+    """Handle FILTERS: send SUB for each missing filter and UNS for each obsolete one.
+
+    In mft-pubsub-r, only SUB and UNS create routes to a subscriber. An empty FILTERS may mean that
+    there are none, while some broker still queues an event for a former filter. So a subscriber
+    with nothing else to say repeats an UNS. One that never had a filter has no such event.
+    """
     wanted, known = set(s.wants), set(m.filters)
+    if rules.repeats_uns and not wanted and not known:
+        return subscriptions(s, (), s.asked[:1], rules)
     return subscriptions(s, sorted(wanted - known), sorted(known - wanted), rules)
 
 

@@ -1,41 +1,46 @@
-"""Find the identifiers (broker, filter, event, ...) in a message by its type annotations."""
+"""Check the identifiers (broker, filter, event, ...) in a message by its type annotations."""
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Callable, Mapping
 from dataclasses import is_dataclass
 from functools import cache
 from typing import Any, NewType, get_args, get_origin, get_type_hints
 
 IdType = NewType  # BrokerId, FilterId, …
+Test = Callable[[Any], bool]
 
 
-def identifiers(value: Any) -> Iterator[tuple[tuple[IdType, ...], str]]:
-    """Yield each identifier in a dataclass or NamedTuple, as (allowed ID types, identifier)."""
-    record_type: Any = type(value)
-    for field, hint in field_hints(record_type):
-        yield from field_identifiers(getattr(value, field), hint)
+class IdentifierCheck:
+    """Tells whether each identifier in a record is among the `names` of its field's type."""
 
+    def __init__(self, names: Mapping[IdType, frozenset[str]]) -> None:
+        self.names = names
+        self.tests: dict[type, list[tuple[str, Test]]] = {}  # by class, for its fields
 
-def field_identifiers(value: Any, hint: Any) -> Iterator[tuple[tuple[IdType, ...], str]]:
-    """Yield the identifiers in a field whose annotation is `hint`."""
-    id_types, item_type = parse_hint(hint)
-    if id_types:
-        yield id_types, value
-    elif item_type is not None:
-        for part in value:
-            yield from field_identifiers(part, item_type)
-    elif is_dataclass(type(value)) or hasattr(value, "_fields"):
-        yield from identifiers(value)
+    def accepts(self, value: Any) -> bool:
+        tests = self.tests.get(type(value))
+        if tests is None:
+            tests = self.tests[type(value)] = self.field_tests(type(value))
+        for field, test in tests:  # noqa: SIM110 (a generator would double the time)
+            if not test(getattr(value, field)):
+                return False
+        return True
 
+    def field_tests(self, kind: Any) -> list[tuple[str, Test]]:
+        if not is_dataclass(kind) and not hasattr(kind, "_fields"):
+            return []
+        hints = field_hints(kind)
+        return [(field, self.test(hint)) for field, hint in hints if hint not in (int, bool)]
 
-@cache
-def parse_hint(hint: Any) -> tuple[tuple[IdType, ...], Any]:
-    """Return the ID types that an annotation allows and, for a tuple, its item type."""
-    members = (hint,) if isinstance(hint, NewType) else get_args(hint)
-    if get_origin(hint) is tuple:
-        return (), members[0]
-    return (members if all(isinstance(member, NewType) for member in members) else ()), None
+    def test(self, hint: Any) -> Test:
+        members = (hint,) if isinstance(hint, NewType) else get_args(hint)
+        if get_origin(hint) is tuple:
+            test_item = self.test(members[0])
+            return lambda items: all(map(test_item, items))
+        if members and all(isinstance(member, NewType) for member in members):
+            return frozenset().union(*(self.names[member] for member in members)).__contains__
+        return self.accepts
 
 
 @cache

@@ -7,8 +7,9 @@ broker, a subscriber with the publishers, or a channel). Properties of quiescent
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass
+from functools import lru_cache
 from itertools import pairwise
 from typing import Any, cast
 from typing import Protocol as TypingProtocol
@@ -16,12 +17,11 @@ from typing import Protocol as TypingProtocol
 from roamcheck.nodes.violation import Violation
 from roamcheck.spec.repaired.state import ArrowBroker
 
-from .fields import identifiers
+from .fields import IdentifierCheck
 from .messages import (
     LOST,
     NOBODY,
     BrokerId,
-    Entry,
     EventId,
     FilterId,
     Interface,
@@ -248,27 +248,31 @@ def well_formed_broker(i: Broker, declared: DeclaredNames, rules: Rules) -> Viol
     is the entry's own subscriber.
     """
     seen: set[tuple[FilterId, SubscriberId]] = set()
+    hops: dict[SubscriberId, Interface | None] = {}  # None: the subscriber has several
     for f, z, s in i.routing:
-        entry = (("broker", str(i.me)), ("entry", f"({f}, {z}, {s})"))
-        if not (
-            _is_entry_well_formed(Entry(f, z, s), declared, rules)
-            or (z == LOST and isinstance(i, ArrowBroker))
-        ):
-            return Violation("an entry names things that exist", entry)
-        if not rules.names_subscribers:
+        is_named = s in declared.subscribers if rules.names_subscribers else not s
+        has_hop = z in declared.brokers or z in declared.subscribers
+        is_lost = z == LOST and isinstance(i, ArrowBroker)
+        if not (f in declared.filters and is_named and has_hop) and not is_lost:
+            conjunct = "an entry names things that exist"
+        elif not rules.names_subscribers:
             continue
-        if (f, s) in seen:
-            return Violation("at most one entry per (f, s)", entry)
-        if z not in declared.brokers and z not in (s, LOST):
-            return Violation("a client interface in an entry is the entry's own subscriber", entry)
-        seen.add((f, s))
+        elif (f, s) in seen:
+            conjunct = "at most one entry per (f, s)"
+        elif z not in declared.brokers and z not in (s, LOST):
+            conjunct = "a client interface in an entry is the entry's own subscriber"
+        else:
+            seen.add((f, s))
+            hops[s] = z if hops.get(s, z) == z else None
+            continue
+        return Violation(conjunct, (("broker", str(i.me)), ("entry", f"({f}, {z}, {s})")))
     for s, z in i.directions if isinstance(i, ArrowBroker) else ():
-        if s not in declared.subscribers or z not in (*declared.brokers, s, LOST):
+        if s not in declared.subscribers or (z not in declared.brokers and z not in (s, LOST)):
             return Violation(
                 "a next hop leads to a broker, to its own subscriber or nowhere",
                 (("broker", i.me), ("P_i", f"{s}: {z}")),
             )
-        if any(y != z for y in i.next_hops(s)):
+        if hops.get(s, z) != z:
             return Violation(
                 "the entries of a subscriber have its next hop",
                 (("broker", i.me), ("P_i", f"{s}: {z}")),
@@ -292,33 +296,31 @@ def well_formed_channel(
     messages: tuple[Message, ...], declared: DeclaredNames, rules: Rules
 ) -> Violation | None:
     """Check that the messages use only declared identifiers."""
+    is_well_formed = message_validator(declared, rules.names_subscribers)
     for m in messages:
-        if not _is_message_well_formed(m, declared, rules):
+        if not is_well_formed(m):
             return Violation("a message names things that exist", (("message", describe(m)),))
     return None
 
 
-def _is_entry_well_formed(entry: Entry, declared: DeclaredNames, rules: Rules) -> bool:
-    """Return whether a routing entry's filter, next hop and subscriber are declared."""
-    f, z, s = entry
-    named = s in declared.subscribers if rules.names_subscribers else not s
-    return f in declared.filters and named and (z in declared.brokers or z in declared.subscribers)
-
-
-def _is_message_well_formed(m: Message, declared: DeclaredNames, rules: Rules) -> bool:
-    """Return whether every identifier in the message is declared with the type of its field."""
-    # If routing entries name no subscriber, SUB and UNS carry the placeholder NOBODY.
-    named = rules.names_subscribers or not isinstance(m, Sub | Uns)
+@lru_cache(16)
+def message_validator(
+    declared: DeclaredNames, names_subscribers: bool
+) -> Callable[[Message], bool]:
+    """Return a test that every identifier in a message is declared with the type of its field."""
     by_type: dict[Any, frozenset[Any]] = {
         BrokerId: declared.brokers,
-        SubscriberId: declared.subscribers if named else frozenset({NOBODY}),
+        SubscriberId: declared.subscribers,
         PublisherId: declared.publishers,
         FilterId: declared.filters,
         EventId: declared.events,
     }
-    return all(
-        any(name in by_type[id_type] for id_type in id_types) for id_types, name in identifiers(m)
-    )
+    named = IdentifierCheck(by_type)
+    if names_subscribers:
+        return named.accepts
+    # If routing entries name no subscriber, SUB and UNS carry the placeholder NOBODY.
+    anonymous = IdentifierCheck(by_type | {SubscriberId: frozenset({NOBODY})})
+    return lambda m: (anonymous if isinstance(m, Sub | Uns) else named).accepts(m)
 
 
 def one_next_hop(i: Broker) -> Violation | None:
@@ -355,14 +357,15 @@ def no_phantom(
     """Check that each received event was published and matches a past or present filter."""
     published = {e for p in publishers for e in p.published}
     for e in s.received:
+        if e in published and not rules.matching[e].isdisjoint(s.asked):
+            continue
         details = (("subscriber", str(s.me)), ("event", str(e)))
         if e not in published:
             return Violation("what arrives was published", details)
-        if not any(rules.matches(f, e) for f in s.asked):
-            return Violation(
-                "what arrives matches a filter that was asked for",
-                (*details, ("asked for", ", ".join(s.asked))),
-            )
+        return Violation(
+            "what arrives matches a filter that was asked for",
+            (*details, ("asked for", ", ".join(s.asked))),
+        )
     return None
 
 
@@ -562,7 +565,9 @@ def delivered(view: View, s: Subscriber) -> Violation | None:
     if not s.attached:
         return None
     component = view.component(cast(BrokerId, s.broker))
-    held = {e for b, i in view.brokers.items() if b not in component for e in i.queue(s.me)}
+    held = {
+        e for b, i in view.brokers.items() if i.queues and b not in component for e in i.queue(s.me)
+    }
     for e in s.owed:
         if e not in s.received and e not in held:
             return Violation(

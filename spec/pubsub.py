@@ -8,12 +8,13 @@ from __future__ import annotations
 
 from abc import abstractmethod
 from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
 from types import ModuleType
 from typing import Any, Generic, NamedTuple, Self, TypeVar
 
 from roamcheck.nodes.interface import LATER, Note
 
+from .copying import replace
 from .messages import (
     EVENT_MESSAGES,
     Ack,
@@ -256,7 +257,7 @@ class BrokerNode(Party[Broker]):
         `own.unreached` lists the subscribers that have left without the broker noticing. Messages
         to them are stored there, as if in flight.
         """
-        for departed in [s for s, _ in own.unreached]:
+        for departed, _ in own.unreached:
             lost = [send for send in sends if not isinstance(send, Note) and send[0] == departed]
             own = own.left_by(departed, *(message for _, message in lost))
             sends = [send for send in sends if send not in lost]
@@ -296,11 +297,13 @@ class BrokerNode(Party[Broker]):
         i = self.own
         rules = self.family.rules
         e = message.event
-        matching = tuple(sorted({f for f, _, _ in i.routing if rules.matches(f, e)}))
+        matching = [entry for entry in i.routing if rules.matches(entry.filter, e)]
         if matching and not rules.names_subscribers:
-            return [Note(s, Owed(e, matching)) for s in self.family.subscribers]
-        subscribers = [s for s in i.known() if s in self.family.subscribers]
-        return [Note(s, Owed(e)) for s in subscribers if any(f in matching for f in i.filters(s))]
+            via = tuple(sorted({entry.filter for entry in matching}))
+            return [Note(s, Owed(e, via)) for s in self.family.subscribers]
+        subscribers = {entry.subscriber for entry in matching}.intersection(self.family.subscribers)
+        owed = Owed(e)
+        return [Note(s, owed) for s in sorted(subscribers)]
 
     def link_up(self, other: str) -> Self:
         """Add `other` as a subscriber, publisher or neighbouring broker, according to its name.
@@ -381,7 +384,8 @@ class Client(Party[State]):
         return frozenset({client.broker} if client.attached else ())
 
     def linked(self, other: str) -> bool:
-        return other in self.links
+        client: Any = self.own
+        return bool(client.attached and client.broker == other)
 
     def receive(self, sender: str | None, message: Any) -> Any:
         """Publish an application's event (sender None) once, or handle a broker's message."""

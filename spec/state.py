@@ -7,13 +7,14 @@ not change.
 
 from __future__ import annotations
 
-from bisect import bisect
-from collections.abc import Iterable
-from dataclasses import dataclass, field, replace
-from typing import NamedTuple, Self
+from bisect import bisect, insort
+from collections.abc import Iterable, Mapping
+from dataclasses import dataclass, field
+from typing import NamedTuple, Self, TypeVar
 
 from roamcheck.nodes.values.added_fields import ADDED
 
+from .copying import copied_often, replace
 from .messages import (
     NOBODY,
     UNKNOWN,
@@ -27,6 +28,9 @@ from .messages import (
     SubscriberId,
     Timestamp,
 )
+
+K = TypeVar("K", bound=str)
+V = TypeVar("V")
 
 
 class Send(NamedTuple):
@@ -52,6 +56,7 @@ class History(NamedTuple):
     awaits_mig: bool = False  # it has reconnected, and has not yet stated its timestamp
 
 
+@copied_often
 @dataclass(frozen=True, slots=True)
 class Broker:
     """The local state of broker b_i."""
@@ -81,6 +86,15 @@ class Broker:
     ) -> Self:
         """Return a broker with empty tables. `parent` is its next hop to the leader."""
         return cls(me, neighbours, subscribers, publishers)
+
+    def settled(
+        self,
+        routing: tuple[Entry, ...],
+        timestamps: tuple[tuple[SubscriberId, Timestamp], ...],
+        next_hops: Mapping[SubscriberId, Interface],
+    ) -> Self:
+        """Return a fresh broker with the sorted tables that the first subscriptions leave."""
+        return replace(self, routing=routing, timestamps=timestamps)
 
     def is_up(self, z: Interface) -> bool:
         """Return whether the link to z is up: z ∈ I_i."""
@@ -139,24 +153,19 @@ class Broker:
 
     def rerouted(self, s: SubscriberId, z: Interface) -> Self:
         """Make z the next hop for s: replace (_, _, s) with (_, z, s) in R_i."""
-        moved = [
-            Entry(entry.filter, z, s) if entry.subscriber == s else entry for entry in self.routing
-        ]
-        return replace(self, routing=tuple(sorted(dict.fromkeys(moved))))
+        return replace(self, routing=with_entries(self.routing, s, z))
 
     # ---- T_i -------------------------------------------------------------------------------------
 
     def stamp(self, s: SubscriberId) -> Timestamp:
         """Return T_i(s), subscriber s's (sequence number, hop count), or (0, ∞) if unknown."""
-        for subscriber, stamp in self.timestamps:
-            if subscriber == s:
-                return stamp
-        return UNKNOWN
+        stamps = self.timestamps
+        k = bisect(stamps, (s,))
+        return stamps[k][1] if k < len(stamps) and stamps[k][0] == s else UNKNOWN
 
     def with_stamp(self, s: SubscriberId, t: int, h: int) -> Self:
         """Store sequence number t and hop count h as the timestamp T_i(s) of subscriber s."""
-        others = [item for item in self.timestamps if item[0] != s]
-        return replace(self, timestamps=tuple(sorted([*others, (s, Timestamp(t, h))])))
+        return replace(self, timestamps=with_row(self.timestamps, s, Timestamp(t, h)))
 
     # ---- Q_i -------------------------------------------------------------------------------------
 
@@ -168,10 +177,9 @@ class Broker:
     def with_queue(self, s: SubscriberId, events: Iterable[EventId]) -> Self:
         """Replace the queue of s: Q_i(s) ← events."""
         queue = tuple(events)
-        k = bisect(self.queues, (s,))  # (s,) sorts just before any entry of s
-        before = self.queues[:k]
-        after = self.queues[k + 1 :] if self.queue(s) else self.queues[k:]
-        return replace(self, queues=(*before, (s, queue), *after) if queue else before + after)
+        if queue:
+            return replace(self, queues=with_row(self.queues, s, queue))
+        return replace(self, queues=without_row(self.queues, s)) if self.queue(s) else self
 
     def enqueued(self, e: EventId, s: SubscriberId) -> Self:
         """Append event e to the queue of s."""
@@ -201,14 +209,13 @@ class Broker:
             neighbours=tuple(b for b in self.neighbours if b != z),
             subscribers=tuple(s for s in self.subscribers if s != z),
             publishers=tuple(p for p in self.publishers if p != z),
-            unreached=tuple(item for item in self.unreached if item[0] != z),
+            unreached=without_row(self.unreached, z),
         )
 
     def left_by(self, s: SubscriberId, *messages: Message) -> Self:
         """Record that s has left unnoticed, and that these messages are in flight to it."""
-        others = (item for item in self.unreached if item[0] != s)
-        entry = (s, (*self.in_flight_to(s), *messages))
-        return replace(self, unreached=tuple(sorted((*others, entry), key=lambda item: item[0])))
+        in_flight = (*self.in_flight_to(s), *messages)
+        return replace(self, unreached=with_row(self.unreached, s, in_flight))
 
     def in_flight_to(self, s: Interface) -> tuple[Message, ...]:
         """Return the messages sent to s since it left unnoticed."""
@@ -223,6 +230,7 @@ class Broker:
         return replace(self, publishers=tuple(sorted({*self.publishers, p})))
 
 
+@copied_often
 @dataclass(frozen=True, slots=True)
 class Subscriber:
     """A subscriber's local state. `owed` to `unwanted` are ghosts, which no guard reads."""
@@ -243,6 +251,7 @@ class Subscriber:
     last_timestamp: int = field(default=0, kw_only=True, metadata=ADDED)
 
 
+@copied_often
 @dataclass(frozen=True, slots=True)
 class Publisher:
     """The local state of publisher p."""
@@ -269,3 +278,34 @@ class Received:
     """A ghost note: the subscriber has received the event."""
 
     event: EventId
+
+
+def with_row(table: tuple[tuple[K, V], ...], key: K, value: V) -> tuple[tuple[K, V], ...]:
+    """Return a sorted table of pairs in which `key` has this value."""
+    start = bisect(table, (key,))  # (key,) sorts just before the key's row
+    stop = start + 1 if start < len(table) and table[start][0] == key else start
+    return (*table[:start], (key, value), *table[stop:])
+
+
+def without_row(table: tuple[tuple[K, V], ...], key: str) -> tuple[tuple[K, V], ...]:
+    k = bisect(table, (key,))
+    return table[:k] + table[k + 1 :] if k < len(table) and table[k][0] == key else table
+
+
+def with_entries(
+    routing: tuple[Entry, ...],
+    s: SubscriberId,
+    z: Interface,
+    filters: Iterable[FilterId] | None = None,
+) -> tuple[Entry, ...]:
+    """Give subscriber s an entry with next hop z for each filter, by default those that it has."""
+    entries = []
+    present = []
+    for entry in routing:
+        if entry.subscriber == s:
+            present.append(entry.filter)
+        else:
+            entries.append(entry)
+    for f in set(present if filters is None else filters):
+        insort(entries, Entry(f, z, s))
+    return tuple(entries)

@@ -2,13 +2,23 @@
 
 from __future__ import annotations
 
-from dataclasses import replace
+from collections.abc import Iterable, Iterator, Sequence
+from functools import lru_cache
 from typing import Any
 
 from roamcheck.model.compiler.execution import StepExecution
 from roamcheck.model.compiler.layout import BUDGET, GROUND, HALF_OPEN, SlotName
 from roamcheck.model.interface import State
-from roamcheck.spec.messages import NOBODY, BrokerId, FilterId, PublisherId, SubscriberId
+from roamcheck.spec.messages import (
+    NOBODY,
+    BrokerId,
+    Entry,
+    FilterId,
+    Interface,
+    PublisherId,
+    SubscriberId,
+    Timestamp,
+)
 from roamcheck.spec.repaired.frames import LayeredPublisher, LayeredSubscriber
 from roamcheck.spec.state import Broker, Publisher, Subscriber
 
@@ -21,39 +31,24 @@ def initial_state(world: World) -> State:
     """Return the scenario's only initial state.
 
     In a `settled` scenario, subscriptions have already reached every broker. Otherwise each
-    subscriber attaches now, and its first messages are in flight. A `layered` protocol has a link
-    layer, whose clients keep more state.
+    subscriber attaches now, and its first messages are in flight.
     """
     scenario = world.scenario
     overlay = world.initial_overlay
     slots: dict[SlotName, Any] = dict.fromkeys(world.names, ())
     slots |= {(HALF_OPEN, *end): False for end in world.half_open_ends}
     slots |= {GROUND: overlay, BUDGET: ScenarioBudget((), free_budget(scenario))}
-    brokers = {b: initial_broker(world, overlay, b) for b in world.broker}
-    for p in scenario.publishers:
-        kind = LayeredPublisher if world.layered else Publisher
-        home = BrokerId(p.at) if p.at else None
-        # The fields are its name, its broker, whether it is attached, and what it has published.
-        slots[p.name] = kind(PublisherId(p.name), home, home is not None, ())
-    attaching = []
-    for declared in scenario.subscribers:
-        name = SubscriberId(declared.name)
-        wants = sorted_filters(declared.filters)
-        client = LayeredSubscriber if world.layered else Subscriber
-        # It starts detached, wants its declared filters, and has sent and received nothing.
-        s: Subscriber = client(name, None, False, wants, 0, wants, (), ())
-        if declared.at and scenario.settled:
-            # The timestamp counts the subscriptions that the subscriber has sent.
-            k = len(s.wants) if world.rules.timestamps else 0
-            s = replace(s, broker=BrokerId(declared.at), attached=True, sent=k)
-            brokers = {
-                b: with_flooded_subscriptions(world, overlay, i, s) for b, i in brokers.items()
-            }
-        elif declared.at:
-            attaching.append((name, declared.at))
-        slots[name] = s
+    clients = [initial_client(world, p.name, p.at) for p in scenario.publishers]
+    attaching = [(s.name, s.at) for s in scenario.subscribers if s.at and not scenario.settled]
+    for s in scenario.subscribers:
+        clients.append(initial_client(world, s.name, s.at if scenario.settled else None, s.filters))
+    slots |= {client.me: client for client in clients}
+    if world.broker:  # a model of only the overlay has none
+        slots |= {i.me: i for i in initial_brokers(world, overlay, clients)}
+    for subscriber, b in attaching:
+        slots[b] = slots[b].joined_by(subscriber)
     execution = StepExecution(
-        world, {name: world.wrap_node(name, value) for name, value in (slots | brokers).items()}
+        world, {name: world.wrap_node(name, value) for name, value in slots.items()}
     )
     for subscriber, b in attaching:
         execution.call(subscriber, "opened", b, None)
@@ -67,8 +62,24 @@ def initial_state(world: World) -> State:
     )
 
 
-def sorted_filters(filters: tuple[str, ...]) -> tuple[FilterId, ...]:
-    return tuple(sorted(FilterId(f) for f in set(filters)))
+def initial_client(
+    world: World, name: str, at: str | None, filters: Iterable[str] = ()
+) -> Subscriber | Publisher:
+    """Return a client that has received nothing. If it is `at` a broker, it has subscribed there.
+
+    A `layered` protocol has a link layer, whose clients keep more state.
+    """
+    home = BrokerId(at) if at else None
+    is_attached = home is not None
+    if name in world.publisher:
+        publisher = LayeredPublisher if world.layered else Publisher
+        return publisher(PublisherId(name), home, is_attached, published=())
+    wants = tuple(sorted(map(FilterId, set(filters))))
+    sent = len(wants) if is_attached and world.rules.timestamps else 0
+    subscriber = LayeredSubscriber if world.layered else Subscriber
+    return subscriber(
+        SubscriberId(name), home, is_attached, wants, sent, asked=wants, owed=(), received=()
+    )
 
 
 def initial_broker(world: World, overlay: Overlay, b: BrokerId) -> Broker:
@@ -82,19 +93,48 @@ def initial_broker(world: World, overlay: Overlay, b: BrokerId) -> Broker:
     )
 
 
-def with_flooded_subscriptions(world: World, overlay: Overlay, i: Broker, s: Subscriber) -> Broker:
-    """Return broker i as it is once all subscriptions of subscriber s have reached it.
+def initial_brokers(
+    world: World, overlay: Overlay, clients: Sequence[Subscriber | Publisher]
+) -> Iterator[Broker]:
+    """Yield the brokers as they are once the subscriptions have reached their whole components."""
+    clients = sorted(clients, key=lambda client: client.me)
+    subscribers = [s for s in clients if isinstance(s, Subscriber)]
+    publishers = [p for p in clients if isinstance(p, Publisher)]
+    next_hops: dict[BrokerId, dict[SubscriberId, Interface]] = {b: {} for b, _ in overlay.parents}
+    routing: dict[BrokerId, list[Entry]] = {b: [] for b in next_hops}
+    stamps: dict[BrokerId, list[tuple[SubscriberId, Timestamp]]] = {b: [] for b in next_hops}
+    for s in subscribers:
+        if s.broker is None or not s.wants:
+            continue
+        name = s.me if world.rules.names_subscribers else NOBODY
+        hops: dict[Interface, int] = {s.me: 0}
+        for b, towards_home in overlay.tree(s.broker).items():
+            z = next_hops[b][s.me] = towards_home or s.me
+            hops[b] = hops[z] + 1 if world.protocol.hops else 1
+            routing[b] += entries(s.wants, z, name)
+            if s.sent:
+                stamps[b].append(stamp_row(s.me, s.sent, hops[b]))
+    neighbours = overlay.adjacency()
+    for b, parent in overlay.parents:
+        i = world.protocol.broker.fresh(
+            b,
+            neighbours=neighbours.get(b, ()),
+            subscribers=tuple([s.me for s in subscribers if s.broker == b]),
+            publishers=tuple([p.me for p in publishers if p.broker == b]),
+            parent=parent,
+        )
+        table = tuple(sorted(dict.fromkeys(routing[b])))  # entries without a name can coincide
+        yield i.settled(table, tuple(stamps[b]), next_hops[b])
 
-    It has their routing entries, and the timestamp (number of filters, hops to s).
-    """
-    home = s.broker
-    # Subscriptions reach only the brokers that are connected to the subscriber's own.
-    if home is None or i.me not in overlay.component(home):
-        return i
-    # The next hop from i towards s. At its own broker, that is s itself.
-    hop = s.me if i.me == home else overlay.towards(i.me, home)
-    for f in s.wants:
-        i = i.with_entry(f, hop, s.me if world.rules.names_subscribers else NOBODY)
-    if world.rules.timestamps and s.wants:
-        i = i.with_stamp(s.me, len(s.wants), overlay.distance(i.me, home) + 1)
-    return i
+
+# A hunt starts a network for each seed, and looking these up is faster than making them.
+
+
+@lru_cache(1 << 13)
+def entries(filters: tuple[FilterId, ...], z: Interface, s: SubscriberId) -> tuple[Entry, ...]:
+    return tuple(Entry(f, z, s) for f in filters)
+
+
+@lru_cache(1 << 13)
+def stamp_row(s: SubscriberId, t: int, h: int) -> tuple[SubscriberId, Timestamp]:
+    return s, Timestamp(t, h)

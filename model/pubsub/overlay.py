@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-from collections import deque
 from collections.abc import Iterable, Iterator, Mapping
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from functools import lru_cache
 
 from roamcheck.model.scenario import Scenario
 from roamcheck.nodes.values.identity import serialized_as
+from roamcheck.spec.copying import copied_often, replace
 from roamcheck.spec.messages import BrokerId
 from roamcheck.spec.state import Broker
 
@@ -20,6 +20,7 @@ def link(u: BrokerId, v: BrokerId) -> Link:
     return (u, v) if u < v else (v, u)
 
 
+@copied_often
 @serialized_as("Overlay")
 @dataclass(frozen=True, slots=True)
 class Overlay:
@@ -46,7 +47,7 @@ class Overlay:
 
     def parent(self, b: BrokerId) -> BrokerId | None:
         """The last next hop of b to its leader."""
-        return next(p for broker, p in self.parents if broker == b)
+        return dict(self.parents)[b]
 
     def follows(self, b: BrokerId) -> BrokerId | None:
         """The next hop of b to its leader; None when b leads."""
@@ -54,7 +55,24 @@ class Overlay:
 
     def neighbours(self, b: BrokerId) -> tuple[BrokerId, ...]:
         """Return N_b, the sorted neighbours of b."""
-        return _neighbours(self.links, b)
+        return _adjacency(self.links).get(b, ())
+
+    def adjacency(self) -> Mapping[BrokerId, tuple[BrokerId, ...]]:
+        """Return the sorted neighbours of each broker that has any."""
+        return _adjacency(self.links)
+
+    def tree(self, root: BrokerId) -> dict[BrokerId, BrokerId | None]:
+        """Return each connected broker's next hop to `root`, in breadth-first order."""
+        return _tree(self.links, root)
+
+    def trees(self) -> Iterator[dict[BrokerId, BrokerId | None]]:
+        """Yield one `tree` for each component."""
+        reached: set[BrokerId] = set()
+        for b, _ in self.parents:
+            if b not in reached:
+                tree = self.tree(b)
+                reached.update(tree)
+                yield tree
 
     def component(self, b: BrokerId) -> tuple[BrokerId, ...]:
         """Return the sorted brokers of b's connected component."""
@@ -64,35 +82,40 @@ class Overlay:
         """Return the sorted brokers of the subtree rooted at b."""
         parent = self.follows(b)
         # The subtree is what b still reaches without the link to its parent.
-        links = (
-            self.links
-            if parent is None
-            else tuple(pair for pair in self.links if pair != link(b, parent))
-        )
-        return tuple(sorted(_distances(links, b)))
+        return tuple(sorted(_tree(self.links, b, parent)))
 
     def distance(self, b: BrokerId, home: BrokerId) -> int:
         """Return the number of hops from b to `home`. Raises KeyError if there is no path."""
-        return _distances(self.links, home)[b]
+        tree = self.tree(home)
+        hops = 0
+        while (next_hop := tree[b]) is not None:
+            b = next_hop
+            hops += 1
+        return hops
 
     def towards(self, b: BrokerId, home: BrokerId) -> BrokerId:
         """The next hop from b to home; raises KeyError when there is no path."""
-        return _towards(self.links, b, home)
+        next_hop = self.tree(home)[b]
+        assert next_hop is not None, "b is not home"
+        return next_hop
 
     def path_to_leader(self, b: BrokerId) -> tuple[BrokerId, ...]:
         """b, its parent, … up to the broker that leads its component."""
         path = [b]
-        while (parent := self.follows(path[-1])) is not None and parent not in path:
+        parents = dict(self.parents) | dict.fromkeys(self.tops)
+        while (parent := parents[path[-1]]) is not None and parent not in path:
             path.append(parent)
         return tuple(path)
 
     def with_parent(self, b: BrokerId, parent: BrokerId | None) -> Overlay:
         """Return the overlay in which `parent` is b's next hop."""
-        parents = tuple((broker, parent if broker == b else p) for broker, p in self.parents)
+        parents = tuple((dict(self.parents) | {b: parent}).items())
         return replace(self, parents=parents, tops=tuple(top for top in self.tops if top != b))
 
     def with_link(self, u: BrokerId, v: BrokerId) -> Overlay:
-        return replace(self, links=tuple(sorted({*self.links, link(u, v)})))
+        if self.is_up(u, v):
+            return self
+        return replace(self, links=tuple(sorted((*self.links, link(u, v)))))
 
     def without_link(self, u: BrokerId, v: BrokerId) -> Overlay:
         """Return the overlay without this link. Re-rooting paths that cross it are cut there.
@@ -105,7 +128,7 @@ class Overlay:
         # A path of one broker has no next hop left to reverse.
         return replace(
             self,
-            links=tuple(pair for pair in self.links if pair != removed),
+            links=tuple([pair for pair in self.links if pair != removed]),
             turning=tuple(path for path in turning if len(path) > 1),
             tops=tuple(sorted({*self.tops, *orphans})),
         )
@@ -128,9 +151,8 @@ class Overlay:
 
         Each merge reverses the next hops along a path, which grows if its last broker moves.
         """
-        component = self.component(to)
         return any(path[-1] == b for path in self.turning) and any(
-            path[-1] != b and path[0] in component for path in self.turning
+            path[-1] != b and path[0] in self.component(to) for path in self.turning
         )
 
     def next_turns(self) -> dict[BrokerId, BrokerId]:
@@ -178,8 +200,7 @@ def initial_overlay(scenario: Scenario) -> Overlay:
     unrooted = Overlay(links, ())
     parents: dict[BrokerId, BrokerId | None] = {}
     for leader in (BrokerId(name) for name in scenario.leaders):
-        for b in unrooted.component(leader):
-            parents[b] = None if b == leader else unrooted.towards(b, leader)
+        parents |= unrooted.tree(leader)
     return Overlay(links, tuple((BrokerId(b), parents[BrokerId(b)]) for b in scenario.brokers))
 
 
@@ -193,35 +214,31 @@ def _prefix_before_link(path: Iterable[BrokerId], removed: Link) -> Iterator[Bro
         previous = b
 
 
-@lru_cache(maxsize=4096)
-def _neighbours(links: tuple[Link, ...], b: BrokerId) -> tuple[BrokerId, ...]:
-    return tuple(sorted([v if u == b else u for u, v in links if b in (u, v)]))
+@lru_cache(maxsize=1024)
+def _adjacency(links: tuple[Link, ...]) -> dict[BrokerId, tuple[BrokerId, ...]]:
+    neighbours: dict[BrokerId, tuple[BrokerId, ...]] = {}
+    for u, v in sorted(links):  # which also sorts each broker's neighbours
+        neighbours[u] = (*neighbours[u], v) if u in neighbours else (v,)
+        neighbours[v] = (*neighbours[v], u) if v in neighbours else (u,)
+    return neighbours
 
 
 @lru_cache(maxsize=4096)
 def _component(links: tuple[Link, ...], b: BrokerId) -> tuple[BrokerId, ...]:
-    return tuple(sorted(_distances(links, b)))
+    return tuple(sorted(_tree(links, b)))
 
 
 @lru_cache(maxsize=4096)
-def _towards(links: tuple[Link, ...], b: BrokerId, home: BrokerId) -> BrokerId:
-    """Return b's neighbour on the path to `home`. Raises KeyError if there is no path."""
-    distance = _distances(links, home)
-    here = distance[b]
-    return next(y for y in _neighbours(links, b) if distance[y] < here)
-
-
-@lru_cache(maxsize=4096)
-def _distances(links: tuple[Link, ...], start: BrokerId) -> dict[BrokerId, int]:
-    """Return the hops from `start` to each broker of its component, by breadth-first search."""
-    distance = {start: 0}
-    queue = deque([start])
-    while queue:
-        b = queue.popleft()
-        for u, v in links:
-            if b in (u, v):
-                other = v if u == b else u
-                if other not in distance:
-                    distance[other] = distance[b] + 1
-                    queue.append(other)
-    return distance
+def _tree(
+    links: tuple[Link, ...], root: BrokerId, skipped: BrokerId | None = None
+) -> dict[BrokerId, BrokerId | None]:
+    """Search breadth-first from `root`, without its link to `skipped`."""
+    neighbours = _adjacency(links)
+    next_hops: dict[BrokerId, BrokerId | None] = {root: None}
+    queue = [root]
+    for b in queue:  # the list grows during the loop
+        for other in neighbours.get(b, ()):
+            if other not in next_hops and (other != skipped or b != root):
+                next_hops[other] = b
+                queue.append(other)
+    return next_hops

@@ -23,6 +23,15 @@ from roamcheck.spec.messages import (
 
 from .state import JOINER, ArrowBroker
 
+# The messages that can turn a next hop, as violations name them.
+REVERSALS: dict[type, str] = {
+    Turn: "a TURN",
+    BmigOnce: "a BMIG",
+    SubSince: "a claim",
+    UnsSince: "a claim",
+    BsubClaim: "a claim",
+}
+
 
 def arrow(
     i: ArrowBroker, j: ArrowBroker, forward: Sequence[Message], backward: Sequence[Message]
@@ -61,17 +70,21 @@ def reversal(m: Message, s: SubscriberId, from_joiner: bool) -> str | None:
 
     The receiver is assumed to know subscriber s. `from_joiner`: the sender opened the link.
     """
+    if s not in reversed_subscribers(m, from_joiner):
+        return None
+    return next(name for kind, name in REVERSALS.items() if isinstance(m, kind))
+
+
+def reversed_subscribers(m: Message, from_joiner: bool) -> Sequence[SubscriberId]:
+    """Return the subscribers for which m is a `reversal`."""
+    if isinstance(m, Turn):
+        return [s for s, _ in m.turned]
+    if isinstance(m, BmigOnce):
+        return [s for s, _ in m.children]
     # SUB or UNS with base version 0, and BSUB with its flag set, claim that s is reached through
     # the sender. Only the joiner's claims count: the joiner ignores those of the other end.
-    match m:
-        case Turn(turned) if any(listed == s for listed, _ in turned):
-            return "a TURN"
-        case BmigOnce(children, _) if any(child == s for child, _ in children):
-            return "a BMIG"
-        case SubSince(_, subscriber, _, 0) | UnsSince(_, subscriber, _, 0) if (
-            subscriber == s and from_joiner
-        ):
-            return "a claim"
-        case BsubClaim(subscriber, _, _, True) if subscriber == s and from_joiner:
-            return "a claim"
-    return None
+    if isinstance(m, BsubClaim):
+        return (m.subscriber,) if from_joiner and m.claim else ()
+    if isinstance(m, (SubSince, UnsSince)):
+        return (m.subscriber,) if m.base == 0 and from_joiner else ()
+    return ()

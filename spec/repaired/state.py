@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 from bisect import bisect
-from collections.abc import Iterable
-from dataclasses import dataclass, field, replace
+from collections.abc import Iterable, Mapping
+from dataclasses import dataclass, field
 from typing import NamedTuple, Self
 
+from roamcheck.spec.copying import copied_often, replace
 from roamcheck.spec.messages import (
     NOBODY,
     BrokerId,
@@ -19,7 +20,7 @@ from roamcheck.spec.messages import (
     SubscriberId,
     Timestamp,
 )
-from roamcheck.spec.state import Broker
+from roamcheck.spec.state import Broker, with_entries, with_row, without_row
 
 from .frames import FRESH, Line
 
@@ -35,6 +36,7 @@ class Kept(NamedTuple):
     to: Interface
 
 
+@copied_often
 @dataclass(frozen=True, slots=True)
 class ArrowBroker(Broker):
     """The local state of broker b_i in mft-pubsub-r.
@@ -66,6 +68,15 @@ class ArrowBroker(Broker):
         roles = tuple((n, JOINER if n == parent else HOST) for n in neighbours)
         return cls(me, neighbours, subscribers, publishers, greeted=roles)
 
+    def settled(
+        self,
+        routing: tuple[Entry, ...],
+        timestamps: tuple[tuple[SubscriberId, Timestamp], ...],
+        next_hops: Mapping[SubscriberId, Interface],
+    ) -> Self:
+        directions = tuple(next_hops.items())
+        return replace(self, routing=routing, timestamps=timestamps, directions=directions)
+
     # ---- P_i -------------------------------------------------------------------------------------
 
     def direction(self, s: SubscriberId) -> Interface | None:
@@ -79,15 +90,11 @@ class ArrowBroker(Broker):
 
         `came` stores that number, except for the default of 1.
         """
-        directions = tuple(sorted((*(item for item in self.directions if item[0] != s), (s, z))))
-        arrivals = tuple(item for item in self.came if item[0] != s)
-        if z == s and t > 1:
-            arrivals = tuple(sorted((*arrivals, (s, t)), key=lambda item: item[0]))
         return replace(
             self,
-            directions=directions,
-            came=arrivals,
-            routing=_replace_entries(self.routing, s, self.filters(s), z),
+            directions=with_row(self.directions, s, z),
+            came=with_row(self.came, s, t) if z == s and t > 1 else without_row(self.came, s),
+            routing=with_entries(self.routing, s, z),
         )
 
     def arrival(self, s: SubscriberId) -> int:
@@ -100,7 +107,7 @@ class ArrowBroker(Broker):
 
     def without_direction(self, s: SubscriberId) -> Self:
         """Remove the next hop for s, as if the subscriber were unknown."""
-        return replace(self, directions=tuple(item for item in self.directions if item[0] != s))
+        return replace(self, directions=without_row(self.directions, s))
 
     def is_home(self, s: SubscriberId) -> bool:
         """Return whether s is attached here and routed directly: P_i(s) = s and s ∈ C_i."""
@@ -116,12 +123,11 @@ class ArrowBroker(Broker):
         """Replace the filters of s, which must have a next hop."""
         z = self.direction(s)
         assert z is not None
-        return replace(self, routing=_replace_entries(self.routing, s, filters, z))
+        return replace(self, routing=with_entries(self.routing, s, z, filters))
 
     def with_stamp(self, s: SubscriberId, t: int, h: int = 1) -> Self:
         """Set the filter version T_i(s) ← t. The hop count is ignored."""
-        others = (item for item in self.timestamps if item[0] != s)
-        return replace(self, timestamps=tuple(sorted((*others, (s, Timestamp(t, 1))))))
+        return replace(self, timestamps=with_row(self.timestamps, s, Timestamp(t, 1)))
 
     def number(self, s: SubscriberId) -> int:
         """Return T_i(s), the version of the filters of s, or 0 if they are unknown."""
@@ -139,8 +145,7 @@ class ArrowBroker(Broker):
 
     def with_role(self, z: BrokerId, role: str) -> Self:
         """Record the completed handshake with z; `role` is JOINER (opened the link) or HOST."""
-        others = (item for item in self.greeted if item[0] != z)
-        return replace(self, greeted=tuple(sorted((*others, (z, role)))))
+        return replace(self, greeted=with_row(self.greeted, z, role))
 
     def unlinked(self, z: Interface) -> Self:
         """Remove the link to z, including its role and its link-layer state."""
@@ -149,16 +154,16 @@ class ArrowBroker(Broker):
             neighbours=tuple(b for b in self.neighbours if b != z),
             subscribers=tuple(s for s in self.subscribers if s != z),
             publishers=tuple(p for p in self.publishers if p != z),
-            unreached=tuple(item for item in self.unreached if item[0] != z),
-            greeted=tuple(item for item in self.greeted if item[0] != z),
-            lines=tuple(item for item in self.lines if item[0] != z),
+            unreached=without_row(self.unreached, z),
+            greeted=without_row(self.greeted, z),
+            lines=without_row(self.lines, z),
         )
 
     # ---- layers ----------------------------------------------------------------------------------
 
     def line(self, z: Interface) -> Line:
         """Return this broker's end of the acknowledged link to z."""
-        return next((line for other, line in self.lines if other == z), FRESH)
+        return dict(self.lines).get(z, FRESH)
 
     def unreceived_by(self, other: ArrowBroker) -> tuple[Message, ...]:
         """Return the messages sent to `other` that it has not accepted yet."""
@@ -167,13 +172,4 @@ class ArrowBroker(Broker):
 
     def with_line(self, z: Interface, line: Line) -> Self:
         """Replace this broker's end of the acknowledged link to z."""
-        others = (item for item in self.lines if item[0] != z)
-        return replace(self, lines=tuple(sorted((*others, (z, line)), key=lambda item: item[0])))
-
-
-def _replace_entries(
-    routing: tuple[Entry, ...], s: SubscriberId, filters: Iterable[FilterId], z: Interface
-) -> tuple[Entry, ...]:
-    """Replace the entries of subscriber s by one for each filter, with next hop z."""
-    others = (entry for entry in routing if entry.subscriber != s)
-    return tuple(sorted((*others, *(Entry(f, z, s) for f in set(filters)))))
+        return replace(self, lines=with_row(self.lines, z, line))

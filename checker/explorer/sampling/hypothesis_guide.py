@@ -32,8 +32,6 @@ if TYPE_CHECKING:
     from .live_runs import LiveRuns
 
 T = TypeVar("T")
-# Before it draws a number or bytes, Hypothesis parses all local modules to find constants.
-PLAN_BITS = st.tuples(*[st.booleans()] * (PLAN_LENGTH * DIGIT_BITS))
 # The examples of one Hypothesis test. It generates the first half, and then improves the best.
 ROUND_EXAMPLES = 32
 BATCH_GROWTH = 8  # runs; the first batches are small, so that a short search has several plans
@@ -65,6 +63,25 @@ def guided(
         guide.run_round()
 
 
+@without_cache_folder()
+def draw_plans(use: Callable[[Sequence[int]], None], rng: Random, length: int, count: int) -> None:
+    """Pass `count` plans of `length` digits to `use`, as the examples of one Hypothesis test."""
+    # Hypothesis always starts with zeros. Without this mask, all seeds would share a plan.
+    mask = [rng.getrandbits(DIGIT_BITS) for _ in range(length)]
+
+    # Before it draws a number or bytes, Hypothesis parses all local modules to find constants.
+    @quiet_settings(count, [Phase.generate, Phase.target])
+    @seed(rng.getrandbits(64))
+    @given(st.tuples(*[st.booleans()] * (length * DIGIT_BITS)))
+    def use_bits(bits: tuple[bool, ...]) -> None:
+        plan = [*mask]
+        for position, bit in enumerate(bits):
+            plan[position // DIGIT_BITS] ^= bit << position % DIGIT_BITS
+        use(plan)
+
+    use_bits()
+
+
 class Guide:
     """Samples the runs that Hypothesis plans."""
 
@@ -89,19 +106,7 @@ class Guide:
     def run_round(self) -> None:
         """Run one Hypothesis test. A new one starts afresh, and so leaves a local maximum."""
         self.sampler.require_budget()
-        # Hypothesis always starts with zeros. Without this mask, all seeds would share a plan.
-        mask = [self.rng.getrandbits(DIGIT_BITS) for _ in range(PLAN_LENGTH)]
-
-        @quiet_settings(ROUND_EXAMPLES, [Phase.generate, Phase.target])
-        @seed(self.rng.getrandbits(64))
-        @given(PLAN_BITS)
-        def sample_batch(bits: tuple[bool, ...]) -> None:
-            plan = [*mask]
-            for position, bit in enumerate(bits):
-                plan[position // DIGIT_BITS] ^= bit << position % DIGIT_BITS
-            self.sample_batch(plan)
-
-        sample_batch()
+        draw_plans(self.sample_batch, self.rng, PLAN_LENGTH, ROUND_EXAMPLES)
 
     def sample_batch(self, plan: Sequence[int]) -> None:
         limit = MAX_TARGETED_BATCH if self.is_targeted else MAX_BATCH

@@ -1,0 +1,6 @@
+"""Hunts: random runs of a publish/subscribe protocol, each on a network of its own.
+
+A compiled model has a step for every move that could ever happen, which is thousands at 32 brokers.
+A hunt compiles none. One seed draws a network (`drawing.py`) and runs it in place (`network.py`).
+Only a failing run becomes a scenario, after it has been shrunk, and `fire` then confirms it.
+"""

@@ -1,0 +1,217 @@
+"""Draw the network of a run, and then its moves and its schedule, each from the current state."""
+
+from __future__ import annotations
+
+from bisect import bisect
+from collections.abc import Sequence
+from functools import cache
+from itertools import accumulate
+from random import Random
+from typing import Any, TypeVar
+
+from .hunt import Hunt
+from .network import RunningNetwork
+from .plans import Plan
+from .runs import Placement, RunStep, Setup
+from .universe import FILTER_NAMES, PUBLISHERS, numbered
+
+T = TypeVar("T")
+SMALL = 6  # brokers. Such networks find most bugs soonest, so they get half of the time.
+FIXED_COST = 2  # a run's time is about proportional to its brokers plus this
+LARGEST_SHARE = 0.25  # of the runs on larger networks, for the bugs that need the full size
+INITIAL_FILTERS = (*[("f1",)] * 4, ("f2",), ("f2",), ("f1", "f2"), ("f1", "f2"), FILTER_NAMES, ())
+SLOW_SPEED = 0.03  # the probability that a slow step is taken when it is drawn
+MOVE_ATTEMPTS = 12  # a drawn move may not be enabled
+# Without more merges than cuts, a network falls apart, and its messages travel nowhere.
+BASE_WEIGHTS = {"publish": 1.5, "client-move": 1.5, "merge": 3, "publisher-move": 0.5}
+
+
+@cache
+def size_weights(sizes: range) -> list[float]:
+    """Return the cumulative weights of the numbers of brokers."""
+    small = {n: 1.0 for n in sizes if n <= SMALL}
+    large = {n: 1 - LARGEST_SHARE for n in sizes if n > SMALL}
+    if large:
+        large[sizes[-1]] += LARGEST_SHARE * len(large)
+    weights: list[float] = []
+    for group in (small, large):
+        time = sum(weight * (n + FIXED_COST) for n, weight in group.items())
+        weights += [weight / time for weight in group.values()]
+    return list(accumulate(weights))
+
+
+def draw_setup(hunt: Hunt, plan: Plan, rng: Random) -> Setup:
+    (size,) = rng.choices(hunt.brokers, cum_weights=size_weights(hunt.brokers))
+    # Tables are sorted by name, so the names must not follow the shape of the tree.
+    brokers = rng.sample(numbered("b", size), size)
+    split = plan.split if "merge" in hunt.kinds else 0
+    parents: dict[str, str | None] = dict.fromkeys(numbered("b", size))
+    hub = rng.randrange(2)  # a hub that is not the leader can migrate
+    for k in range(1, size):
+        if rng.random() < split:
+            continue
+        if rng.random() >= abs(plan.shape):
+            parent = rng.randrange(k)
+        else:
+            parent = k - 1 if plan.shape > 0 else min(hub, k - 1)
+        parents[brokers[k]] = brokers[parent]
+
+    counts = hunt.subscribers or range(1, size + 1)
+    count = counts[-1] if rng.random() < 0.5 else rng.choice(counts)
+    late = plan.late if "join" in hunt.kinds else 0
+    popular = rng.choice(brokers)
+    # In a crowd, all want the same, so that one event has many targets.
+    popular_filters = rng.choice(INITIAL_FILTERS[:-1])
+    subscribers = {}
+    for s in numbered("s", count):
+        home = popular if rng.random() < plan.crowding else rng.choice(brokers)
+        filters = popular_filters if rng.random() < plan.crowding else rng.choice(INITIAL_FILTERS)
+        subscribers[s] = Placement(None if rng.random() < late else home, filters)
+    return Setup(parents, subscribers, {p: rng.choice(brokers) for p in PUBLISHERS})
+
+
+class Driver:
+    """Plays the environment and the scheduler of one run.
+
+    In a large network, moves at random places seldom meet. So a move is usually *aimed*: it takes a
+    broker that has pending work or has just been involved in a move, and one of a few subscribers.
+    """
+
+    def __init__(self, hunt: Hunt, plan: Plan, rng: Random, network: RunningNetwork) -> None:
+        self.plan = plan
+        self.random = rng.random
+        self.network = network
+        self.brokers = list(network.setup.parents)
+        self.subscribers = list(network.setup.subscribers)
+        self.favourites = rng.choices(self.subscribers, k=rng.choice((1, 1, 2, 3)))
+        self.recent = [rng.choice(self.brokers)]
+        self.late = [s for s, placed in network.setup.subscribers.items() if not placed.broker]
+        self.moves_left = rng.choice(hunt.moves)
+        free = hunt.config.scenario.free
+        self.faults_left = {"lose": free.losses, "repeat": free.repeats}
+        self.events = 0
+        self.speeds: dict[RunStep, float] = {}
+        faults = [fault for fault, budget in self.faults_left.items() if budget]
+        self.kinds = ["publish", *hunt.kinds, *faults]
+        weights = (plan.weights[kind] * BASE_WEIGHTS.get(kind, 1) for kind in self.kinds)
+        self.weights = list(accumulate(weights))
+        self.return_rate = rng.choice((0.05, 0.2, 0.5))
+
+    def run(self) -> None:
+        """Make the moves between the protocol's steps, and let the network come to rest."""
+        network = self.network
+        # Nothing is promised to a client that stays away, so all come back in the end.
+        while (self.moves_left or network.away) and not network.is_over:
+            if network.away and (not self.moves_left or self.random() < self.return_rate):
+                self.take(("attach", self.pick(network.away), self.broker()))
+            else:
+                self.move()
+            self.advance()
+        network.settle(lambda count: int(self.random() * count))
+
+    def advance(self) -> None:
+        """Take the protocol's steps until the next move is due."""
+        network = self.network
+        enabled = network.enabled
+        random = self.random
+        pace = self.plan.pace
+        while not network.is_over and (index := int(random() * (len(enabled) + pace))) < len(
+            enabled
+        ):
+            step = enabled[index]
+            speed = self.speeds.get(step)
+            if speed is None:
+                speed = self.speeds[step] = SLOW_SPEED if random() < self.plan.slow else 1
+            if speed == 1 or random() < speed:
+                network.take(step)
+
+    def move(self) -> None:
+        """Make a move, or inject a fault."""
+        for attempt in range(2 * MOVE_ATTEMPTS):
+            if attempt < MOVE_ATTEMPTS:
+                kind = self.kinds[bisect(self.weights, self.random() * self.weights[-1])]
+            else:  # the plan's favourite kinds are used up
+                kind = self.pick(self.kinds)
+            step = self.propose(kind)
+            if step is not None and self.take(step):
+                if kind in self.faults_left:
+                    self.faults_left[kind] -= 1
+                    return
+                break
+        self.moves_left -= 1
+
+    def take(self, step: RunStep) -> bool:
+        if not self.network.take(step):
+            return False
+        action, subject, _ = step
+        self.recent += [name for name in step[1:] if name in self.network.setup.parents]
+        if action == "publish":
+            self.events += 1
+        elif action == "attach" and subject in self.late:
+            self.late.remove(subject)
+        return True
+
+    def propose(self, kind: str) -> RunStep | None:
+        """Return a step of this kind that is likely to be enabled, if there is one."""
+        network = self.network
+        match kind:
+            case "publish":
+                client = self.subscriber() if self.random() < 0.1 else self.pick(PUBLISHERS)
+                return kind, client, f"e{self.events + 1}"
+            case "client-move":
+                return "detach", self.subscriber(), ""
+            case "publisher-move":
+                return "detach", self.pick(PUBLISHERS), ""
+            case "join":
+                return ("attach", self.pick(self.late), self.broker()) if self.late else None
+            case "subscribe" | "unsubscribe":
+                s = self.subscriber()
+                filters = network.value(s).wants
+                if kind == "subscribe":
+                    filters = [f for f in FILTER_NAMES if f not in filters]
+                return (kind, s, self.pick(filters)) if filters else None
+            case "lose" | "repeat":
+                if not network.enabled or not self.faults_left[kind]:
+                    return None
+                _, sender, receiver = self.pick(network.enabled)
+                if kind == "repeat" and self.random() < 0.5:  # its acknowledgement is on the way
+                    return kind, receiver, sender
+                return kind, sender, receiver
+        b = self.broker()
+        match kind:
+            case "migrate":
+                return kind, b, self.broker()
+            case "link-down":
+                peers: Sequence[str] = network.overlay.neighbours(b)
+            case "merge":
+                tree = network.overlay.component(b)
+                peers = [c for c in self.recent[-4:] if c not in tree and self.is_aimed()]
+                if not peers and len(tree) < len(self.brokers):
+                    peers = sorted(set(self.brokers).difference(tree))
+            case _:
+                return "crash", b, kind.removeprefix("crash-")
+        if not peers:
+            return None
+        peer = self.pick(peers)
+        return (kind, b, peer) if self.random() < 0.5 else (kind, peer, b)
+
+    def broker(self) -> Any:
+        if not self.is_aimed():
+            return self.pick(self.brokers)
+        if not self.network.enabled or self.random() < 0.4:
+            return self.pick(self.recent[-4:])
+        _, first, second = self.pick(self.network.enabled)
+        brokers = self.network.setup.parents
+        # Every pending step involves a broker.
+        return (
+            first if second not in brokers or (first in brokers and self.random() < 0.5) else second
+        )
+
+    def subscriber(self) -> str:
+        return self.pick(self.favourites if self.is_aimed() else self.subscribers)
+
+    def is_aimed(self) -> bool:
+        return self.random() < self.plan.aim
+
+    def pick(self, items: Sequence[T]) -> T:
+        return items[int(self.random() * len(items))]  # three times as fast as `Random.choice`

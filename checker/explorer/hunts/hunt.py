@@ -1,0 +1,148 @@
+"""`Hunt`: a protocol with its settings, and the bounds within which seeds draw their runs."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
+from typing import Any
+
+from roamcheck.checker.core.support.options import STRATEGIES, require_choice, require_integer
+from roamcheck.checker.explorer.enumeration.space import KINDS, protocol_move
+from roamcheck.checker.pubsub.config import ScenarioConfig
+from roamcheck.checker.pubsub.loading import configure_scenario
+from roamcheck.checker.pubsub.system import ScenarioSystem
+from roamcheck.nodes.errors import UsageError
+from roamcheck.spec.properties import PROPERTIES
+from roamcheck.spec.protocols import KNOWN_PROTOCOLS, OVERLAY
+
+from .universe import PLACEHOLDER
+
+# The world of a hunt has a channel for each pair of nodes, and takes seconds to build beyond these.
+MAX_BROKERS = 128
+MAX_SUBSCRIBERS = 256
+MAX_MOVES = 1_000
+DEFAULT_MOVES = range(10, 31)
+DEFAULT_LOSSES = 3  # for each run, if the radio is unreliable
+# No protocol promises to survive the loss of a broker's state, and link-up needs heartbeats.
+UNPROMISED_KINDS = ("crash-volatile", "link-up")
+NO_HEARTBEATS = "a hunt has no heartbeat overlay; search a scenario that has one"
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Hunt:
+    """Everything that a run depends on, except its seed."""
+
+    # Its scenario is a placeholder, whose budgets of losses and repeats apply to each run.
+    config: ScenarioConfig
+    selected: tuple[str, ...]  # the properties that were requested by name
+    mutant: str | None
+    brokers: range
+    subscribers: range | None  # None: up to as many as the run has brokers
+    moves: range  # publications count; a client's move counts once, with its return
+    kinds: tuple[str, ...]  # as in `--kinds`
+    strategy: str
+    max_steps: int | None
+
+    def settings(self) -> dict[str, Any]:
+        """Return the bounds as JSON."""
+        return {
+            "brokers": ends(self.brokers),
+            "subscribers": None if self.subscribers is None else ends(self.subscribers),
+            "moves": ends(self.moves),
+            "kinds": list(self.kinds),
+            "strategy": self.strategy,
+            "max_steps": self.max_steps,
+        }
+
+    def describe(self) -> list[str]:
+        """Return the bounds as lines of text."""
+        subscribers = "up to as many subscribers"
+        if self.subscribers is not None:
+            subscribers = counted(self.subscribers, "subscriber")
+        sizes = [counted(self.brokers, "broker"), subscribers, counted(self.moves, "move")]
+        if self.max_steps is not None:
+            sizes.append(f"at most {self.max_steps:,} steps")
+        return [f"each run: {', '.join(sizes)}", f"moves: {', '.join(('publish', *self.kinds))}"]
+
+
+def ends(sizes: range) -> list[int]:
+    return [sizes[0], sizes[-1]]
+
+
+def counted(sizes: range, noun: str) -> str:
+    """Return a text such as "2–32 brokers" or "1 move"."""
+    numbers = "–".join(map(str, dict.fromkeys(ends(sizes))))
+    return f"{numbers} {noun}" if numbers == "1" else f"{numbers} {noun}s"
+
+
+def make_hunt(
+    *,
+    brokers: range,
+    subscribers: range | None = None,
+    moves: range | None = None,
+    kinds: Sequence[str] | None = None,
+    strategy: str = STRATEGIES[0],
+    max_steps: int | None = None,
+    mutant: str | None = None,
+    properties: Sequence[str] = (),
+    **options: Any,
+) -> Hunt:
+    """Return a valid hunt, or raise UsageError. `options` are the keywords of `make_config`."""
+    moves = DEFAULT_MOVES if moves is None else moves
+    require_sizes("brokers", brokers, MAX_BROKERS)
+    require_sizes("moves", moves, MAX_MOVES)
+    if subscribers is not None:
+        require_sizes("subscribers", subscribers, MAX_SUBSCRIBERS)
+    require_choice("strategy", strategy, STRATEGIES)
+    require_integer("steps", max_steps, 1)
+    options = {name: value for name, value in options.items() if value is not None}
+    if options.get("protocol") == OVERLAY or "periods" in options:
+        raise UsageError(NO_HEARTBEATS)
+    system = configure_scenario(PLACEHOLDER, None, None, options)
+    assert isinstance(system, ScenarioSystem)
+    config = with_losses(system.select(properties).config, options.get("losses"))
+    if not properties:
+        # A violation ends a run, so one that breaks no promise would hide those that do.
+        promised = tuple(name for name in config.properties if PROPERTIES[name].required)
+        config = replace(config, properties=promised)
+    return Hunt(
+        config=config,
+        selected=tuple(properties),
+        mutant=mutant,
+        brokers=brokers,
+        subscribers=subscribers,
+        moves=moves,
+        kinds=resolve_kinds(config.protocol, kinds),
+        strategy=strategy,
+        max_steps=max_steps,
+    )
+
+
+def require_sizes(name: str, sizes: range, limit: int) -> None:
+    if not sizes or sizes.step != 1 or sizes[0] < 1 or sizes[-1] > limit:
+        raise UsageError(f"--{name}: a hunt takes a number or a range within 1-{limit}")
+
+
+def with_losses(config: ScenarioConfig, losses: int | None) -> ScenarioConfig:
+    """Give an unreliable radio its default budget. Raises UsageError if `losses` cannot happen."""
+    is_reliable = config.assume.radio == "reliable"
+    if losses and is_reliable:
+        raise UsageError("--losses needs an unreliable radio; add --radio silent")
+    if is_reliable or losses is not None:
+        return config
+    free = replace(config.scenario.free, losses=DEFAULT_LOSSES)
+    return replace(config, scenario=replace(config.scenario, free=free))
+
+
+def resolve_kinds(protocol: str, kinds: Sequence[str] | None) -> tuple[str, ...]:
+    """Return `kinds` in a fixed order, or else all that the protocol promises to survive."""
+    supported = [kind for kind in KINDS if protocol_move(kind) in KNOWN_PROTOCOLS[protocol].moves]
+    if kinds is None:
+        return tuple(kind for kind in supported if kind not in UNPROMISED_KINDS)
+    for kind in kinds:
+        require_choice("kinds", kind, KINDS)
+        if kind == "link-up":
+            raise UsageError("--kinds link-up: a hunt has no heartbeat overlay; use merge")
+        if kind not in supported:
+            raise UsageError(f"--kinds {kind}: {protocol} does not support this move")
+    return tuple(kind for kind in supported if kind in kinds)

@@ -1,0 +1,61 @@
+"""`Hunter`: turns the seeds of a hunt into runs."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from contextlib import contextmanager
+from dataclasses import replace
+from random import Random
+from types import ModuleType
+
+from roamcheck.checker.pubsub.system import ScenarioSystem
+from roamcheck.nodes.guards.functions import FunctionGuards
+
+from .drawing import Driver, draw_setup
+from .hunt import Hunt
+from .monitor import Checks
+from .network import RunningNetwork
+from .plans import plan_of
+from .runs import Run, Setup
+from .steps import StepRules
+from .universe import MATCHED, universe
+
+
+class Hunter:
+    """Holds what the runs of a hunt share. `algorithms` are instrumented copies of the modules."""
+
+    def __init__(self, hunt: Hunt, algorithms: Mapping[str, ModuleType] | None = None) -> None:
+        self.hunt = hunt
+        scenario = universe(
+            brokers=hunt.brokers[-1],
+            subscribers=(hunt.subscribers or hunt.brokers)[-1],
+            events=max(hunt.moves[-1], len(MATCHED)),
+        )
+        config = replace(hunt.config, scenario=scenario)
+        self.system = ScenarioSystem(config, hunt.mutant, algorithms)
+        with self.system.imports():
+            self.world = self.system.new_world()
+        self.guards: FunctionGuards | None = getattr(self.world.algorithms, "guards", None)
+        self.rules = StepRules(self.world)
+        applicable = [name for name in config.properties if not config.not_applicable(name)]
+        self.checks = Checks(self.world, applicable)
+
+    @contextmanager
+    def guarded(self) -> Iterator[None]:
+        """Raise ModelError if a variant does harm in the block, hangs, or is not pure."""
+        with self.system.imports():
+            yield
+            if self.guards is not None:
+                self.guards.verify()
+
+    def start(self, setup: Setup, max_steps: int | None = None) -> RunningNetwork:
+        return RunningNetwork(self.rules, self.checks, setup, max_steps)
+
+    def run(self, seed: int) -> Run:
+        """Return a seed's run, which ends at rest or at its first violation."""
+        hunt = self.hunt
+        rng = Random(seed)
+        plan = plan_of(hunt.strategy, seed, rng)
+        network = self.start(draw_setup(hunt, plan, rng), hunt.max_steps)
+        Driver(hunt, plan, rng, network).run()
+        return network.run()

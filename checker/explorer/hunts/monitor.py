@@ -1,0 +1,205 @@
+"""Check the properties of a run incrementally.
+
+The predicates of `spec/properties.py` decide, but applying each to the whole network would cost a
+hundred times as much as a step. A run ends at its first violation, so all invariants held before
+the step, and a predicate needs only the part of the state that has changed. The properties that
+span several brokers are first narrowed down by `suspects.py`.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Sequence
+from typing import Any
+
+from roamcheck.model.compiler.layout import GROUND, Channel
+from roamcheck.model.pubsub.overlay import OverlayView
+from roamcheck.model.pubsub.properties import SUBSCRIBER_PREDICATES, universe_of
+from roamcheck.model.pubsub.world import World
+from roamcheck.nodes.violation import Violation
+from roamcheck.spec import properties as p
+from roamcheck.spec.copying import replace
+from roamcheck.spec.repaired.arrow import arrow
+from roamcheck.spec.repaired.state import ArrowBroker
+from roamcheck.spec.state import Broker, Subscriber
+
+from .runs import Failure, Setup
+from .steps import Slots
+from .suspects import ArrowCount, RouteComparison
+
+# Where several fail in one state, the first is reported: a lost event matters more than its cause.
+AT_REST = (
+    "delivered",
+    "eventual-delivery",
+    "no-stranded-event",
+    "no-routing-loop",
+    "routing-converged",
+    "hop-count-exact",
+)
+NEVER_AT_REST = ("eventual-quiescence", "eventual-delivery")
+
+
+class Checks:
+    """The properties of a hunt, and what all its runs need to evaluate them."""
+
+    def __init__(self, world: World, names: Collection[str]) -> None:
+        self.names = frozenset(names)
+        self.at_rest = [name for name in AT_REST if name in names]
+        self.rules = world.rules
+        self.is_framed = world.framed
+        self.declared = universe_of(world)
+        self.is_well_formed = p.message_validator(self.declared, world.rules.names_subscribers)
+
+
+class Monitor:
+    """Follows the slots of one run."""
+
+    def __init__(self, checks: Checks, setup: Setup, slots: Slots) -> None:
+        self.checks = checks
+        self.names = checks.names
+        self.slots = slots
+        # The local states as of the latest step.
+        self.brokers: dict[Any, Any] = {b: slots[b].own for b in setup.parents}
+        self.subscribers: dict[str, Subscriber] = {s: slots[s].own for s in setup.subscribers}
+        self.sources: dict[str, Any] = {}  # of the clients that have published
+        self.routes = RouteComparison()
+        self.arrows = ArrowCount() if "arrow" in self.names else None
+        self.links: list[Channel] = []  # those whose arrows the step may have changed
+        self.failure: Failure | None = None
+
+    def require(self, name: str, violation: Violation | None) -> None:
+        if violation is not None and self.failure is None and name in self.names:
+            self.failure = Failure(name, violation)
+
+    def after_step(
+        self, nodes: Iterable[str], ends: Sequence[Channel], sent: Sequence[Any]
+    ) -> Failure | None:
+        """Check the invariants after a step that has changed at most these nodes and link ends."""
+        checks = self.checks
+        if sent and not all(map(checks.is_well_formed, sent)):
+            violation = p.well_formed_channel(tuple(sent), checks.declared, checks.rules)
+            self.require("well-formed", violation)
+        self.links = [*ends]
+        for name in nodes:
+            own = self.slots[name].own
+            if (old := self.brokers.get(name)) is not None:
+                if own is not old:
+                    self.brokers[name] = own
+                    self.check_broker(own, old)
+                continue
+            if own.published:
+                self.sources[name] = own
+            if name in self.subscribers:
+                self.check_subscriber(own)
+        if self.arrows is not None:
+            self.check_arrows(self.arrows)
+        if "same-matching" in self.names:
+            incoming = [(z, name) for name in nodes for z in sorted(self.slots[name].links)]
+            self.check_matching([*ends, *incoming])
+        return self.failure
+
+    def check_broker(self, i: Broker, old: Any) -> None:
+        """Check the rows of the subscribers for which one of the broker's tables has a new row."""
+        checks = self.checks
+        stamps = new_rows(i.timestamps, old.timestamps)
+        queues = new_rows(i.queues, old.queues)
+        rerouted = {entry[2] for entry in new_rows(i.routing, old.routing)}
+        tables: dict[str, Any] = {}
+        if isinstance(i, ArrowBroker):
+            rerouted.update([s for s, _ in new_rows(i.directions, old.directions)])
+            tables["directions"] = (
+                [row for row in i.directions if row[0] in rerouted] if rerouted else ()
+            )
+            if self.arrows is not None:
+                self.links += [(i.me, z) for z in self.arrows.update(i, old)]
+        if not (rerouted or stamps or queues):
+            return
+        tables["routing"] = (
+            [entry for entry in i.routing if entry[2] in rerouted] if rerouted else ()
+        )
+        part = replace(i, timestamps=stamps, queues=queues, **tables)
+        self.require("well-formed", p.well_formed_broker(part, checks.declared, checks.rules))
+        self.require("one-next-hop", p.one_next_hop(part))
+        for s, _ in stamps:
+            if s in self.subscribers:
+                self.require("timestamp-bound", p.timestamp_bound(i, self.slots[s].own))
+
+    def check_subscriber(self, s: Subscriber) -> None:
+        old = self.subscribers[s.me]
+        self.subscribers[s.me] = s
+        if s.received is not old.received or s.asked is not old.asked:
+            sources = tuple(self.sources.values())
+            self.require("no-phantom", p.no_phantom(s, sources, self.checks.rules))
+            self.require("no-duplicate", p.no_duplicate(s))
+            if "publisher-order" in self.names:
+                self.require("publisher-order", p.publisher_order(s, sources))
+        if s.unwanted:
+            self.require("no-replay", p.no_replay(s))
+        if s.sent < old.sent:
+            for b in self.brokers:
+                self.require("timestamp-bound", p.timestamp_bound(self.slots[b].own, s))
+
+    def check_arrows(self, arrows: ArrowCount) -> None:
+        brokers = self.brokers
+        checked = []
+        for u, v in self.links:
+            if u > v:
+                u, v = v, u
+            if v not in brokers or u not in brokers or (u, v) in checked:
+                continue
+            checked.append((u, v))
+            i = brokers[u]
+            j = brokers[v]
+            if v not in i.neighbours or u not in j.neighbours:
+                continue
+            if self.checks.is_framed:  # a lost frame counts as in flight
+                in_flight = i.unreceived_by(j), j.unreceived_by(i)
+            else:
+                in_flight = self.slots.get((u, v), ()), self.slots.get((v, u), ())
+            if arrows.is_suspect(i, j, *in_flight):
+                self.require("arrow", arrow(i, j, *in_flight))
+
+    def check_matching(self, channels: Iterable[tuple[Any, str]]) -> None:
+        for z, b in channels:
+            if b in self.brokers and (queue := self.slots.get((z, b))):
+                violation = p.same_matching(self.brokers[b], z, queue[0], self.checks.rules)
+                self.require("same-matching", violation)
+
+    def at_rest(self) -> Failure | None:
+        """Check the properties of quiescent states. The environment could stop in any of them."""
+        view = OverlayView(self.slots[GROUND], self.brokers)
+        attached = [s for s in self.subscribers.values() if s.attached]
+        misrouted = self.routes.misrouted(view, attached)
+        waiting = [s for s in attached if s.owed and not set(s.received).issuperset(s.owed)]
+        queued = {s for i in self.brokers.values() for s, _ in i.queues}
+        suspects = {
+            "delivered": waiting,
+            "eventual-delivery": () if "delivered" in self.names else waiting,
+            "no-stranded-event": [s for s in attached if s.me in queued] if queued else (),
+            "no-routing-loop": misrouted,
+            "routing-converged": misrouted,
+        }
+        for name in self.checks.at_rest:
+            if name == "routing-converged" and not self.checks.rules.names_subscribers:
+                self.require(name, p.routing_converged_static(view, tuple(attached)))
+                continue
+            for s in suspects.get(name, attached):
+                if violation := SUBSCRIBER_PREDICATES[name](view, s):
+                    return self.failure or Failure(name, violation)
+        return self.failure
+
+    def without_rest(self) -> Failure | None:
+        """Return the suspected failure of a run that goes on and on."""
+        violation = Violation("the network comes to rest")
+        names = [name for name in NEVER_AT_REST if name in self.names]
+        return Failure(names[0], violation, is_suspected=True) if names else None
+
+
+def new_rows(table: tuple[Any, ...], old: tuple[Any, ...]) -> tuple[Any, ...]:
+    """Return the rows that a sorted table has gained, or all if it has one of them twice."""
+    if table is old:
+        return ()
+    rows = set(table)
+    if len(rows) < len(table):
+        return table
+    rows.difference_update(old)
+    return tuple(sorted(rows))

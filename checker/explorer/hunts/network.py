@@ -1,0 +1,172 @@
+"""One network that runs forward in place, and knows which of its steps are enabled.
+
+A step changes a few nodes and link ends. Only their steps can become enabled or disabled, and only
+their invariants can break, so a step costs about the same in a network of any size.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import Any
+
+from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION, original
+from roamcheck.model.compiler.layout import GROUND, HALF_OPEN, Channel
+from roamcheck.model.interface import SCENARIO_SEMANTICS
+from roamcheck.model.pubsub.initial import initial_brokers, initial_client
+from roamcheck.model.pubsub.overlay import Overlay, link
+from roamcheck.model.pubsub.world import World
+from roamcheck.nodes.violation import Violation
+
+from .monitor import Checks, Monitor
+from .runs import Failure, Run, RunStep, Setup
+from .steps import InPlace, Slots, StepRules
+
+PROTOCOL_ACTIONS = {"deliver", "return", "notice", "turn", "timeout", "acknowledge", "doubt"}
+JOINING_ACTIONS = {"attach", "migrate", "merge"}
+
+
+class RunningNetwork:
+    """The current state of a run, and the steps that have led to it."""
+
+    def __init__(
+        self, rules: StepRules, checks: Checks, setup: Setup, max_steps: int | None = None
+    ) -> None:
+        self.setup = setup
+        self.world = rules.world
+        self.max_steps = max_steps
+        self.execution = InPlace(rules, initial_slots(self.world, setup))
+        self.slots = self.execution.values
+        self.value = self.execution.value
+        self.overlay: Overlay = self.slots[GROUND]
+        self.nodes = {*setup.parents, *setup.subscribers, *setup.publishers}
+        self.monitor = Monitor(checks, setup, self.slots)
+        self.steps: list[RunStep] = []
+        self.failure: Failure | None = None
+        self.is_over = False  # by a failure, or by `max_steps`
+        self.enabled: list[RunStep] = []  # the protocol's steps; none if the network is at rest
+        self.positions: dict[RunStep, int] = {}  # in `enabled`
+        self.away: list[str] = []  # the clients that have left or lost their broker
+
+    def run(self) -> Run:
+        return Run(self.setup, self.steps, self.failure)
+
+    def take(self, step: RunStep) -> bool:
+        """Take a step and check the properties. Return False if the step is not enabled."""
+        action, subject, target = step
+        if step not in self.positions:
+            if action in PROTOCOL_ACTIONS or subject not in self.nodes:
+                return False
+            if action in JOINING_ACTIONS and target not in self.setup.parents:
+                return False
+        execution = self.execution
+        try:
+            if not execution.execute(step):
+                return False
+            self.update_enabled()
+            if action != "deliver" and subject not in self.setup.parents:
+                self.update_away(subject)
+            elif action == "crash":
+                for client in filter(self.nodes.__contains__, execution.called):
+                    self.update_away(client)
+            self.failure = self.monitor.after_step(execution.called, execution.ends, execution.sent)
+            if not self.enabled and self.failure is None:
+                self.failure = self.monitor.at_rest()
+        except Exception as error:
+            if not SCENARIO_SEMANTICS.is_failure(error):
+                raise
+            # The message may name nodes, which would make each failure a kind of its own.
+            text = f"a handler raises {type(original(error)).__name__}"
+            self.failure = Failure(NO_EXCEPTION, Violation(text, describes_failure=True))
+        self.steps.append(step)
+        self.is_over = self.failure is not None or len(self.steps) == self.max_steps
+        return True
+
+    def settle(self, choose: Callable[[int], int] | None = None) -> None:
+        """Take the protocol's steps until none is enabled. `choose(n)` picks one of n.
+
+        Fairness does not force a node to notice a failed link, so that comes last: a protocol must
+        come to rest without it. By default, the other steps take turns.
+        """
+        enabled = self.enabled
+        limit = len(self.steps) + self.patience()
+        while enabled and not self.is_over:
+            if len(self.steps) >= limit:
+                self.failure = self.monitor.without_rest()
+                self.is_over = True
+                return
+            if choose is not None and (step := enabled[choose(len(enabled))])[0] != "notice":
+                self.take(step)
+                continue
+            for step in [step for step in enabled if step[0] != "notice"] or enabled[:1]:
+                if not self.is_over:
+                    self.take(step)
+
+    def patience(self) -> int:
+        """Return after how many more steps the network is suspected of never coming to rest.
+
+        Each pending message may start a flood, and each broker may have to hear of each subscriber
+        several times.
+        """
+        pending = sum(len(self.slots.get(step[1:], ())) + 1 for step in self.enabled)
+        nodes = len(self.nodes)
+        pairs = len(self.setup.parents) * len(self.setup.subscribers)
+        steps = 200 + 8 * pairs + pending * (20 + nodes)
+        return 4 * steps if self.world.layered else steps  # for the acknowledgements
+
+    def update_away(self, name: str) -> None:
+        client = self.slots[name].own
+        if name in self.away:
+            if client.attached:
+                self.away.remove(name)
+        elif name not in self.setup.parents and client.broker and not client.attached:
+            self.away.append(name)
+
+    def update_enabled(self) -> None:
+        slots = self.slots
+        for end in self.execution.ends:
+            u, v = end
+            has_failed = slots.get((HALF_OPEN, u, v))
+            self.set_enabled(("deliver", u, v), slots.get(end) and not has_failed)
+            if has_failed is not None:
+                self.set_enabled(("notice", u, v), has_failed)
+            if (returned := slots.get(("back", u, v))) is not None:
+                self.set_enabled(("return", u, v), returned)
+            if self.world.framed:
+                self.update_timer(end)
+                self.update_timer((v, u))
+            elif self.world.doubtful_channels:
+                in_doubt = slots.get(("in doubt", u, v))
+                self.set_enabled(("acknowledge", u, v), in_doubt)
+                self.set_enabled(("doubt", u, v), in_doubt and not slots[u].linked(v))
+        if slots[GROUND] is not self.overlay:
+            before = self.overlay.next_turns()
+            self.overlay = slots[GROUND]
+            turns = self.overlay.next_turns()
+            for b in (*before, *turns):
+                self.set_enabled(("turn", b, ""), b in turns)
+
+    def update_timer(self, end: Channel) -> None:
+        u, v = end
+        step = "timeout", u, v
+        may_fire = not self.slots.get(end) and u in self.slots and self.slots[u].line(v).due
+        self.set_enabled(step, may_fire and self.execution.evaluate(step) is not None)
+
+    def set_enabled(self, step: RunStep, condition: object) -> None:
+        if condition:
+            if step not in self.positions:
+                self.positions[step] = len(self.enabled)
+                self.enabled.append(step)
+        elif (position := self.positions.pop(step, None)) is not None:
+            last = self.enabled.pop()
+            if position < len(self.enabled):  # the last step fills the gap
+                self.enabled[position] = last
+                self.positions[last] = position
+
+
+def initial_slots(world: World, setup: Setup) -> Slots:
+    parents: tuple[Any, ...] = tuple(setup.parents.items())
+    overlay = Overlay(tuple(sorted([link(b, parent) for b, parent in parents if parent])), parents)
+    clients = [initial_client(world, s, *placed) for s, placed in setup.subscribers.items()]
+    clients += [initial_client(world, p, home) for p, home in setup.publishers.items()]
+    nodes: list[Any] = [*initial_brokers(world, overlay, clients), *clients]
+    return {GROUND: overlay, **{own.me: world.wrap_node(own.me, own) for own in nodes}}

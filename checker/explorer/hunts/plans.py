@@ -1,0 +1,75 @@
+"""The plan of a run: the shape of its network, the mix of its moves, and their pace.
+
+Runs that are all drawn alike rarely reach an extreme, such as a long chain, or ten publications
+while one subscriber is away. A plan leaves out some kinds of move and exaggerates the rest (swarm
+testing). As in `sampling/plans.py`, it is a sequence of digits that select entries of tables.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from functools import lru_cache
+from random import Random
+
+from roamcheck.checker.explorer.enumeration.space import KINDS
+from roamcheck.checker.explorer.sampling.plans import DIGIT_BITS, varied
+from roamcheck.checker.explorer.sampling.search import import_hypothesis_guide
+
+ACTIONS = ("publish", "lose", "repeat", *KINDS)
+WEIGHTS = (1e-3, 1e-3, 0.25, 0.5, 1, 1, 2, 6)
+TABLES = {
+    "shape": (0, 0, 0, 0.5, 0.9, 1, -0.5, -0.9),
+    "split": (0, 0, 0, 0, 0, 0.05, 0.15, 0.3),
+    "crowding": (0, 0, 0, 0, 0, 0.3, 0.7, 0.95),
+    "late": (0, 0, 0, 0, 0.1, 0.1, 0.3, 0.5),
+    "pace": (0.01, 0.06, 0.12, 0.25, 0.5, 1, 2, 4),
+    "slow": (0, 0, 0, 0.1, 0.1, 0.3, 0.3, 0.5),
+    "aim": (0, 0.5, 0.5, 0.8, 0.8, 0.8, 0.95, 0.95),
+}
+PLAN_LENGTH = len(TABLES) + len(ACTIONS)
+BATCH_SEEDS = 128  # they share a plan: the first follows it, and the others vary it
+ROUND_BATCHES = 16  # the examples of one Hypothesis test
+
+
+@dataclass(frozen=True, slots=True)
+class Plan:
+    """The probabilities with which one run is drawn."""
+
+    weights: Mapping[str, float]  # of each of ACTIONS
+    shape: float = 0  # that a broker extends a chain or, if negative, joins a hub
+    split: float = 0  # that a broker starts a tree of its own
+    crowding: float = 0  # that a subscriber starts at one popular broker
+    late: float = 0.1  # that a subscriber starts without a broker
+    pace: float = 0.5  # the weight of making a move, against 1 for each enabled step
+    slow: float = 0  # that a step, such as the delivery on one link, is held back throughout
+    aim: float = 0  # that a move takes a node with pending work, and not any node
+
+
+UNIFORM = Plan(dict.fromkeys(ACTIONS, 1))
+
+
+def plan_of(strategy: str, seed: int, rng: Random) -> Plan:
+    """Return a seed's plan. It depends on no other run, so any process can take any seed."""
+    if strategy == "random":
+        return UNIFORM
+    if strategy == "swarm":
+        return decode([rng.getrandbits(DIGIT_BITS) for _ in range(PLAN_LENGTH)])
+    batch, position = divmod(seed, BATCH_SEEDS)
+    plans = drawn_plans(batch // ROUND_BATCHES)
+    digits = plans[batch % len(plans)]
+    return decode(varied(digits, rng) if position else digits)
+
+
+@lru_cache(64)
+def drawn_plans(round_number: int) -> list[Sequence[int]]:
+    plans: list[Sequence[int]] = []
+    guide = import_hypothesis_guide()
+    guide.draw_plans(plans.append, Random(round_number), PLAN_LENGTH, ROUND_BATCHES)
+    return plans
+
+
+def decode(digits: Sequence[int]) -> Plan:
+    remaining = iter(digits)
+    settings = {name: table[next(remaining)] for name, table in TABLES.items()}
+    return Plan({action: WEIGHTS[next(remaining)] for action in ACTIONS}, **settings)

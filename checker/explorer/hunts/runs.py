@@ -1,0 +1,70 @@
+"""The record of one run of a hunt: where it starts, its steps, and how it fails."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from typing import NamedTuple
+
+from roamcheck.model.scenario.data import MOVES
+from roamcheck.nodes.violation import Violation
+
+# (action, subject, object), where the action is that of the model's step:
+#
+#   deliver, lose, return, acknowledge, doubt, timeout, repeat   the message's sender, its receiver
+#   notice                    the node that notices a failed link, its peer
+#   publish                   the client, the event
+#   subscribe, unsubscribe    the subscriber, the filter
+#   attach, migrate, merge    the node that moves, the broker that it joins
+#   link-down                 the two brokers
+#   crash                     the broker, "durable" or "volatile"
+#   detach, turn              the node, ""
+RunStep = tuple[str, str, str]
+
+
+def is_move(step: RunStep) -> bool:
+    """Return whether a scenario lists the step. Losses and repeats come from its budgets."""
+    return step[0] in MOVES
+
+
+class Placement(NamedTuple):
+    """How a subscriber starts. Without a broker, it can join late."""
+
+    broker: str | None
+    filters: tuple[str, ...]  # sorted
+
+
+@dataclass(frozen=True, slots=True)
+class Setup:
+    """A network at rest, in which every subscription has reached all brokers of its tree."""
+
+    parents: Mapping[str, str | None]  # by broker; None for a leader
+    subscribers: Mapping[str, Placement]
+    publishers: Mapping[str, str]  # the broker of each
+
+
+@dataclass(frozen=True, slots=True)
+class Failure:
+    """The violation that has ended a run."""
+
+    property: str
+    violation: Violation
+    # The network did not come to rest. Only a fair cycle shows that it never would.
+    is_suspected: bool = False
+
+    def kind(self) -> tuple[str, str]:
+        """Return what failures must share to count as alike, before they are shrunk."""
+        return self.property, self.violation.conjunct
+
+
+@dataclass(frozen=True, slots=True)
+class Run:
+    """An execution. If a handler has raised an exception, its step is the last."""
+
+    setup: Setup
+    steps: Sequence[RunStep]
+    failure: Failure | None
+
+    @property
+    def moves(self) -> list[RunStep]:
+        return [step for step in self.steps if is_move(step)]

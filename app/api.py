@@ -17,7 +17,14 @@ from roamcheck.checker import loader, recordings
 from roamcheck.checker.core.check import check_system
 from roamcheck.checker.core.results.result import PropertyName, Result, property_name
 from roamcheck.checker.core.support.extras import install_hint
-from roamcheck.checker.core.support.options import EngineKeywords, EngineOptions, SamplingOptions
+from roamcheck.checker.core.support.options import (
+    DEFAULT_RUN_LENGTH,
+    DEFAULT_RUNS,
+    HUNT_BOUNDS,
+    EngineKeywords,
+    EngineOptions,
+    SamplingOptions,
+)
 from roamcheck.checker.core.system.system import System
 from roamcheck.checker.core.traces.trace import Trace
 from roamcheck.checker.core.verdicts.verdict import Progress
@@ -62,40 +69,68 @@ def check(
     return check_system(system, engine_named(engine, limits), limits, progress)
 
 
+class HuntKeywords(loader.ScenarioOptions, total=False):
+    """What `search` takes in place of a target: the bounds of a hunt, and keywords of `load`."""
+
+    brokers: int | str | range | tuple[int, int]
+    subscribers: int | str | range | tuple[int, int] | None
+    moves: int | str | range | tuple[int, int] | None
+    kinds: Sequence[str] | None
+    world: str | None
+    losses: int | None
+
+
 def search(
-    target: Target,
+    target: Target | None = None,
     *,
     properties: PropertyName | Sequence[PropertyName] = (),
     strategy: str = "hypothesis",
-    examples: int = 2000,
-    steps: int = 200,
+    examples: int | None = None,
+    steps: int | None = None,
     seed: int = 0,
     seconds: float | None = None,
+    first: bool = False,
     database: str | os.PathLike[str] | None = None,
     targets: bool = True,
     compare: int = 0,
     progress: Callable[[SamplingProgress], None] | None = None,
-    **unknown: Never,
+    **hunt: Unpack[HuntKeywords],
 ) -> Result:
-    """Sample `examples` executions of at most `steps` steps, and shrink any that fail.
+    """Sample `examples` (2,000) runs of at most `steps` (200) steps, and shrink any that fail.
 
     `strategy` is "hypothesis", "random" or "swarm". Hypothesis stores failing executions in the
     folder `database` and tries them first next time. `compare` searches that many states breadth
     first for the shortest length. Sampling can refute a property, but never proves one.
+
+    With `brokers` and no target, hunt: each run draws a network of its own, and goes on until that
+    is at rest. `seconds` alone then allows any number of runs. The result also has `findings`.
     """
+    if target is None:
+        from roamcheck.checker.explorer.hunts.search import HuntSearch
+        from roamcheck.checker.explorer.hunts.system import load_hunt
+
+        reject_keywords("search", sorted(hunt.keys() - {*HUNT_BOUNDS, *loader.LOAD_OPTIONS}))
+        if database is not None or not targets or compare:
+            raise UsageError("a hunt takes no database, targets or compare; they need a model")
+        names = property_names(properties)
+        system = load_hunt(properties=names, strategy=strategy, max_steps=steps, **hunt)
+        return HuntSearch(
+            system, seed=seed, examples=examples, seconds=seconds, first=first, progress=progress
+        ).run()
     from roamcheck.checker.explorer.sampling.search import search_system
 
-    reject_keywords("search", [*unknown])
+    reject_keywords("search", [*hunt])
     folder = None if database is None else Path(database)
     options = SamplingOptions(
         strategy=strategy,
         targets=targets,
-        examples=examples,
-        max_steps=steps,
+        examples=DEFAULT_RUNS if examples is None else examples,
+        max_steps=DEFAULT_RUN_LENGTH if steps is None else steps,
         seed=seed,
         seconds=seconds,
         database=folder,
         compare=compare,
+        first=first,
     )
     return search_system(load_selected(target, properties), options, progress)
 
@@ -324,6 +359,8 @@ def reject_keywords(function: str, names: Sequence[str]) -> None:
     # Parameters and assumptions are keywords of `load`, so point the caller there.
     if name in loader.LOAD_OPTIONS:
         hint = f"write {function}(load(target, {name}=...))"
+    elif name in HUNT_BOUNDS:
+        hint = f"to hunt, write search({name}=...) without a target"
     else:
         hint = f"see help(roamcheck.{function})"
     raise UsageError(f"{function}() takes no {name}; {hint}")

@@ -10,11 +10,12 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from roamcheck.checker.core.results.early import EarlyViolation
-from roamcheck.checker.core.results.result import COLUMNS, Result
+from roamcheck.checker.core.results.result import COLUMNS, PropertyResult, Result
 from roamcheck.checker.core.storage.filenames import safe_stem
 from roamcheck.checker.core.storage.files import FileError, exists, require_writable_folder
 from roamcheck.checker.core.support.output import HandlerOutput, output_shown
 from roamcheck.checker.core.support.text import ITEM, plural, text_width
+from roamcheck.checker.core.system.system import System
 from roamcheck.checker.core.traces.folder import TraceFolder
 from roamcheck.checker.core.verdicts.exit_code import ExitCode, worst
 from roamcheck.checker.loader import takes_params
@@ -109,12 +110,10 @@ class Reporter:
         self.lines.close()
         return worst(self.codes)
 
-    def announce(
-        self, violations: Sequence[EarlyViolation], can_stop: bool = True, name_world: bool = False
-    ) -> None:
+    def announce(self, violations: Sequence[EarlyViolation], name_world: bool = False) -> None:
         """Save and report violations while the search goes on. `record` replaces their files.
 
-        `can_stop` says that the command has the option `--first`. See `record` for `name_world`.
+        See `record` for `name_world`.
         """
         is_first = not self.announced
         for violation in violations:
@@ -129,8 +128,7 @@ class Reporter:
             where = path or f"in {trace.system.name}"
             report.remark(f"{name}: violated{when}; {plural(trace.length, 'step')}; {where}")
         if is_first:
-            hint = "; --first would have stopped here" if can_stop else ""
-            report.remark(f"still searching (Ctrl-C stops{hint})")
+            report.remark("still searching (Ctrl-C stops; --first would have stopped here)")
 
     def withdraw_announced(self) -> None:
         """Take back what no result has confirmed, as when the model turned out to break a rule."""
@@ -162,13 +160,24 @@ class Reporter:
         for name, path in paths.items():
             priority = is_secondary, *trace_priority(result, name)
             self.saved.append(SavedTrace(priority, path, result.traces[name]))
+        self.emit(result, paths, extra, name_world)
+        return paths
+
+    def emit(
+        self,
+        result: Result,
+        paths: Mapping[str, Path],
+        extra: Mapping[str, Any] | None = None,
+        name_world: bool = False,
+    ) -> None:
+        """As `record`, for a result whose traces are saved in `paths`."""
+        system = result.system
         self.lines.add({**result.to_json(paths), **(extra or {})})
         for disagreement in result.disagreements:
             print_message(f"error: {system.name}: {disagreement}", is_bad_input=False)
         where = f"{system.name}: in the {system.world} world" if name_world else system.name
         for warning in result.warnings:
             report.warn(f"warning: {where}: {warning}")
-        return paths
 
     def print_heading(self, lines: Iterable[str]) -> None:
         if self.has_printed:
@@ -223,22 +232,30 @@ class Reporter:
     def print_traces(self, result: Result) -> None:
         """Print the most relevant trace and every exception's, or as many as `--tell` says."""
         traces = result.traces
-        # What `replay` must be given; nothing if the trace files are self-contained.
-        files = result.system.trace_files
-        required = {"--model": files.required_target, "--protocol": files.required_protocol}
-        options = [word for flag, value in required.items() if value for word in (flag, value)]
+        options = replay_options(result.system)
         names = sorted(traces, key=partial(trace_priority, result))
         if self.tell == "shortest":
             names = [name for name in names if name == names[0] or result[name].failure]
         for name in () if self.tell == "none" else names:
-            report.prose(f"\n{name}: {result[name].caption()}\n{traces[name]}")
-            self.has_shown_trace = True
-            if self.output.has_output:
-                print_output(traces[name])
+            self.print_trace(name, result[name])
             for saved in self.saved:
                 if options and saved.trace is traces[name]:
                     command = ["roamcheck", "replay", str(saved.path), *options]
                     report.say("to replay it:\n" + wrap_command(command))
+
+    def print_trace(self, name: str, prop: PropertyResult) -> None:
+        assert prop.trace is not None
+        report.prose(f"\n{name}: {prop.caption()}\n{prop.trace}")
+        self.has_shown_trace = True
+        if self.output.has_output:
+            print_output(prop.trace)
+
+
+def replay_options(system: System) -> list[str]:
+    """Return what `replay` must be given; nothing if the trace files are self-contained."""
+    files = system.trace_files
+    required = {"--model": files.required_target, "--protocol": files.required_protocol}
+    return [word for flag, value in required.items() if value for word in (flag, value)]
 
 
 def print_output(trace: Trace) -> None:

@@ -24,14 +24,15 @@ class SearchOptions(ConfigOptions):
     steps: int
     seed: int
     seconds: float | None
+    first: bool
     database: str | None
     compare: int | None
     mutant: str | None
     generate: int | None
-    brokers: int
-    subscribers: int
+    brokers: range | None
+    subscribers: range | None
     budget: int
-    moves: range
+    moves: range | None
     kinds: str | None
 
 

@@ -29,6 +29,9 @@ from roamcheck.checker.core.results.result import Result
 from roamcheck.checker.core.support.options import (
     COMPARED_PROGRAM_STATES,
     COMPARED_STATES,
+    DEFAULT_RUN_LENGTH,
+    DEFAULT_RUNS,
+    HUNT_BOUNDS,
     MAX_RUN_LENGTH,
     STRATEGIES,
     SamplingOptions,
@@ -37,9 +40,10 @@ from roamcheck.checker.core.verdicts.verdict import ExitCode
 from roamcheck.checker.explorer.sampling.sampler import SamplingProgress
 from roamcheck.checker.explorer.sampling.search import search_system
 
-from .papers.deprecated_options import BOUNDS, RUNS_PER_SCENARIO, generation_options
+from .papers.options import Range
 
 Z3_SOLUTIONS = 200  # unless --examples is given
+RUNS_PER_SCENARIO = 100  # of --generate, likewise
 PROGRESS_WIDTH = 66  # 80 columns, less the spinner and the elapsed time
 SAMPLING_ONLY = (
     "strategy",
@@ -53,8 +57,8 @@ SAMPLING_ONLY = (
 )
 
 
-@click.command(epilog="Example: roamcheck search hunt-child-above-parent --strategy swarm --seed 7")
-@click.argument("targets", nargs=-1, metavar="MODEL…")
+@click.command(epilog="Example: roamcheck search --brokers 2-32 --seconds 60 --first")
+@click.argument("targets", nargs=-1, metavar="[MODEL…]")
 @world_option()
 @config_options
 @click.option(
@@ -85,18 +89,18 @@ SAMPLING_ONLY = (
 @click.option(
     "--examples",
     type=click.IntRange(1, 10_000_000),
-    default=2_000,
+    default=DEFAULT_RUNS,
     show_default=True,
     metavar="N",
-    help="Number of runs to sample.",
+    help="Number of runs to sample. A hunt with --seconds has no default.",
 )
 @click.option(
     "--steps",
     type=click.IntRange(1, MAX_RUN_LENGTH),
-    default=200,
+    default=DEFAULT_RUN_LENGTH,
     show_default=True,
     metavar="N",
-    help="Maximum number of steps per run.",
+    help="Maximum number of steps per run. A hunt has no default.",
 )
 @SEED
 @click.option(
@@ -105,6 +109,7 @@ SAMPLING_ONLY = (
     metavar="S",
     help="Time limit in seconds. Results may then vary for the same seed.",
 )
+@click.option("--first", is_flag=True, help="Stop at the first violation.")
 @click.option(
     "--database",
     metavar="DIR",
@@ -118,7 +123,31 @@ SAMPLING_ONLY = (
     help="Search N states breadth-first to see whether the traces are shortest (0: skip).",
 )
 @trace_options
-@generation_options
+@click.option(
+    "--brokers",
+    type=Range(),
+    metavar="N|A-B",
+    help="Hunt, without MODEL: each run draws a network with this many brokers.",
+)
+@click.option(
+    "--subscribers",
+    type=Range(),
+    metavar="N|A-B",
+    help="Subscribers in each run of a hunt (default: up to as many as brokers).",
+)
+@click.option(
+    "--moves",
+    type=Range(),
+    metavar="N|A-B",
+    help="Moves in each run of a hunt, including publications (default: 10-30).",
+)
+@click.option(
+    "--kinds",
+    metavar="KIND,…",
+    help="Kinds of moves in a hunt, as in `check` (default: all that the protocol should survive).",
+)
+@click.option("--generate", type=click.IntRange(1, 100_000), hidden=True)
+@click.option("--budget", type=click.IntRange(0, 5), default=1, hidden=True)
 @set_option
 @common_options
 def search(
@@ -130,6 +159,9 @@ def search(
     **options: Unpack[SearchOptions],
 ) -> None:
     """Sample runs of each MODEL that is too large to check, and shrink those that fail.
+
+    With --brokers and no MODEL, hunt for bugs of a bundled protocol or a variant. Each run draws
+    its own network and moves, and a failure is shrunk to a small scenario.
 
     With --guide z3 and --reach, Z3 looks for a run of a scenario that reaches a condition, and no
     property is checked.
@@ -153,9 +185,14 @@ def search(
             options=options,
         )
     reporter = Reporter(json_to, traces, tell)
-    # The rest is the deprecated `--generate`: find a random scenario that fails, then search it.
-    if options["generate"] is None:
+    if targets:
         sys.exit(reporter.for_each(targets, given, partial(search_target, reporter, options)))
+    if options["generate"] is None:
+        from .papers.hunt import hunt
+
+        describe = partial(progress_text, "hunt")
+        sys.exit(reporter.for_each(["hunt"], (), lambda *_: hunt(reporter, options, describe)))
+    # The rest is the deprecated `--generate`: find a random scenario that fails, then search it.
     from .papers import deprecated_search  # slow to import
 
     options["examples"] = options["examples"] if has_examples else RUNS_PER_SCENARIO
@@ -174,13 +211,14 @@ def search(
 
 def validate_options(targets: Sequence[str], options: SearchOptions) -> None:
     """Refuse options that do not go together, and warn about those without effect."""
-    # Exactly one of MODEL and `--generate`, which makes up its own scenarios, must be given.
-    if bool(targets) == (options["generate"] is not None):
-        raise click.UsageError(
-            "--generate takes no MODEL" if targets else "Missing argument 'MODEL…'"
-        )
+    if not targets and options["generate"] is None:
+        validate_hunt_options()
+        return
     if targets:
-        warn_unused(BOUNDS, "without --generate")
+        if options["generate"] is not None:
+            raise click.UsageError("--generate takes no MODEL")
+        warn_unused(HUNT_BOUNDS, "with a MODEL; leave that out to hunt")
+        warn_unused(["budget"], "without --generate")
     else:
         reject_options(["given"], "applies only to Python models")  # "given" is --set
         warn_unused(("database", "no_targets"), "with --generate")
@@ -190,9 +228,19 @@ def validate_options(targets: Sequence[str], options: SearchOptions) -> None:
         for target in targets:
             loader.require_scenario(target, "--guide z3")
         reject_options(SAMPLING_ONLY, "cannot be used with --guide z3")
-        warn_unused(["properties"], "with --guide z3")
+        warn_unused(["properties", "first"], "with --guide z3")
     if options["mutant"] is not None:
         warn_unused(["traces"], "with --mutant")  # a run with an injected bug saves no traces
+
+
+def validate_hunt_options() -> None:
+    if not given_options(["brokers"]):
+        raise click.UsageError("Missing argument 'MODEL…', or --brokers for a hunt")
+    reject_options(["given"], "applies only to Python models")
+    reject_options(["guide", "reach"], "needs a scenario, which a hunt does not have")
+    reject_options(["periods"], "needs a heartbeat overlay, which a hunt does not have")
+    reject_options(["budget"], "does not apply to a hunt; use --moves")
+    warn_unused(["database", "no_targets", "compare"], "in a hunt")
 
 
 def search_target(
@@ -212,13 +260,14 @@ def search_target(
         seconds=options["seconds"],
         database=None if options["database"] is None else Path(options["database"]),
         compare=options["compare"],
+        first=options["first"],
     )
     with reporter.model_output(), report.status() as show:
         result = search_system(
             system,
             sampling,
             progress=lambda progress: show(progress_text(system.name, progress)),
-            on_violation=partial(reporter.announce, can_stop=False),
+            on_violation=None if options["first"] else reporter.announce,
         )
     # Measures are the state metrics that Hypothesis maximizes, which `--no-targets` turns off.
     if result.model is not None and not system.builder().measures():
@@ -234,8 +283,9 @@ def search_target(
 def progress_text(name: str, progress: SamplingProgress) -> str:
     """Return the progress line, shortening the model's name if the line would be too long."""
     rate = progress.steps / progress.seconds if progress.seconds else 0
+    limit = "" if progress.max_examples is None else f" of {progress.max_examples:,}"
     counts = (
-        f": {progress.examples:,} of {progress.max_examples:,} runs, {rate:,.0f} steps/s,"
+        f": {progress.examples:,}{limit} runs, {rate:,.0f} steps/s,"
         f" {progress.traces} {'trace' if progress.traces == 1 else 'traces'}"
     )
     if progress.activity:

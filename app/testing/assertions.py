@@ -28,6 +28,7 @@ from roamcheck.checker.core.support.output import HandlerOutput, output_shown
 from roamcheck.checker.core.support.text import escape_controls
 from roamcheck.checker.core.system.system import System
 from roamcheck.checker.core.traces.trace import Trace
+from roamcheck.checker.core.verdicts.exit_code import ExitCode
 from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
 from roamcheck.checker.core.verdicts.unreached import DroppedDial
 from roamcheck.checker.core.verdicts.verdict import (
@@ -113,12 +114,17 @@ class ModelAssertions:
         # With `first`, the violation is why the others are undecided.
         if self._engine.first and any(self.counterexample(name) for name in chosen):
             chosen = [name for name in chosen if not self.result[name].undecided]
+        elif self._engine.first:
+            self._sample_beyond_first()
+            chosen = self.result.names_to_assert(*names)  # a handler may now have raised
         return call_or_fail(self._item, self._assert, chosen, self._why_not_holds)
 
     def violated(self, *names: PropertyName, within: int | None = None) -> Self:
         """Assert that each property is violated, in at most `within` steps."""
         if not names:
             fail(self._item, "violated() needs at least one property")
+        if not all(map(self.counterexample, names)):
+            self._sample_beyond_first()
         why_not = partial(self._why_not_violated, within)
         return call_or_fail(self._item, self._assert, map(property_name, names), why_not)
 
@@ -153,6 +159,16 @@ class ModelAssertions:
         system = self.system  # what the model prints while it is loaded is not hidden
         with self._muted():
             return cached_result(self._item.config, system, engine)
+
+    def _sample_beyond_first(self) -> None:
+        """Sample all runs after all, if `first` has stopped at a violation of another property.
+
+        An unrefuted property passes `holds`, which must not rest on the few runs before that.
+        """
+        sampling = self.result.stats.sampling
+        if sampling is not None and sampling.first and self.result.exit_code is ExitCode.VIOLATED:
+            self._engine = replace(self._engine, first=False)
+            del self.result
 
     def _why_stopped(self) -> list[str]:
         """Return a line that names the keyword which ended the search early, if one did."""

@@ -22,7 +22,7 @@ from roamcheck.nodes.errors import ReplayMismatch, UsageError
 
 LOG = logging.getLogger("roamcheck")
 ENGINES = ("tabled", "reference", "spark", "search")
-SAMPLING_KEYWORDS = ("examples", "steps", "seed")
+SAMPLING_KEYWORDS = ("examples", "steps", "seed", "seconds")
 MAX_STATES_IF_UNBOUNDED = 1_000_000  # for models whose state space may be infinite
 MAX_CACHED = 64
 RESULTS = pytest.StashKey[dict[Hashable, Result]]()
@@ -51,6 +51,8 @@ class EngineChoice:
     examples: int | None = None
     steps: int | None = None
     seed: int | None = None
+    seconds: float | None = None
+    is_hunt: bool = False
 
 
 def cached_result(config: pytest.Config, system: System, choice: EngineChoice) -> Result:
@@ -82,18 +84,19 @@ def cached_result(config: pytest.Config, system: System, choice: EngineChoice) -
 def run_engine(config: pytest.Config, system: System, choice: EngineChoice) -> Result:
     """Check or sample the system with the test's choices, or else the command line's."""
     defaults = config.option
-    engine = choice.engine or defaults.roamcheck_engine or "tabled"
+    engine = "search" if choice.is_hunt else choice.engine or defaults.roamcheck_engine or "tabled"
     require_choice("engine", engine, ENGINES)
     warn_unused_flags(config, engine)
     if choice.debug and engine != "tabled":
         warn(f"roamcheck: debug has no effect with engine={engine!r}", stacklevel=2)
     sampling = without_unset({name: getattr(choice, name) for name in SAMPLING_KEYWORDS})
     if engine == "search":
-        for name in ("max_states", "strict", "audit", "first"):
+        for name in ("max_states", "strict", "audit"):
             if getattr(choice, name):
                 warn(f"roamcheck: {name} has no effect with engine='search'", stacklevel=2)
         flags = {"examples": defaults.roamcheck_examples, "seed": defaults.roamcheck_seed}
-        return api.search(system, **(without_unset(flags) | sampling))
+        search = run_hunt if choice.is_hunt else api.search
+        return search(system, first=choice.first, **(without_unset(flags) | sampling))
     for name in sampling:
         warn(f"roamcheck: {name} has no effect with engine={engine!r}", stacklevel=2)
     debug = engine == "tabled" and (
@@ -110,6 +113,15 @@ def run_engine(config: pytest.Config, system: System, choice: EngineChoice) -> R
         warn_only=True,
     )
     return check_system(system, engine_named(engine, options), options)
+
+
+def run_hunt(system: System, **sampling: Any) -> Result:
+    from roamcheck.checker.explorer.hunts.search import HuntSearch
+    from roamcheck.checker.explorer.hunts.system import HuntSystem
+
+    assert isinstance(system, HuntSystem)
+    sampling.pop("steps", None)  # one of the system's bounds
+    return HuntSearch(system, **sampling).run()
 
 
 def state_limit(config: pytest.Config, system: System, choice: EngineChoice) -> int | None:

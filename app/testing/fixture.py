@@ -13,6 +13,7 @@ import pytest
 
 from roamcheck.app import api
 from roamcheck.checker.core.results.result import PropertyName
+from roamcheck.checker.core.support.options import HUNT_BOUNDS
 from roamcheck.checker.core.system.system import System
 from roamcheck.checker.loader import LOAD_OPTIONS, Target
 from roamcheck.model.interface import Model
@@ -22,7 +23,7 @@ from .assertions import LogAssertions, ModelAssertions, fail
 from .engines import SAMPLING_KEYWORDS, EngineChoice
 
 ENGINE_KEYWORDS = ("engine", "max_states", "first", "debug", "strict", "audit", *SAMPLING_KEYWORDS)
-KEYWORDS = ("scenario", *LOAD_OPTIONS, "properties", *ENGINE_KEYWORDS)
+KEYWORDS = ("scenario", *LOAD_OPTIONS, "properties", *ENGINE_KEYWORDS, *HUNT_BOUNDS)
 EXPECTATIONS = ("holds", "violated", "within")
 
 
@@ -39,14 +40,17 @@ class Checker:
 
         The keywords are those of `roamcheck.load`, and `properties`, `engine` ("tabled",
         "reference", "spark" or "search"), `max_states`, `first`, `strict`, `audit` and `debug`.
-        A search also takes `examples`, `steps` and `seed`.
+        A search also takes `examples`, `steps`, `seed` and `seconds`. `brokers` in place of a model
+        makes it a hunt, which also takes `subscribers`, `moves` and `kinds`.
         """
         require_keywords(self._item, "roamcheck(…)", options, KEYWORDS)
         options = marker_options(self._item) | options
         if scenario is not None:
             options["scenario"] = scenario
-        engine = EngineChoice(**{key: options[key] for key in ENGINE_KEYWORDS if key in options})
-        assertions = ModelAssertions(self._item, partial(self._load, options), engine)
+        is_hunt = any(options.get(key) is not None for key in HUNT_BOUNDS)
+        choices = {key: options[key] for key in ENGINE_KEYWORDS if key in options}
+        load = partial(hunt_system if is_hunt else self._load, options)
+        assertions = ModelAssertions(self._item, load, EngineChoice(**choices, is_hunt=is_hunt))
         self.created.append(assertions)
         return assertions
 
@@ -92,6 +96,20 @@ class Checker:
             partial(system_of, model),
             EngineChoice(engine, max_states, debug, reduce=False),
         )
+
+
+def hunt_system(options: Mapping[str, Any]) -> System:
+    from roamcheck.checker.explorer.hunts.system import load_hunt
+
+    if options.get("scenario") is not None:
+        raise UsageError(f"{', '.join(HUNT_BOUNDS)} are for a hunt, which takes no model")
+    if options.get("engine") not in (None, "search"):
+        raise UsageError(f"a hunt only samples runs; leave out engine={options['engine']!r}")
+    return load_hunt(
+        properties=api.property_names(options.get("properties") or ()),
+        max_steps=options.get("steps"),
+        **{key: options[key] for key in (*HUNT_BOUNDS, *LOAD_OPTIONS) if key in options},
+    )
 
 
 def require_keywords(

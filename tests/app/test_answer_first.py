@@ -234,7 +234,7 @@ def test_sampled_violation_is_reported_and_then_replaced_by_the_shrunk_one(
     run, impatient, tmp_path
 ):
     process = run("search", "--strategy", "random", "--examples", "5")
-    assert re.match(r"small: violated after .*\nstill searching \(Ctrl-C stops\)", process.stderr)
+    assert re.match(r"small: violated after .*\nstill searching \(Ctrl-C stops; ", process.stderr)
     assert json.loads((tmp_path / TRACE).read_text().splitlines()[0])["length"] == 3
 
 

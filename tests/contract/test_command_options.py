@@ -136,15 +136,23 @@ FORMS = [
         needs={"--strategy hypothesis --examples 2 --steps 2": "database no-targets"},
         refused="periods generate guide reach",
         warned="brokers subscribers budget moves kinds",
-        reaches={SAMPLER: "seconds"},
+        reaches={SAMPLER: "seconds first"},
         scenario={"needs": LOSSY},
         network={"warned": "no-targets"},
+    ),
+    Form(
+        "search --brokers 2 --strategy swarm --examples 3",
+        refused="guide reach set budget periods",
+        warned="database no-targets compare",
+        reaches={f"{COMMAND}.papers.hunt.HuntSearch": "seconds first"},
+        needs={**LOSSY, "--examples 500 --first": "traces tell"},
+        slow=True,
     ),
     Form(
         f"search MODEL --guide z3 --reach {VALUES['reach']}",
         required="guide reach",
         refused="strategy steps compare mutant no-targets database generate set periods",
-        warned="property brokers subscribers budget moves kinds",
+        warned="property first brokers subscribers budget moves kinds",
         reaches={
             f"{CHECKER}.explorer.reach.query.reach": f"{SCENARIO_ONLY} world losses examples seed"
         },

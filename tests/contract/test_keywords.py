@@ -12,7 +12,7 @@ import pytest
 
 from roamcheck.app import api
 from roamcheck.app.testing import engines, fixture, pytest_plugin
-from roamcheck.checker.core.support.options import EngineKeywords
+from roamcheck.checker.core.support.options import HUNT_BOUNDS, EngineKeywords
 from roamcheck.checker.loader import LOAD_OPTIONS, ScenarioOptions
 from roamcheck.nodes.errors import UsageError
 from roamcheck.simulator.timing import Timing
@@ -80,6 +80,7 @@ REACHES = {
     **dict.fromkeys(SPARK, SPARK_ENGINE),
     ("progress", "check"): "roamcheck.app.api.check_system",
     ("progress", "search"): SAMPLER,
+    ("first", "search"): SAMPLER,
     ("max_memory", "probability"): ANALYSIS,
     ("audit", "probability"): ANALYSIS,
     ("progress", "probability"): ANALYSIS,
@@ -158,7 +159,7 @@ def item(request, monkeypatch):
     return request.node
 
 
-@pytest.mark.parametrize("name", [name for name in fixture.KEYWORDS if name != "scenario"])
+@pytest.mark.parametrize("name", sorted({*fixture.KEYWORDS} - {"scenario", *HUNT_BOUNDS}))
 def test_no_pytest_fixture_keyword_is_silently_ignored(item, kind, name):
     is_for_search = name in engines.SAMPLING_KEYWORDS
     base = {"engine": "search", "examples": 3} if is_for_search else {"max_states": 100}
@@ -175,7 +176,7 @@ def test_pytest_fixture_refuses_unsupported_keyword_arguments(roamcheck, kind):
             roamcheck(MODELS[kind], **{name: VALUES[name]})
 
 
-@pytest.mark.parametrize("name", ["max_states", "debug", "strict", "audit", "first"])
+@pytest.mark.parametrize("name", ["max_states", "debug", "strict", "audit"])
 def test_pytest_fixture_warns_about_keywords_that_random_search_ignores(item, kind, name):
     claim = fixture.Checker(item)(MODELS[kind], engine="search", **{name: VALUES[name]})
     with pytest.warns(UserWarning, match=f"{name} has no effect"):

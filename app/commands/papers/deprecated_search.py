@@ -23,6 +23,25 @@ from . import generation
 from .enumerate import parse_kinds
 
 
+def upper_bounds(options: SearchOptions) -> tuple[int, int]:
+    """Return the most brokers and subscribers. Unlike a hunt, this takes no ranges."""
+    return (
+        single_size("--brokers", options["brokers"], default=4, allowed=range(2, 13)),
+        single_size("--subscribers", options["subscribers"], default=1, allowed=range(1, 7)),
+    )
+
+
+def single_size(flag: str, sizes: range | None, default: int, allowed: range) -> int:
+    if sizes is None:
+        return default
+    if len(sizes) > 1 or sizes[0] not in allowed:
+        raise UsageError(
+            f"with --generate, {flag} takes one number from {allowed[0]} to {allowed[-1]}; leave"
+            " out --generate to hunt at any size"
+        )
+    return sizes[0]
+
+
 def draw_scenarios(options: SearchOptions) -> list[Scenario]:
     """Return the random scenarios, smallest first."""
     count = options["generate"] or 0
@@ -33,7 +52,7 @@ def draw_scenarios(options: SearchOptions) -> list[Scenario]:
         reject_options(["budget"], "cannot be used with --moves or --kinds")
     if not generation.repeats_old_seed(["seed", "budget"], ["moves", "kinds"]):
         return sorted(draw_scripted(options, count, protocol), key=size)
-    bounds = GenerationLimits(count, options["brokers"], options["subscribers"], options["budget"])
+    bounds = GenerationLimits(count, *upper_bounds(options), options["budget"])
     make = partial(draw_scenario, limits=bounds, protocol=protocol)
     if options["strategy"] == "hypothesis":
         scenarios: list[Scenario] = search.import_hypothesis_guide().generate_examples(
@@ -47,11 +66,12 @@ def draw_scenarios(options: SearchOptions) -> list[Scenario]:
 
 def draw_scripted(options: SearchOptions, count: int, protocol: str) -> list[Scenario]:
     """Return scenarios with scripted moves. `--brokers` and `--subscribers` are upper bounds."""
+    max_brokers, max_subscribers = upper_bounds(options)
     sizes = tuple(
         ScenarioSize(brokers=brokers, subscribers=subscribers, moves=moves)
-        for brokers in range(2, options["brokers"] + 1)
-        for subscribers in range(1, options["subscribers"] + 1)
-        for moves in options["moves"]
+        for brokers in range(2, max_brokers + 1)
+        for subscribers in range(1, max_subscribers + 1)
+        for moves in options["moves"] or [1]
     )
     bounds = EnumerationBounds(sizes, parse_kinds(options["kinds"]))
     return generation.draw_scenarios(
@@ -73,7 +93,8 @@ def find_failing_scenario(
     options: SearchOptions, lines: report.JsonLines, folder: TraceFolder | None
 ) -> tuple[Scenario, str] | None:
     """Report and return the smallest drawn scenario that fails, with the violated property."""
-    report.warn("warning: --generate is deprecated; use `check --enumerate` or `sweep --generate`")
+    max_brokers, _ = upper_bounds(options)
+    report.warn("warning: --generate is deprecated; hunt with `search --brokers 2-32` instead")
     scenarios = draw_scenarios(options)
     runs = options["examples"]
     seed = options["seed"]
@@ -96,7 +117,7 @@ def find_failing_scenario(
                     report_scenario(scenario, name, count, lines, folder)
                     return scenario, name
     bound = (
-        f"{len(scenarios):,} scenarios of at most {options['brokers']} brokers,"
+        f"{len(scenarios):,} scenarios of at most {max_brokers} brokers,"
         f" {runs:,} runs of each by swarm, seed {seed}"
     )
     lines.add({"scenario": None, "drawn": len(scenarios), "bound": bound})

@@ -311,6 +311,11 @@ class Result:
         return self.ok  # so that `assert check(...)` cannot pass by accident
 
     @property
+    def is_applicable(self) -> bool:
+        """Whether there was anything to search."""
+        return self.model is not None
+
+    @property
     def verdicts(self) -> dict[str, Verdict]:
         return {name: prop.verdict for name, prop in self.properties.items()}
 
@@ -346,7 +351,7 @@ class Result:
     @property
     def ok(self) -> bool:
         """Whether the model was checked, and no required property is violated or undecided."""
-        return self.exit_code is ExitCode.HOLDS and self.model is not None
+        return self.exit_code is ExitCode.HOLDS and self.is_applicable
 
     @property
     def passes_strict(self) -> bool:
@@ -481,7 +486,7 @@ class Result:
     def summary(self) -> str:
         """Return the answer in one line: the outcome, the verdicts and the extent of the search."""
         title = self.system.heading()[0]
-        if self.model is None:
+        if not self.is_applicable:
             return f"{title}: NOT APPLICABLE"
         counts = Counter(self[name].tally for name in self.properties or [NO_EXCEPTION])
         tallies = [
@@ -502,7 +507,7 @@ class Result:
         return [
             (self.system.label(name), *self[name].cells())
             for name in self.properties or [NO_EXCEPTION]
-            if self.model is not None
+            if self.is_applicable
         ]
 
     def footer(self) -> list[str]:

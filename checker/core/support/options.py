@@ -19,6 +19,9 @@ NUMBERED_STEPS = 60
 COMPARED_STATES = 20_000
 COMPARED_PROGRAM_STATES = 100  # each costs as much as a hundred sampled steps
 STRATEGIES = ("hypothesis", "random", "swarm")
+HUNT_BOUNDS = ("brokers", "subscribers", "moves", "kinds")  # these take the place of a model
+DEFAULT_RUNS = 2_000
+DEFAULT_RUN_LENGTH = 200
 MAX_RUN_LENGTH = 100_000  # of the commands' `--steps`
 
 # The options that only some engines have.
@@ -109,13 +112,14 @@ class SamplingOptions:
 
     strategy: str = "hypothesis"
     targets: bool = True  # let Hypothesis maximize the system's measures
-    examples: int = 2_000  # executions
-    max_steps: int = 200  # steps per execution
+    examples: int = DEFAULT_RUNS  # executions
+    max_steps: int = DEFAULT_RUN_LENGTH  # steps per execution
     seed: int = 0
     seconds: float | None = None
     database: Path | None = None  # Hypothesis's example database
     # The states searched breadth first for the shortest length. None: as suits the model.
     compare: int | None = None
+    first: bool = False  # stop at the first violation
 
     def validate(self) -> None:
         """Raise UsageError for an invalid value, or an option that the strategy does not have."""
@@ -124,6 +128,7 @@ class SamplingOptions:
         require_integer("examples", self.examples or 0, 1)
         require_integer("steps", self.max_steps or 0, 1)
         require_integer("compare", self.compare, 0)
+        require_choice("first", self.first, (True, False))
         if not isinstance(self.seed, int):
             raise UsageError(f"seed must be an integer, got {self.seed!r}")
         if self.seconds is not None and not (

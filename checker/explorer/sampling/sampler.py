@@ -195,7 +195,7 @@ class SamplingProgress:
     """A progress report. `examples` is the number of completed runs."""
 
     examples: int
-    max_examples: int
+    max_examples: int | None  # None if only time limits a hunt
     steps: int
     states: int
     traces: int
@@ -232,11 +232,13 @@ class Sampler:
         observe: Callable[[SamplingProgress], None] | None = None,
         findings: Findings = NO_FINDINGS,
         graph: LazyGraph | None = None,
+        stop_at: frozenset[str] = frozenset(),
     ) -> None:
         """Allow `examples` runs of at most `max_steps` steps each, within `seconds` in total.
 
         `measures` are numeric functions of the state that a strategy may maximize. `observe`
-        receives progress reports, and `findings` the counterexamples as they are found.
+        receives progress reports, and `findings` the counterexamples as they are found. A
+        counterexample to a property in `stop_at` ends the search.
         """
         self.model = model
         self.graph = graph or LazyGraph(model, measures)
@@ -246,6 +248,7 @@ class Sampler:
         self.seconds = seconds
         self.observe = observe
         self.findings = findings
+        self.stop_at = stop_at
         # Property names by index, including the built-in no_exception.
         self.names = {**dict(enumerate(p.name for p in model.properties)), EXCEPTION: NO_EXCEPTION}
         self.pending = set(self.names)  # indices of the properties without a trace so far
@@ -306,6 +309,8 @@ class Sampler:
         # Stop once every declared property has a trace, unless all are reachability goals.
         remaining = self.pending - {EXCEPTION} if self.can_finish else self.pending
         if self.run_count >= self.examples or not remaining:
+            raise StopSampling
+        if not self.stop_at.isdisjoint(self.counterexamples):
             raise StopSampling
 
     def count(self, length: int) -> None:

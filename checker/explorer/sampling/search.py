@@ -30,9 +30,15 @@ from roamcheck.checker.core.traces.trace import Trace
 from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
 from roamcheck.checker.core.verdicts.findings import NO_FINDINGS, Findings
 from roamcheck.checker.core.verdicts.stats import Stats
-from roamcheck.checker.core.verdicts.verdict import LIVENESS_KINDS, Unknown, Violated, path_of
+from roamcheck.checker.core.verdicts.verdict import (
+    LIVENESS_KINDS,
+    Mistimed,
+    Unknown,
+    Violated,
+    path_of,
+)
 from roamcheck.model import formats
-from roamcheck.model.interface import Model
+from roamcheck.model.interface import Model, PropertyKind
 from roamcheck.nodes.errors import EngineSetupError
 from roamcheck.nodes.guards.barrier import as_callback
 
@@ -86,11 +92,19 @@ def search_with(
     search = partial(search_model, builder, options, progress, announcer, memory, start_time)
 
     def attempt(model: Model) -> Result:
-        result = search(model, None if graph_of is None else graph_of(model))
-        is_late = options.seconds is not None and result.stats.seconds >= options.seconds
-        scale = None if is_late or result.stats.interrupted else refinement.next_scale(result)
-        if scale is not None:
-            refinement.restart(scale, result)
+        stop_at = decisive_properties(builder.system, model) if options.first else frozenset()
+        while True:
+            result = search(model, None if graph_of is None else graph_of(model), stop_at)
+            is_late = options.seconds is not None and result.stats.seconds >= options.seconds
+            if is_late or result.stats.interrupted or any(result[name].failed for name in stop_at):
+                break
+            if (scale := refinement.next_scale(result)) is not None:
+                refinement.restart(scale, result)
+            # A path without real times is no violation, so the search has to go beyond it.
+            mistimed = {name for name in stop_at if isinstance(result[name].verdict, Mistimed)}
+            if not mistimed:
+                break
+            stop_at -= mistimed
         return refinement.completed(result)
 
     # `with_model` passes the model to the function, and repeats the call if it must be rebuilt.
@@ -115,6 +129,13 @@ def search_with(
     return replace(result, properties=properties)
 
 
+def decisive_properties(system: System, model: Model) -> frozenset[str]:
+    """Return the properties of which one trace fails the search. To reach a goal does not."""
+    names = [prop.name for prop in model.properties if prop.kind is not PropertyKind.REACHABILITY]
+    required = [name for name in names if system.is_required(name) or name in system.selected]
+    return frozenset([*required, NO_EXCEPTION])
+
+
 def search_model(
     builder: ModelBuilder,
     options: SamplingOptions,
@@ -124,6 +145,7 @@ def search_model(
     start_time: float,
     model: Model,
     graph: LazyGraph | None,
+    stop_at: frozenset[str],
 ) -> Result:
     """Sample one build of the system's model, and shrink the counterexamples.
 
@@ -141,6 +163,7 @@ def search_model(
         observe=progress,
         findings=NO_FINDINGS if announcer is None else announcer.findings,
         graph=graph,
+        stop_at=stop_at,
     )
     sampler.start_time = start_time  # the time limit includes attempts before a rebuild
     live = live_runs(builder, sampler, memory)

@@ -1,0 +1,138 @@
+"""`search` with sizes and no scenario: run a hunt, and save and print what it finds."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from itertools import count
+from pathlib import Path
+
+from roamcheck.app import report
+from roamcheck.app.options import given_options, load_options, refuse
+from roamcheck.app.results import Reporter, replay_options, wrap_command
+from roamcheck.app.sampling_options import SearchOptions
+from roamcheck.checker.core.storage.files import FileError, read_text, write_text
+from roamcheck.checker.core.traces.folder import TraceFolder
+from roamcheck.checker.core.verdicts.exit_code import ExitCode
+from roamcheck.checker.explorer.hunts.result import FindingFiles, HuntResult, SeedFinding
+from roamcheck.checker.explorer.hunts.search import HuntSearch
+from roamcheck.checker.explorer.hunts.system import HuntSystem, load_hunt
+from roamcheck.checker.explorer.sampling.sampler import SamplingProgress
+from roamcheck.model.scenario import to_toml
+
+
+def hunt(
+    reporter: Reporter, options: SearchOptions, progress_text: Callable[[SamplingProgress], str]
+) -> ExitCode:
+    """Run the hunt that the options describe, report it, and return its exit code."""
+    keywords = load_options(options) | {
+        "brokers": options["brokers"],
+        "subscribers": options["subscribers"],
+        "moves": options["moves"],
+        "kinds": options["kinds"],
+        "properties": options["properties"],
+        "strategy": options["strategy"],
+        "max_steps": options["steps"] if given_options(["steps"]) else None,
+    }
+    with report.redirect_model_output():
+        system = load_hunt(**keywords)
+    output = HuntOutput(reporter, system, stops_at_first=options["first"])
+    with reporter.model_output(), report.status() as show:
+        result = HuntSearch(
+            system,
+            seed=options["seed"],
+            examples=options["examples"] if given_options(["examples"]) else None,
+            seconds=options["seconds"],
+            first=options["first"],
+            progress=lambda progress: show(progress_text(progress)),
+            on_finding=output.announce,
+        ).run()
+    output.finish(result)
+    return result.exit_code
+
+
+class HuntOutput:
+    """Saves each finding as soon as it is confirmed, so that even a killed hunt loses none."""
+
+    def __init__(self, reporter: Reporter, system: HuntSystem, stops_at_first: bool) -> None:
+        self.reporter = reporter
+        self.system = system
+        self.stops_at_first = stops_at_first
+        self.files: dict[SeedFinding, FindingFiles] = {}
+
+    def announce(self, finding: SeedFinding) -> None:
+        path = self.saved(finding).scenario
+        if self.stops_at_first:  # the result follows at once
+            return
+        verdict, _, _ = finding.outcome.cells()
+        where = "" if path is None else f"; {path}"
+        report.remark(f"{finding.name}: {verdict} with seed {finding.seed}{where}")
+        if len(self.files) == 1:
+            report.remark("still hunting (Ctrl-C stops; --first stops at a violation)")
+
+    def saved(self, finding: SeedFinding) -> FindingFiles:
+        """Return the finding's files, which the first call writes."""
+        if finding not in self.files:
+            folder = self.reporter.folder
+            try:
+                self.files[finding] = FindingFiles() if folder is None else save(finding, folder)
+            except FileError as error:
+                self.files[finding] = FindingFiles()
+                self.reporter.codes.append(refuse(error))
+        return self.files[finding]
+
+    def finish(self, result: HuntResult) -> None:
+        reporter = self.reporter
+        best = filter(None, map(result.finding, result))
+        paths = {finding.name: path for finding in best if (path := self.saved(finding).trace)}
+        findings = [finding.to_json(self.saved(finding)) for finding in result.findings]
+        reporter.emit(result, paths, {"findings": findings})
+        if reporter.lines.quiet:
+            return
+        reporter.print_result(result, paths)
+        self.print_causes(result.findings)
+        traced = [finding for finding in result.findings if finding.trace is not None]
+        for finding in {"all": traced, "shortest": traced[:1], "none": []}[reporter.tell]:
+            reporter.print_trace(finding.name, finding.outcome)
+            self.print_commands(finding)
+
+    def print_causes(self, findings: Sequence[SeedFinding]) -> None:
+        by_cause: dict[str, list[SeedFinding]] = {}
+        for finding in findings:
+            by_cause.setdefault(finding.cause.key, []).append(finding)
+        for number, alike in enumerate(by_cause.values(), 1):
+            report.prose(f"\ncause {number}: {alike[0].cause.text}")
+            for finding in alike:
+                report.prose(f"  {finding.name}: {finding.origin()}")
+                if (path := self.saved(finding).scenario) is not None:
+                    report.say(f"    {path}")
+
+    def print_commands(self, finding: SeedFinding) -> None:
+        files = self.saved(finding)
+        options = replay_options(self.system)
+        if files.trace is not None:
+            command = ["roamcheck", "replay", str(files.trace), *options]
+            report.say("to replay it:\n" + wrap_command(command))
+        if files.scenario is not None:
+            command = ["roamcheck", "check", str(files.scenario), *options]
+            if self.system.mutant is not None:
+                command += ["--mutant", self.system.mutant]
+            command += ["--property", finding.name, "--first"]
+            report.say("to check its scenario:\n" + wrap_command(command))
+
+
+def save(finding: SeedFinding, folder: TraceFolder) -> FindingFiles:
+    """Write the scenario, and beside it the trace unless that is a mutant's. Raises FileError."""
+    text = to_toml(finding.scenario)
+    stem = finding.result.system.trace_files.stem  # the scenario's name includes the property
+    if finding.trace is None or stem is None:
+        return FindingFiles(save_scenario(text, folder.path, finding.scenario.name))
+    trace_path = folder.save(finding.trace, stem)
+    return FindingFiles(save_scenario(text, folder.path, trace_path.stem), trace_path)
+
+
+def save_scenario(text: str, folder: Path, stem: str) -> Path:
+    """Write STEM.toml, or STEM.2.toml and so on: the user may have edited an earlier one."""
+    paths = (folder / (f"{stem}.toml" if n == 1 else f"{stem}.{n}.toml") for n in count(1))
+    path = next(path for path in paths if not path.exists() or read_text(str(path)) == text)
+    write_text(path, text)
+    return path

@@ -1,0 +1,120 @@
+"""`HuntResult`: a `Result` whose counterexamples each come with a small scenario and a cause."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass, replace
+from pathlib import Path
+from typing import Any, NamedTuple
+
+from roamcheck.checker.core.results.result import Discovery, PropertyResult, Result
+from roamcheck.checker.core.support.text import plural
+from roamcheck.checker.core.traces.trace import Trace
+from roamcheck.checker.core.verdicts.stats import Stats
+from roamcheck.model.scenario import Scenario, to_toml
+
+from .causes import Cause
+
+
+class FindingFiles(NamedTuple):
+    scenario: Path | None = None
+    trace: Path | None = None
+
+
+@dataclass(frozen=True, eq=False)
+class SeedFinding:
+    """The first seed at which a property has failed for some cause, and what it shrinks to."""
+
+    seed: int
+    name: str  # of the property
+    cause: Cause
+    scenario: Scenario
+    result: Result  # of that scenario
+    discovery: Discovery
+    found_brokers: int  # before shrinking
+
+    @property
+    def outcome(self) -> PropertyResult:
+        return replace(self.result[self.name], discovery=self.discovery, shortest=False)
+
+    @property
+    def trace(self) -> Trace | None:
+        return self.outcome.trace
+
+    def priority(self) -> tuple[bool, bool, int]:
+        """Return a sort key: violations before suspicions, and short traces first."""
+        trace = self.trace
+        return not self.outcome.failed, trace is None, 0 if trace is None else trace.length
+
+    def origin(self) -> str:
+        """Return the seed, and how far its run was shrunk."""
+        found = f"{plural(self.found_brokers, 'broker')}, {plural(self.discovery.length, 'step')}"
+        brokers = plural(len(self.scenario.brokers), "broker")
+        moves = plural(len(self.scenario.moves), "move")
+        return f"seed {self.seed} ({found}), shrunk to {brokers} and {moves}"
+
+    def to_json(self, files: FindingFiles) -> dict[str, Any]:
+        return {
+            "property": self.name,
+            "seed": self.seed,
+            "cause": self.cause.text,
+            "cause_key": self.cause.key,
+            "removed_by": dict(self.cause.readings),
+            **self.outcome.to_json(files.trace),
+            "found_brokers": self.found_brokers,
+            "brokers": len(self.scenario.brokers),
+            "moves": len(self.scenario.moves),
+            "scenario": None if files.scenario is None else str(files.scenario),
+            "toml": to_toml(self.scenario),
+        }
+
+
+@dataclass(frozen=True)
+class HuntStats(Stats):
+    """A hunt stores no states, and its runs have no default limit."""
+
+    def extent(self) -> str:
+        assert self.sampling is not None
+        runs = f"{plural(self.examples, 'run')} by {self.sampling.strategy}"
+        steps = f"{plural(self.transitions, 'step')}, the longest run {self.depth:,}"
+        return f"{runs}, seed {self.sampling.seed}: {steps}"
+
+
+@dataclass(frozen=True, repr=False, kw_only=True)
+class HuntResult(Result):
+    """What a hunt found. `result[name]` has the best of that property's `findings`."""
+
+    findings: tuple[SeedFinding, ...]  # the best first
+    failing_runs: Mapping[str, int]  # by property
+    shrunk_runs: int
+
+    @property
+    def is_applicable(self) -> bool:
+        return True
+
+    def finding(self, name: str) -> SeedFinding | None:
+        """Return the finding from which a property has its verdict."""
+        return next((finding for finding in self.findings if finding.name == name), None)
+
+    def outcome_json(self, paths: Mapping[str, Path] | None = None) -> dict[str, Any]:
+        return super().outcome_json(paths) | {
+            "runs": self.stats.examples,
+            "failing_runs": dict(self.failing_runs),
+            "shrunk_runs": self.shrunk_runs,
+            "findings": [finding.to_json(FindingFiles()) for finding in self.findings],
+        }
+
+    def explain(self, name: str, expectation: str) -> str:
+        lines = [super().explain(name, expectation)]
+        if (finding := self.finding(name)) is not None:
+            lines.append(f"cause: {finding.cause.text}")
+            lines.append(f"{finding.origin()}:\n\n{to_toml(finding.scenario)}")
+        return "\n".join(lines)
+
+    def footer(self) -> list[str]:
+        lines = super().footer()
+        if self.failing_runs:
+            total = plural(sum(self.failing_runs.values()), "run")
+            counts = ", ".join(f"{name} {count:,}" for name, count in self.failing_runs.items())
+            lines.append(f"{total} failed ({counts}); {self.shrunk_runs:,} shrunk")
+        return lines

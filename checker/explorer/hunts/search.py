@@ -1,0 +1,217 @@
+"""Hunt in this process: run one seed after another, and examine the first failures of each kind.
+
+A faulty protocol may fail in every second run, and shrinking a run costs as much as a hundred new
+ones. So most failures are only counted, and nothing else of them is kept.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Callable, Iterator
+from contextlib import suppress
+from itertools import count
+from random import Random
+from time import monotonic
+from typing import NamedTuple
+
+from roamcheck.checker.core.results.result import Discovery, PropertyResult
+from roamcheck.checker.core.support.interrupts import check_interrupt, defer_interrupts
+from roamcheck.checker.core.support.options import DEFAULT_RUNS, SamplingOptions, require_integer
+from roamcheck.checker.core.support.text import plural
+from roamcheck.checker.core.verdicts.unreached import Caveat
+from roamcheck.checker.core.verdicts.verdict import HoldsWithin, NotApplicable, Unknown, Verdict
+from roamcheck.checker.explorer.sampling.sampler import PROGRESS_INTERVAL, SamplingProgress
+
+from .findings import SHRUNK_PER_KIND, examine
+from .hunter import Hunter
+from .result import HuntResult, HuntStats, SeedFinding
+from .runs import Run
+from .system import HuntSystem
+
+OFFSET_BITS = 48  # far apart, and still exact for a reader that parses JSON numbers as floats
+
+
+def seeds_from(seed: int) -> Iterator[int]:
+    """Yield the seeds of the runs of `search --seed`.
+
+    The first is `seed` itself, so that one run repeats a row of a sweep. To go on from there would
+    make `--seed 1` and `--seed 2` the same hunt, but for one run.
+    """
+    yield seed
+    offset = Random(seed).getrandbits(OFFSET_BITS) if seed else 0
+    yield from count(offset + 1)
+
+
+class FailingRun(NamedTuple):
+    seed: int
+    run: Run
+
+
+class HuntSearch:
+    """One hunt, with its counts so far."""
+
+    def __init__(
+        self,
+        system: HuntSystem,
+        *,
+        seed: int = 0,
+        examples: int | None = None,
+        seconds: float | None = None,
+        first: bool = False,
+        progress: Callable[[SamplingProgress], None] | None = None,
+        on_finding: Callable[[SeedFinding], None] | None = None,
+    ) -> None:
+        """`seconds` without `examples` allows any number of runs. Raises UsageError."""
+        require_integer("seed", seed, 0)
+        self.options = SamplingOptions(
+            strategy=system.hunt.strategy,
+            examples=DEFAULT_RUNS if examples is None else examples,
+            seed=seed,
+            seconds=seconds,
+            first=first,
+        )
+        self.options.validate()
+        self.max_runs = self.options.examples if seconds is None else examples
+        self.system = system
+        self.progress = progress
+        self.on_finding = on_finding
+        self.hunter = Hunter(system.hunt)
+        self.seeds = seeds_from(seed)
+        self.runs = self.steps = self.longest = self.shrunk = 0
+        self.failures = Counter[tuple[str, str]]()  # by `Failure.kind`
+        self.unexamined: FailingRun | None = None  # the latest run, if it is to be shrunk
+        self.findings: dict[tuple[str, str, str], SeedFinding] = {}  # by property, verdict, cause
+        self.disagreements: list[str] = []
+        self.start_time = monotonic()
+
+    def run(self) -> HuntResult:
+        """Hunt until a limit is reached. After Ctrl-C, the result holds what was found so far."""
+        try:
+            with defer_interrupts():
+                while not self.is_over():
+                    self.run_batch()
+                    self.examine_latest()
+                    self.show_progress()
+                    check_interrupt()
+        except KeyboardInterrupt:
+            # This may be the only failure of a long hunt. Another Ctrl-C leaves just its seed.
+            with suppress(KeyboardInterrupt):
+                self.examine_latest()
+            return self.result(interrupted=True)
+        return self.result(interrupted=False)
+
+    @property
+    def elapsed(self) -> float:
+        return monotonic() - self.start_time
+
+    def is_over(self) -> bool:
+        if self.options.first and any(found.outcome.failed for found in self.findings.values()):
+            return True
+        if self.options.seconds is not None and self.elapsed >= self.options.seconds:
+            return True
+        return self.runs == self.max_runs
+
+    def run_batch(self) -> None:
+        """Run seeds until one is to be examined, or the progress is to be shown.
+
+        Both happen between batches: the guards have then verified that no impure variant caused
+        the failure, and they do not take the caller's files and output for the variant's.
+        """
+        deadline = monotonic() + PROGRESS_INTERVAL
+        with self.hunter.guarded():
+            for seed in self.seeds:
+                self.count(seed, self.hunter.run(seed))
+                if self.unexamined is not None or self.is_over() or monotonic() >= deadline:
+                    break
+
+    def count(self, seed: int, run: Run) -> None:
+        self.runs += 1
+        self.steps += len(run.steps)
+        self.longest = max(self.longest, len(run.steps))
+        if run.failure is not None:
+            kind = run.failure.kind()
+            self.failures[kind] += 1
+            if self.failures[kind] <= SHRUNK_PER_KIND:
+                self.unexamined = FailingRun(seed, run)
+
+    def examine_latest(self) -> None:
+        """Shrink and confirm the latest run if it is due, and pass it on if its cause is new."""
+        if self.unexamined is None:
+            return
+        seed, run = self.unexamined
+        self.show_progress(f"shrinking {plural(len(run.steps), 'step')}")
+        with self.hunter.guarded():
+            examined = examine(self.hunter, run)
+        finding = SeedFinding(
+            seed=seed,
+            name=examined.property,
+            cause=examined.cause,
+            scenario=examined.scenario,
+            result=examined.result,
+            discovery=Discovery(self.runs, len(run.steps)),
+            found_brokers=len(run.setup.parents),
+        )
+        self.unexamined = None
+        self.shrunk += 1
+        self.disagreements += [f"seed {seed}: {why}" for why in finding.result.disagreements]
+        key = finding.name, finding.outcome.status, finding.cause.key
+        if key not in self.findings:
+            self.findings[key] = finding
+            if self.on_finding is not None:
+                self.on_finding(finding)
+
+    def show_progress(self, activity: str = "") -> None:
+        if self.progress is not None:
+            self.progress(
+                SamplingProgress(
+                    examples=self.runs,
+                    max_examples=self.max_runs,
+                    steps=self.steps,
+                    states=0,
+                    traces=len(self.findings),
+                    seconds=self.elapsed,
+                    activity=activity,
+                )
+            )
+
+    def result(self, interrupted: bool) -> HuntResult:
+        failing_runs = Counter[str]()
+        for (name, _), runs in self.failures.items():
+            failing_runs[name] += runs
+        names = [*self.system.config.properties, *failing_runs]
+        properties = {name: PropertyResult(self.verdict_without_finding(name)) for name in names}
+        findings = sorted(self.findings.values(), key=SeedFinding.priority)
+        for finding in reversed(findings):  # so that the best one remains
+            properties[finding.name] = finding.outcome
+        guards = self.hunter.guards
+        return HuntResult(
+            self.system,
+            self.options.strategy,
+            properties,
+            stats=HuntStats(
+                transitions=self.steps,
+                depth=self.longest,
+                complete=False,
+                interrupted=interrupted,
+                seconds=self.elapsed,
+                examples=self.runs,
+                sampling=self.options,
+            ),
+            warnings=() if guards is None else tuple(map(Caveat, guards.warnings())),
+            disagreements=tuple(self.disagreements),
+            findings=tuple(findings),
+            failing_runs=dict(failing_runs.most_common()),
+            shrunk_runs=self.shrunk,
+        )
+
+    def verdict_without_finding(self, name: str) -> Verdict:
+        config = self.system.config
+        if name in config.properties and (why := config.not_applicable(name)):
+            return NotApplicable(why)
+        if self.unexamined is not None:
+            seed, run = self.unexamined
+            if run.failure is not None and run.failure.property == name:
+                return Unknown(f"seed {seed} fails, but was interrupted before it was confirmed")
+        if not self.runs:
+            return Unknown("the hunt was stopped before its first run had ended")
+        return HoldsWithin(f"not violated in {plural(self.runs, 'run')}")

@@ -1,0 +1,71 @@
+"""A hunt as a `System`, so that results and pytest can describe it as they do a scenario."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable
+from dataclasses import dataclass
+from typing import Any, NoReturn
+
+from roamcheck.checker.pubsub.system import ScenarioSystem
+from roamcheck.nodes.errors import UsageError
+
+from .hunt import Hunt, make_hunt
+
+
+@dataclass(frozen=True, repr=False, kw_only=True)
+class HuntSystem(ScenarioSystem):
+    """Stands for all scenarios that a hunt can draw. Each trace has a system of its own."""
+
+    hunt: Hunt
+
+    def settings(self) -> dict[str, Any]:
+        return super().settings() | {"scenario": None, "hunt": self.hunt.settings()}
+
+    def heading(self) -> list[str]:
+        return [*super().heading(), *self.hunt.describe()]
+
+    def why_not_applicable(self) -> None:
+        return None  # `make_hunt` has refused what the protocol cannot run
+
+    def builder(self) -> NoReturn:
+        raise UsageError("a hunt has no single model; use the scenario of one of its findings")
+
+
+def load_hunt(**keywords: Any) -> HuntSystem:
+    """Return the system for the keywords of `make_hunt`, in the forms that users may write."""
+    if keywords.pop("params", None):
+        raise UsageError("params applies only to Python models, not to a hunt")
+    if keywords.get("brokers") is None:
+        raise UsageError('missing model: pass one, or brokers="2-32" for a hunt')
+    for name in ("brokers", "subscribers", "moves"):
+        keywords[name] = as_sizes(name, keywords.get(name))
+    keywords["kinds"] = as_kinds(keywords.get("kinds"))
+    hunt = make_hunt(**keywords)
+    config = hunt.config
+    if config.properties and all(map(config.not_applicable, config.properties)):
+        name = config.properties[0]
+        raise UsageError(f"nothing to hunt: {name} does not apply: {config.not_applicable(name)}")
+    return HuntSystem(config, hunt.mutant, selected=hunt.selected, hunt=hunt)
+
+
+def as_sizes(name: str, value: object) -> range | None:
+    """Return the range for 32, "2-32", (2, 32) or range(2, 33). Raises UsageError."""
+    match value:
+        case None | range():
+            return value
+        case int() | str() if ends := re.fullmatch(r"(\d{1,9})(?:-(\d{1,9}))?", str(value)):
+            return range(int(ends[1]), int(ends[2] or ends[1]) + 1)
+        case tuple((int(least), int(most))):
+            return range(least, most + 1)
+    raise UsageError(f'{name} must be a number or a range such as "2-32", got {value!r}')
+
+
+def as_kinds(value: object) -> list[str] | None:
+    if value is None:
+        return None
+    if isinstance(value, str):
+        return value.replace(" ", "").split(",")
+    if not isinstance(value, Iterable):
+        raise UsageError(f'kinds must be a list such as ["migrate", "merge"], got {value!r}')
+    return [*value]

@@ -1,0 +1,282 @@
+"""Hunts from the command line, the API and pytest."""
+
+import gc
+import json
+import re
+import shlex
+from itertools import count, islice
+from pathlib import Path
+from textwrap import indent
+
+import pytest
+
+from roamcheck import UsageError, check, load, search
+from roamcheck.checker.explorer.hunts import findings
+from roamcheck.checker.explorer.hunts import search as hunting
+from roamcheck.checker.explorer.hunts.hunter import Hunter
+from roamcheck.checker.explorer.hunts.runs import Run
+from roamcheck.nodes.errors import ReplayMismatch
+from support.commands import press_ctrl_c
+from support.commands import roamcheck as command
+
+REPAIR = {"protocol": "mft-pubsub-r", "brokers": 2, "moves": 3}
+VARIANT = """
+import random, time
+from roamcheck import variant
+from roamcheck.spec.messages import SubSince, Turn
+from roamcheck.spec.repaired import mftr_alg1_turns, mftr_alg2_events, mftr_alg3_filters
+
+calls = []
+
+def changed({parameters}):
+{body}
+    return {function}({parameters})
+
+protocol = variant("mft-pubsub-r", replace={{{function}: changed}})
+"""
+SHORT_QUEUE = "if len(i.queue(s)) >= 3: return i"
+CUT_TURN = """
+for k, (s, t) in enumerate(m.turned):
+    if i.is_home(s) and t <= i.arrival(s):
+        m = Turn(m.turned[: k + 1])
+        break
+"""
+SKIP_GAP = """
+s = m.subscriber
+if isinstance(m, SubSince) and m.filter in i.filters(s) and m.base > i.number(s):
+    i = i.with_stamp(s, m.base)
+"""
+
+
+@pytest.fixture(autouse=True)
+def in_empty_folder(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+
+
+def write_variant(body, function="mftr_alg2_events.retain", parameters="i, e, s, z, y, rules"):
+    text = VARIANT.format(body=indent(body, "    "), function=function, parameters=parameters)
+    Path("mine.py").write_text(text)
+
+
+def hunt(options):
+    """Return the process and its JSON."""
+    process = command("search", "--brokers=2-4", "--json=out.json", *options.split())
+    return process, json.loads(Path("out.json").read_text())
+
+
+def printed_commands(process):
+    lines = re.findall(r"^  roamcheck (.*)", process.stdout.replace("\\\n", ""), re.MULTILINE)
+    return [*map(shlex.split, lines)]
+
+
+@pytest.mark.parametrize(
+    "change",
+    [
+        pytest.param([SHORT_QUEUE], id="short queue"),
+        pytest.param([CUT_TURN, "mftr_alg1_turns.on_turn", "i, z, m, rules"], id="cut turn"),
+        pytest.param([SKIP_GAP, "mftr_alg3_filters.on_change", "i, z, m, rules"], id="skip gap"),
+    ],
+)
+@pytest.mark.integration
+def test_a_hunt_finds_a_faulty_variant_unaided(change):
+    write_variant(*change)
+    result = search(protocol="mine.py", brokers="2-32", examples=20_000, first=True)
+    [finding] = result.findings
+    result.assert_violated(finding.name)
+    assert len(finding.scenario.brokers) <= 6
+    assert not check(load(finding.scenario), max_states=5_000)[finding.name].failed
+
+
+@pytest.mark.parametrize(
+    ("options", "body", "codes"),
+    [
+        ("", "", {"replay": 0, "check": 1}),
+        ("--protocol mine.py --world ideal", "return i", {"replay": 0, "check": 1}),
+        ("--protocol mine.py", "raise KeyError(s)", {"replay": 0, "check": 1}),
+        ("--protocol mft-pubsub-r --radio silent", "", {"replay": 0, "check": 1}),
+        ("--protocol simple-routing --mutant rp16-1-l2-not-stored", "", {"check": 1}),
+    ],
+)
+def test_the_printed_commands_reproduce_the_failure(options, body, codes):
+    write_variant(body)
+    process, record = hunt(f"--first {options}")
+    [finding] = record["findings"]
+    assert process.returncode == 1
+    assert record["runs"] == finding["found_in_example"] == finding["seed"] + 1
+    assert {words[0]: command(*words).returncode for words in printed_commands(process)} == codes
+
+
+def test_a_hunt_overwrites_no_edited_scenario():
+    path = Path(hunt("--first")[1]["findings"][0]["scenario"])
+    assert hunt("--first")[1]["findings"][0]["scenario"] == str(path)
+    path.write_text("# edited")
+    [finding] = hunt("--first")[1]["findings"]
+    assert path.read_text() == "# edited"
+    assert Path(finding["scenario"]).read_text() == finding["toml"]
+
+
+def test_most_failures_are_only_counted(monkeypatch):
+    monkeypatch.setattr(hunting, "SHRUNK_PER_KIND", 1)
+    result = search(brokers=3, examples=100, properties="no-routing-loop")
+    assert result.shrunk_runs <= 3 < result.failing_runs["no-routing-loop"]
+    gc.collect()
+    before = sum(type(value) is Run for value in gc.get_objects())
+    longer = hunting.HuntSearch(result.system, examples=200)
+    longer.run()
+    gc.collect()
+    assert sum(type(value) is Run for value in gc.get_objects()) <= before + 3
+
+
+def test_one_run_repeats_the_seed_of_a_finding():
+    [found] = search(brokers=3, moves=2, seed=5, first=True).findings
+    [again] = search(brokers=3, moves=2, seed=found.seed, examples=1).findings
+    assert again.trace.dumps() == found.trace.dumps()
+
+
+def test_different_seeds_share_no_later_runs():
+    hunts = [[*islice(hunting.seeds_from(seed), 1000)] for seed in range(5)]
+    assert hunts[0] == [*range(1000)]
+    assert [seeds[0] for seeds in hunts] == [*range(5)]
+    assert len({seed for seeds in hunts for seed in seeds[1:]}) == 5 * 999
+
+
+def test_seconds_alone_lifts_the_limit_on_runs(monkeypatch):
+    monkeypatch.setattr(hunting, "DEFAULT_RUNS", 3)
+    monkeypatch.setattr(hunting, "monotonic", count().__next__)
+    assert hunt("--protocol mft-pubsub-r")[1]["runs"] == 3
+    assert hunt("--protocol mft-pubsub-r --seconds 50")[1]["runs"] > 3
+    assert hunt("--protocol mft-pubsub-r --seconds 50 --examples 2")[1]["runs"] == 2
+
+
+def test_only_an_explicit_limit_cuts_a_run_short():
+    options = "--protocol mft-pubsub-r --brokers 16 --moves 30 --examples 5"
+    process, record = hunt(options)
+    assert process.returncode == 3
+    assert record["longest"] > 200
+    assert hunt(f"{options} --steps 9")[1]["longest"] == 9
+
+
+def test_a_finding_is_saved_at_once_and_survives_ctrl_c(monkeypatch):
+    run = Hunter.run
+
+    def run_until_saved(self, seed):
+        if any(Path().glob("*/*.toml")):
+            monkeypatch.setattr(Hunter, "run", run)
+            press_ctrl_c()
+        return run(self, seed)
+
+    monkeypatch.setattr(Hunter, "run", run_until_saved)
+    process, record = hunt("")
+    assert process.returncode == 130
+    assert "violated with seed" in process.stderr
+    assert command("replay", record["findings"][0]["trace"]).returncode == 0
+
+
+@pytest.mark.parametrize(("interrupts", "status"), [(1, "violated"), (2, "unknown")])
+def test_an_interrupt_while_shrinking_keeps_the_failure(monkeypatch, interrupts, status):
+    calls = count()
+
+    def examine(*arguments):
+        if next(calls) < interrupts:
+            raise KeyboardInterrupt
+        return findings.examine(*arguments)
+
+    monkeypatch.setattr(hunting, "examine", examine)
+    result = search(brokers=3)
+    [name] = result.failing_runs
+    assert (result.exit_code, result[name].status) == (130, status)
+
+
+def test_a_failure_that_does_not_replay_is_an_error(monkeypatch):
+    def disagree(*_):
+        raise ReplayMismatch("another state")
+
+    monkeypatch.setattr(findings, "verdict_of", disagree)
+    process, record = hunt("--examples 10")
+    assert process.returncode == 4
+    assert {finding["verdict"] for finding in record["findings"]} == {"unknown"}
+
+
+@pytest.mark.parametrize(
+    ("body", "culprit"),
+    [
+        ("calls.append(s)", "calls"),
+        ("calls.append(s); return i", "calls"),
+        ("time.time()", "time"),
+        ("random.random()", "random"),
+        ("open('written', 'w').close()", "open()"),
+    ],
+)
+def test_an_impure_variant_is_refused(body, culprit):
+    write_variant(body)
+    process, record = hunt("--protocol mine.py --examples 200")
+    assert (process.returncode, process.stdout) == (2, "")
+    assert culprit in record["error"]
+    assert not Path("written").exists()
+    assert not any(Path().glob("*/*.toml"))
+
+
+@pytest.mark.parametrize(
+    ("options", "message"),
+    [
+        ("--moves 3", "--brokers"),
+        ("--brokers 0", "--brokers"),
+        ("--brokers 3 --kinds fly", "fly"),
+        ("--brokers 3 --mutant absent", "absent"),
+        ("--brokers 3 --protocol none", "heartbeat"),
+        ("--brokers 3 --protocol simple-routing --property timestamp-bound", "does not apply"),
+        ("--brokers 2-4 --generate 1", "one number"),
+    ],
+)
+def test_bad_options_are_refused_in_one_line(options, message):
+    process = command("search", *options.split())
+    assert (process.returncode, process.stderr.count("\n")) == (2, 1)
+    assert message in process.stderr
+
+
+@pytest.mark.parametrize("brokers", ["2-3", (2, 3), range(2, 4)])
+def test_the_api_takes_sizes_in_several_forms_and_writes_nothing(brokers):
+    bounds = search(brokers=brokers, kinds=["migrate"], examples=3).to_json()["hunt"]
+    assert (bounds["brokers"], bounds["kinds"]) == ([2, 3], ["migrate"])
+    assert [*Path().iterdir()] == []
+
+
+@pytest.mark.parametrize(
+    ("name", "value"),
+    [
+        *[("brokers", value) for value in (None, True, "many", [2, 32], (3, 2))],
+        *{"kinds": 3, "seed": -1, "examples": 0, "database": "x", "colour": 1}.items(),
+        ("target", "peers-b"),
+        ("params", {"a": 1}),
+    ],
+)
+def test_the_api_refuses_bad_keywords(name, value):
+    with pytest.raises(UsageError, match=name):
+        search(**{"brokers": 2, name: value})
+
+
+@pytest.mark.roamcheck(**REPAIR, examples=5)
+def test_the_marker_hunts(roamcheck_answer):
+    assert roamcheck_answer.holds().result.stats.examples == 5
+
+
+def test_the_fixture_applies_each_bound(roamcheck):
+    for subscribers in (1, 2):  # the second must not come from the cache
+        hunted = roamcheck(**REPAIR, subscribers=subscribers, kinds="join", steps=9, examples=2)
+        bounds = hunted.result.system.hunt
+        assert [*bounds.brokers, *bounds.subscribers, *bounds.moves] == [2, subscribers, 3]
+        assert (bounds.kinds, bounds.max_steps) == (("join",), 9)
+
+
+def test_a_failed_assertion_shows_the_scenario(roamcheck, request, monkeypatch):
+    monkeypatch.setattr(request.config.option, "roamcheck_traces", "saved")
+    for _ in range(2):  # the second time, there is a saved trace
+        with pytest.raises(pytest.fail.Exception, match=r"(?s)cause: .*seed \d+.*\[\[moves\]\]"):
+            roamcheck(brokers=3, properties="delivered", first=True).holds("delivered")
+    assert command("replay", *Path("saved").iterdir()).returncode == 0
+
+
+@pytest.mark.parametrize("keyword", [{"scenario": "peers-b"}, {"engine": "tabled"}])
+def test_the_fixture_refuses_what_contradicts_a_hunt(roamcheck, keyword):
+    with pytest.raises(pytest.fail.Exception, match="a hunt"):
+        roamcheck(brokers=3, **keyword).holds()

@@ -25,8 +25,8 @@ def newer_version_problem(marker: object, release: object = None) -> str | None:
                 f"written by a newer version of roamcheck (format {marker};"
                 f" version {__version__} reads up to {supported})"
             )
-    major, minor = _parse_release(release)
-    if (major, minor) > _parse_release(__version__):
+    major, minor = parse_release(release)
+    if (major, minor) > parse_release(__version__):
         return f"written by a newer version of roamcheck ({major}.{minor}; this is {__version__})"
     return None
 
@@ -36,6 +36,7 @@ def _parse_marker(marker: object) -> tuple[str, int]:
     return (match[1], int(match[2])) if match else ("", 0)
 
 
-def _parse_release(release: object) -> tuple[int, int]:
+def parse_release(release: object) -> tuple[int, int]:
+    """Return (major, minor), or (0, 0) for a malformed version."""
     match = re.match(r"(\d{1,9})\.(\d{1,9})", release) if isinstance(release, str) else None
     return (int(match[1]), int(match[2])) if match else (0, 0)

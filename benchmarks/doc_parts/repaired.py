@@ -33,6 +33,7 @@ ABLATIONS = (  # mutants that each remove one mechanism
     "mftr-4-l87-never",
     "mftr-4-l90-never",
     "mftr-4-l95-never",
+    "clients-on-filters-not-repeated",
 )
 
 

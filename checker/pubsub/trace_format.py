@@ -22,7 +22,7 @@ from roamcheck.checker.core.traces.violations import is_same_violation
 from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
 from roamcheck.model import formats
 from roamcheck.model.encoding import DIGEST, InvalidMessage, digest, message_from_data, to_data
-from roamcheck.model.format_versions import newer_version_problem
+from roamcheck.model.format_versions import newer_version_problem, parse_release
 from roamcheck.model.interface import State
 from roamcheck.model.pubsub.bounds import possible_links, possible_visitors
 from roamcheck.model.scenario import (
@@ -47,6 +47,7 @@ from roamcheck.spec.protocols import KNOWN_PROTOCOLS
 from roamcheck.spec.readings import (
     ALL_READINGS,
     PRINTED,
+    REPAIRED,
     SINCE_TIMESTAMP,
     ReadingError,
     Readings,
@@ -54,7 +55,13 @@ from roamcheck.spec.readings import (
 )
 
 from .config import KNOWN_READINGS, ScenarioConfig
-from .trace_migration import find_correction, legacy_value, upgrade_message
+from .trace_migration import (
+    REPEATED_UNS,
+    find_correction,
+    legacy_value,
+    may_repeat_uns,
+    upgrade_message,
+)
 
 FORMAT: Final = formats.TRACE_1
 MAX_BYTES: Final = 16 << 20
@@ -222,8 +229,11 @@ class ScenarioRecording(Recording):
         return is_same_violation(violation, self.header.violation)
 
     def correction(self, step: TraceStep) -> str | None:
-        """Describe the later model fix that may make a legacy trace diverge at `step`, if any."""
+        """Describe the later model fix that may make an old trace diverge at `step`, if any."""
         header = self.header
+        is_old_repair = header.protocol == REPAIRED and parse_release(header.version) <= (0, 4)
+        if is_old_repair and may_repeat_uns(step.before, step.after):
+            return REPEATED_UNS
         return find_correction(header.assume, step.step, step.message) if header.is_legacy else None
 
 
@@ -283,9 +293,11 @@ def header_assumptions(assume: Assumptions) -> dict[str, JSON]:
 
 def _required_format(header: Header) -> str:
     """Return the oldest format that can express the trace."""
-    has_newer_scenario = header.scenario.required_format() == formats.SCENARIO
-    is_newer = has_newer_scenario or header.readings.replay == SINCE_TIMESTAMP
-    return formats.TRACE if is_newer else FORMAT
+    scenario_format = header.scenario.required_format()
+    if scenario_format == formats.SCENARIO:
+        return formats.TRACE
+    is_newer = scenario_format == formats.SCENARIO_2 or header.readings.replay == SINCE_TIMESTAMP
+    return formats.TRACE_2 if is_newer else FORMAT
 
 
 def _header_data(header: Header) -> dict[str, JSON]:
@@ -429,12 +441,12 @@ def _read_header(data: dict[str, object]) -> Header:
     if problem := newer_version_problem(data.get("format"), data.get("version")):
         raise FieldError((), None, problem, formats.UPGRADE_HINT)
     actual_format = show(data.get("format")) if "format" in data else None
-    if data.get("format") not in (FORMAT, formats.TRACE):
+    if data.get("format") not in (FORMAT, formats.TRACE_2, formats.TRACE):
         raise FieldError(
             ("format",),
             actual_format,
             "unknown format" if actual_format else "missing",
-            f"this version reads format = {show(FORMAT)} or {show(formats.TRACE)}",
+            f"this version reads format = {show(FORMAT)} to {show(formats.TRACE)}",
         )
     table = Table((), data, (*_HEADER_KEYS, "variant"))
     for key in _HEADER_KEYS:

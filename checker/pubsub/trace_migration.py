@@ -6,7 +6,8 @@ Two things are translated, so that steps keep their numbers and digests are stil
 * In mft-pubsub-r, TURN listed subscribers without arrival numbers, and brokers stored none.
   Messages and states are compared with those numbers removed.
 
-Where a later correction changes the effect of a step, `find_correction` names it.
+Where a later correction changes the effect of a step, `find_correction` names it. One correction,
+`REPEATED_UNS`, also concerns the traces of all releases up to 0.4.
 """
 
 from __future__ import annotations
@@ -14,10 +15,11 @@ from __future__ import annotations
 from dataclasses import fields, is_dataclass, replace
 from typing import Any
 
-from roamcheck.model.interface import Step
+from roamcheck.model.interface import State, Step
 from roamcheck.model.scenario import Assumptions
 from roamcheck.spec.messages import Message, Turn
 from roamcheck.spec.repaired.state import ArrowBroker
+from roamcheck.spec.state import Subscriber
 
 VOLATILE_CRASH = (
     "a volatile crash now also discards the undelivered messages that were due to return to the"
@@ -26,6 +28,10 @@ VOLATILE_CRASH = (
 NEWER_TURN = (
     "in mft-pubsub-r, a subscriber's home broker now accepts a TURN that reports a later"
     " attachment, instead of sending it back"
+)
+REPEATED_UNS = (
+    "in mft-pubsub-r, a subscriber that has dropped all its filters now answers an empty FILTERS"
+    " with UNS"
 )
 
 
@@ -87,3 +93,16 @@ def find_correction(assume: Assumptions, step: Step, message: Message | None) ->
         # Legacy route reversals (TURN) are all read with the sequence number 1.
         return NEWER_TURN if any(entry.t > 1 for entry in payload.turned) else None
     return None
+
+
+def may_repeat_uns(before: State, after: State) -> bool:
+    """Return whether a subscriber that had dropped all its filters sent a message in a step.
+
+    The step's own message does not tell: on an instant link, FILTERS is answered within the step
+    that sends it.
+    """
+    return any(
+        old.asked and not old.wants and not new.wants and new.sent > old.sent
+        for old, new in zip(before, after, strict=True)
+        if isinstance(old, Subscriber) and isinstance(new, Subscriber)
+    )

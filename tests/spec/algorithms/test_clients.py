@@ -176,3 +176,19 @@ def test_resubscribing_does_not_restore_cancelled_delivery_obligations():
     unsubscribed = clients.unsubscribe(replace(HOME, owed=("e1",)), "f1", TIMED).subscriber
     assert unsubscribed.owed == ()
     assert clients.subscribe(unsubscribed, "f1", TIMED).subscriber.owed == ()
+
+
+@pytest.mark.parametrize(
+    ("repeats_uns", "asked", "listed", "sends"),
+    [
+        (True, ("f1", "f2"), (), (Uns("f1", "s1", 3),)),
+        (True, ("f1", "f2"), ("f2",), (Uns("f2", "s1", 3),)),
+        (True, (), (), ()),
+        (False, ("f1", "f2"), (), ()),
+    ],
+    ids=["repeats", "has an obsolete filter", "never subscribed", "published protocols"],
+)
+def test_answer_of_a_subscriber_without_filters(repeats_uns, asked, listed, sends) -> None:
+    subscriber = replace(HOME, wants=(), asked=asked)
+    rules = replace(TIMED, repeats_uns=repeats_uns)
+    assert clients.on_filters(subscriber, Filters(listed), rules).sends == sends

@@ -34,6 +34,7 @@ SCENARIOS = (  # each fails if one mechanism of the protocol is removed
     "merge-from-below",
     "migrate-to-strangers",
     "publish-while-cut",
+    "returns-without-filters",
     "subscribe-here-then-there",
     "three-trees-two-merges",
 )

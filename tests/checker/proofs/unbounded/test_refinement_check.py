@@ -31,7 +31,7 @@ HARMLESS = {
         " mftr-3-l37-not-turned mftr-3-l38-base-ahead mftr-3-l43-never mftr-3-l44-not-turned"
         " mftr-3-l46-always mftr-3-l55-never mftr-3-l60-never mftr-3-l63-not-greeted"
         " mftr-4-l80-as-host mftr-4-l84-as-joiner mftr-4-l87-never mftr-4-l88-to-sender"
-        " mftr-4-l95-never mftr-4-l95-turned mftr-4-l96-no-claim"
+        " mftr-4-l95-never mftr-4-l95-turned mftr-4-l96-no-claim clients-on-filters-not-repeated"
     ),
     "it breaks only no-phantom": "mftr-2-l28-any-filter",
     "mft-pubsub-r does not read the previous broker in MIG": "clients-attach-names-new",

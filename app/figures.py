@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Any
 from roamcheck.checker.core.storage.files import FileError
 from roamcheck.checker.core.support.extras import install_hint
 from roamcheck.checker.core.support.text import escape_controls
+from roamcheck.checker.sweeps.report.hunt_overview import Discoveries, discoveries
 from roamcheck.checker.sweeps.report.overview import HeatMap, heat_map, violation_rates
 from roamcheck.nodes.errors import EngineSetupError
 
@@ -25,6 +26,8 @@ CELL_COLOURS = {"holds": "#d9edf7", "undecided": "#ffe5a8", "error": "#d9c8ec"}
 
 def draw_sweep_figures(folder: Path, summary: Row) -> list[Path]:
     """Write a sweep's figures and return their paths. Raises FileError, EngineSetupError."""
+    if "hunts" in summary:
+        return write_figures(folder, {"causes": lambda: plot_discoveries(discoveries(summary))})
     figures = {"verdicts": lambda: plot_verdicts(heat_map(summary))}
     if summary["rates"]:
         figures["rates"] = lambda: plot_rates(violation_rates(summary))
@@ -103,6 +106,29 @@ def plot_verdicts(groups: HeatMap) -> Figure:
     axes.set_xlim(-0.5, len(columns) - 0.5)
     axes.set_ylim(len(rows) - 0.5, -0.5)
     axes.xaxis.tick_top()
+    return figure
+
+
+def plot_discoveries(hunts: Sequence[Discoveries]) -> Figure:
+    """Return a plot of the causes and the kinds of failure that a hunt found, against its seeds."""
+    from matplotlib.figure import Figure
+    from matplotlib.ticker import MaxNLocator
+
+    figure = Figure(figsize=(6, 3))
+    axes = figure.add_subplot(xscale="log", xlabel="seeds", ylabel="found")
+    axes.yaxis.set_major_locator(MaxNLocator(integer=True))
+    if not hunts:
+        axes.set_title("no seed has failed")
+        return figure
+    for index, found in enumerate(hunts):
+        for curve, style, meaning in (
+            (found.causes, "-", "causes, in the shrunk seeds"),
+            (found.kinds, "--", "kinds of failure, in all seeds"),
+        ):
+            seeds, counts = zip(*found.steps(curve), strict=True)
+            label = plot_text(f"{found.label}: {meaning}")
+            axes.plot(seeds, counts, style, color=f"C{index}", label=label)
+    axes.legend(loc="upper left", bbox_to_anchor=(0, -0.18), frameon=False)
     return figure
 
 

@@ -82,7 +82,8 @@ def sweep_report(
     Prints the result, verdicts, violation rates of the random searches, distinct causes with their
     shortest traces, and the slowest jobs. Verdicts of a network are grouped by parameter. For
     scenarios, it adds pseudocode coverage and, with two protocols, what the second fixed and broke.
-    For a sweep with --loss, it prints the probabilities instead.
+    For a sweep with --loss, it prints the probabilities instead. For a hunt, it prints the causes,
+    when each was found, the failing seeds by kind and size, and the lines that no seed reached.
 
     A folder on this machine is read without Spark, unless --master or --conf is given.
 
@@ -104,7 +105,9 @@ def sweep_report(
         if "probabilities" in summary:
             why = "does not apply to a sweep of probabilities, which has only tables"
             reject_options(["traces", "figures", "model"], why)
-        texts = save_traces([*summary["causes"], *summary["changes"]], trace_folder)
+        if "hunts" in summary:
+            save_scenarios(summary["causes"], trace_folder)
+        texts = save_traces([*summary["causes"], *summary.get("changes", ())], trace_folder)
         if html is not None:
             write_page(Path(html), folder, summary, texts, model)
         paths = [] if figure_folder is None else draw_sweep_figures(figure_folder, summary)
@@ -122,6 +125,8 @@ def sweep_report(
     for row in summary["errors"]:
         # Name a failed job by its parameters or else its origin, without repeating that prefix.
         place = row.get("label") or row["place"]
+        if "hunts" in summary:
+            place += f", seed {row['seed']}"
         report.warn(f"error: {place}: {row['error'].removeprefix(f'{place}: ')}")
     sys.exit(ExitCode.HOLDS)
 
@@ -176,15 +181,33 @@ def write_page(
     path: Path, folder: str, summary: dict[str, Any], texts: dict[str, str], model: str | None
 ) -> None:
     """Write the page of the sweep in `folder`. `texts` has each trace by its name."""
+    from roamcheck.app.pages.hunt_page import render_hunt
     from roamcheck.app.pages.sweep_causes import Traces
     from roamcheck.app.pages.sweep_page import render_sweep
 
-    has_variant = any("+" in (row.get("protocol") or "") for row in summary.get("outcomes", ()))
+    is_hunt = "hunts" in summary
+    rows = summary["hunts"] if is_hunt else summary.get("outcomes", ())
+    has_variant = any("+" in (row.get("protocol") or "") for row in rows)
     if "combinations" not in summary and not has_variant:
-        warn_unused(["model"], "on a sweep of scenarios")
+        warn_unused(
+            ["model"], "on a hunt without a variant" if is_hunt else "on a sweep of scenarios"
+        )
         model = None
+    render = render_hunt if is_hunt else render_sweep
     with report.status() as set_status, report.redirect_model_output():
-        write_text(path, render_sweep(folder, summary, Traces(texts, model, set_status)))
+        write_text(path, render(folder, summary, Traces(texts, model, set_status)))
+
+
+def save_scenarios(causes: list[dict[str, Any]], folder: Path | None) -> None:
+    """Write the scenario of each cause of a hunt beside its trace, as its "scenario_file"."""
+    from roamcheck.checker.sweeps.report.summary import trace_name
+
+    for cause in causes:
+        cause["scenario_file"] = None
+        if folder is not None:
+            path = (folder / trace_name(cause)).with_suffix(".toml")
+            write_text(path, cause["scenario_text"])
+            cause["scenario_file"] = str(path)
 
 
 def save_traces(rows: list[dict[str, Any]], folder: Path | None) -> dict[str, str]:
@@ -196,6 +219,8 @@ def save_traces(rows: list[dict[str, Any]], folder: Path | None) -> dict[str, st
 
     texts = {}
     for row in rows:
+        if row["trace"] is None:  # a hunt stores none for a mutant or a suspect
+            continue
         name = trace_name(row)
         texts[name] = row["trace"]
         row["trace"] = None

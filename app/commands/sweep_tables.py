@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterable, Sequence
+from typing import TYPE_CHECKING
 
 from roamcheck.app import report
 from roamcheck.checker.core.support.text import (
@@ -17,8 +18,11 @@ from roamcheck.checker.core.support.text import (
 )
 from roamcheck.checker.pubsub.coverage.line_tags import describe, parse_citations
 from roamcheck.checker.sweeps.assumptions import in_words
-from roamcheck.checker.sweeps.report import changes, overview, probabilities
+from roamcheck.checker.sweeps.report import changes, hunt_overview, overview, probabilities
 from roamcheck.checker.sweeps.report.overview import Counts, Row
+
+if TYPE_CHECKING:
+    from roamcheck.checker.sweeps.store import Store
 
 MAX_PRINTED_ROWS = 20  # the JSON output and the trace files are complete
 MAX_PRINTED_CAUSES = 10
@@ -31,10 +35,22 @@ def print_report(location: str, summary: Row) -> None:
 
     `summary` holds the aggregated results of the sweep in the folder `location`. Its "questions" is
     the number of configurations planned. Only the sweep of a Python model has "combinations" of
-    parameters. Any other is a sweep of scenarios, unless it has "probabilities".
+    parameters. Any other is a sweep of scenarios, unless it has "probabilities" or "hunts".
     """
     for sentence in summary["result"]:
         print_text(sentence)
+    if "hunts" in summary:
+        print_hunt_report(summary)
+    else:
+        print_sweep_report(location, summary)
+    written = [f"figure {path}" for path in summary["figures"]]
+    if summary["html"]:
+        written.append(f"page {summary['html']}")
+    if written:
+        report.say("\n".join(["", *written]))
+
+
+def print_sweep_report(location: str, summary: Row) -> None:
     if summary["explored"] < summary["questions"]:
         print_text(f"To continue, repeat the sweep command with --resume --out {location}")
     if "probabilities" in summary:
@@ -43,11 +59,6 @@ def print_report(location: str, summary: Row) -> None:
     elif summary["explored"]:
         (print_network_report if "combinations" in summary else print_scenario_report)(summary)
     print_totals(summary["totals"])
-    written = [f"figure {path}" for path in summary["figures"]]
-    if summary["html"]:
-        written.append(f"page {summary['html']}")
-    if written:
-        report.say("\n".join(["", *written]))
 
 
 def page_width() -> int:
@@ -345,3 +356,41 @@ def print_causes(causes: list[Row]) -> None:
         if "+" in row["protocol"]:
             print_text(f"to replay it, add --protocol {row['variant'] or 'FILE.py'}", INDENT)
     print_omitted(len(causes), MAX_PRINTED_CAUSES)
+
+
+# ---- hunts ---------------------------------------------------------------------------------------
+
+
+def print_hunt_tables(store: Store) -> None:
+    """Print the result and the names of the causes, as `sweep` does at the end of a hunt."""
+    from roamcheck.checker.sweeps.report.summary import hunt_summary
+
+    with report.status() as set_status:
+        summary = hunt_summary(store, set_status, is_brief=True)
+    for sentence in summary["result"]:
+        print_text(sentence)
+    for hunt, causes in hunt_overview.causes_by_hunt(summary):
+        rows = [[f"{row['shrunk']:,}", hunt_overview.cause_title(row)] for row in causes]
+        print_section(f"causes of {hunt['label']}", ["shrunk seeds", "cause"], rows)
+    report.say("")
+
+
+def print_hunt_report(summary: Row) -> None:
+    for hunt, causes in hunt_overview.causes_by_hunt(summary):
+        print_title(f"{plural(len(causes), 'cause')} of {hunt['label']}")
+        for cause in causes[:MAX_PRINTED_ROWS]:
+            print_text(hunt_overview.cause_title(cause))
+            print_text(hunt_overview.cause_extent(cause), INDENT)
+            report.say(INDENT + escape_controls(hunt_overview.cause_command(cause)))
+        print_omitted(len(causes))
+    if evidence := [*hunt_overview.stopping_sentences(summary)]:
+        print_title("when to stop")
+        for text in (*evidence, hunt_overview.SHRUNK_NOTE):
+            print_text(text)
+    for title, columns, rows, note in hunt_overview.tables(summary):
+        print_section(title, columns, rows)
+        if note:
+            print_text(note)
+    print_title("bounds")
+    for line in hunt_overview.bounds(summary):
+        print_text(line)

@@ -4,6 +4,6 @@
 `network_presenter.py` or `pubsub_presenter.py`. `chart.py` draws the view as a message sequence
 chart, and `page.py` embeds that in a self-contained HTML page. `server.py` serves such a page for
 every execution that the user steps through in `explorer.py`. `sweep_page.py` is the report
-of a sweep, in which `sweep_causes.py` draws the same charts. `probability_plot.py` plots
-probabilities against loss rates.
+of a sweep and `hunt_page.py` that of a hunt; in both, `sweep_causes.py` draws the same charts.
+`probability_plot.py` plots probabilities against loss rates.
 """

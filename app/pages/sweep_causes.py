@@ -207,7 +207,7 @@ def recorded_steps(cause: Row, text: str) -> str:
 
 def pseudocode(cause: Row) -> str:
     """Return the lines that a cause executes, as the bundled algorithms transcribe them."""
-    cited = parse_citations(cause["cause_lines"] or ())
+    cited = parse_citations(cause.get("cause_lines") or ())
     if not cited:
         return ""
     title = f"Pseudocode that the trace runs: {describe(cited)}"

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from itertools import groupby
 from typing import TypeVar
 
@@ -45,13 +45,20 @@ def render_sweep(location: str, summary: Row, traces: Traces) -> str:
             "Rates": rates(summary),
             "Coverage": coverage(summary),
         }
+    return document(location, effort(summary), summary["result"], bars, sections)
+
+
+def document(
+    location: str, work: str, result: Sequence[str], bars: str, sections: Mapping[str, str]
+) -> str:
+    """Return a report's page. `bars` and `sections` are HTML; empty sections are left out."""
     shown = [(title, markup) for title, markup in sections.items() if markup]
     links = "".join(f'<a href="#s{n}">{title}</a>' for n, (title, _) in enumerate(shown))
     body = "".join(
         f'<section id="s{n}"><h2>{title}</h2>{markup}</section>'
         for n, (title, markup) in enumerate(shown)
     )
-    headline, *others = summary["result"]
+    headline, *others = result
     sentences = "".join(f"<p>{escape(text)}</p>" for text in others)
     sentences = sentences.replace("--strict", '<span class="flag">--strict</span>')
     style = stylesheet() + (ASSETS / "sweep_page.css").read_text(encoding="utf-8")
@@ -61,18 +68,18 @@ def render_sweep(location: str, summary: Row, traces: Traces) -> str:
         f'<title>{escape(f"Sweep {location}")}</title><link rel="icon" href="data:,">'
         f"<style>{style}</style>"
         f'<svg width="0" height="0" style="position:absolute"><defs>{MARKERS}</defs></svg>'
-        f'<article><p class="over">{escape(effort(location, summary))}</p>'
+        f'<article><p class="over">roamcheck report {escape(location)} · {escape(work)}</p>'
         f"<h1>{escape(headline)}</h1>{sentences}"
         f"{bars}<nav>{links}</nav>{body}</article></html>\n"
     )
 
 
-def effort(location: str, summary: Row) -> str:
+def effort(summary: Row) -> str:
     searches = sum(row["jobs"] for row in summary["totals"] if row["searched"])
     states = sum(row["states"] for row in summary["totals"])
     counts = f"{plural(summary['explored'], 'configuration')} · {plural(states, 'state')}"
     sampled = f"{searches:,} random search{'' if searches == 1 else 'es'}"
-    return f"roamcheck report {location} · {counts} · {sampled}"
+    return f"{counts} · {sampled}"
 
 
 def note(text: str) -> str:

@@ -27,10 +27,12 @@ from roamcheck.checker.sweeps.parquet import read_rows, to_table
 from roamcheck.checker.sweeps.schema import JOBS, VIOLATIONS, Row
 from roamcheck.checker.sweeps.storage import LocalStore, RemoteStore, Store, open_store
 from roamcheck.checker.sweeps.store import CURRENT_FORMATS, LOG, MANIFEST
-from roamcheck.checker.sweeps.sweep import NETWORK, PROBABILITY, SCENARIOS
+from roamcheck.checker.sweeps.sweep import HUNT, NETWORK, PROBABILITY, SCENARIOS
 from roamcheck.model import formats
 from roamcheck.model.scenario import WORLDS, Assumptions
 from roamcheck.model.scenario.data import BROKERS_APART
+
+from .overview import SETTINGS
 
 if TYPE_CHECKING:
     from pyspark.sql import SparkSession
@@ -75,10 +77,25 @@ def sweep_manifest(store: Store) -> Manifest:
             f"{store.location}: holds an evaluation, not a sweep; `roamcheck evaluate` prints its"
             " own report"
         )
-    kinds = (NETWORK, SCENARIOS, PROBABILITY)
+    kinds = (NETWORK, SCENARIOS, PROBABILITY, HUNT)
     if manifest["kind"] not in kinds or type(manifest.get("questions")) is not int:
         raise FileError(f'{store.location}/{MANIFEST}: damaged: invalid "kind" or "questions"')
+    if manifest["kind"] == HUNT:
+        with _reporting_damage(f"{store.location}/{MANIFEST}"):
+            _require_hunt(manifest["asked"])
     return manifest
+
+
+def _require_hunt(asked: Row) -> None:
+    """Raise KeyError or TypeError unless the inputs of a hunt have what its report reads."""
+    texts = dict.fromkeys(("label", "protocol", "base", *SETTINGS), str)
+    entry_types = {**texts, "mutant": object, "properties": list, "bounds": list}
+    expected: list[tuple[Row, dict[str, type]]] = [(asked, {"seed": int, "reading": dict})]
+    expected += [(entry, entry_types) for entry in asked["configurations"]]
+    for row, types in expected:
+        for name, kind in types.items():
+            if not isinstance(row[name], kind):
+                raise TypeError(f"{name!r} is invalid")
 
 
 @contextmanager

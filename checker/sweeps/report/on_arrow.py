@@ -13,11 +13,10 @@ from roamcheck.checker.sweeps.schema import Row
 
 from .batches import JobBatches
 from .tables import (
-    JOB_COLUMNS,
     MAX_ERRORS,
     MAX_SLOWEST_JOBS,
-    TALLIES,
     TRACE_FIELDS,
+    Layout,
     Tally,
     TraceKey,
 )
@@ -28,16 +27,18 @@ MAX_TALLY_ROWS = 500_000  # in memory; a larger tally continues in the database
 @dataclass
 class ArrowReader:
     batches: JobBatches
+    layout: Layout
     on_progress: Callable[[str], None]
 
     def tables(self) -> Iterator[tuple[str, pa.Table]]:
-        lists = {t.items: t.fields for t in TALLIES.values() if t.items is not None}
-        pending: dict[str, list[pa.Table]] = {name: [] for name in TALLIES}
+        columns, tallies = self.layout
+        lists = {t.items: t.fields for t in tallies.values() if t.items is not None}
+        pending: dict[str, list[pa.Table]] = {name: [] for name in tallies}
         done = 0
-        for jobs in self.batches.read(dict.fromkeys(JOB_COLUMNS, ()) | lists):
-            yield "jobs", notable(jobs.select(JOB_COLUMNS))
+        for jobs in self.batches.read(dict.fromkeys(columns, ()) | lists):
+            yield "jobs", notable(jobs.select(columns))
             derived = with_derived_columns(jobs)
-            for name, tally in TALLIES.items():
+            for name, tally in tallies.items():
                 parts = pending[name]
                 parts.append(added_up(expanded(derived, tally), tally))
                 # Merging only when the rows have doubled keeps the total work linear.

@@ -17,11 +17,10 @@ from roamcheck.checker.sweeps.parquet import DAMAGE_HINT
 from roamcheck.checker.sweeps.schema import Row
 
 from .tables import (
-    JOB_COLUMNS,
     MAX_ERRORS,
     MAX_SLOWEST_JOBS,
-    TALLIES,
     TRACE_FIELDS,
+    Layout,
     Tally,
     TraceKey,
 )
@@ -43,11 +42,13 @@ class SparkReader:
 
     session: SparkSession
     jobs: DataFrame
+    layout: Layout
     on_progress: Callable[[str], None]
 
     def tables(self) -> Iterator[tuple[str, pa.Table]]:
-        selections = {name: partial(tallied, self.jobs, tally) for name, tally in TALLIES.items()}
-        selections["jobs"] = partial(notable, self.jobs)
+        columns, tallies = self.layout
+        selections = {name: partial(tallied, self.jobs, tally) for name, tally in tallies.items()}
+        selections["jobs"] = partial(notable, self.jobs, columns)
         for number, (name, select) in enumerate(selections.items(), 1):
             yield name, self.collect(f"table {number} of {len(selections)}", select)
 
@@ -84,11 +85,11 @@ class SparkReader:
             raise
 
 
-def notable(jobs: DataFrame) -> DataFrame:
+def notable(jobs: DataFrame, columns: Collection[str]) -> DataFrame:
     """Return the explorations, and the slowest searches and those that failed first."""
     from pyspark.sql.functions import desc
 
-    jobs = jobs.select(*JOB_COLUMNS)
+    jobs = jobs.select(*columns)
     searches = jobs.where("seed IS NOT NULL")
     slowest = searches.orderBy(desc("seconds"), "job").limit(MAX_SLOWEST_JOBS)
     failed = searches.where("error IS NOT NULL").orderBy("number", "seed").limit(MAX_ERRORS)

@@ -432,10 +432,15 @@ def replay_command(cause: Row) -> str:
     if "network" in cause:
         # "place" is where the model is defined. For one from a notebook, it is just its name.
         command += ["--model", "FILE.py" if cause["place"] == cause["network"] else cause["place"]]
-    elif "+" in cause["protocol"]:  # a variant, by default named after its file
-        file = cause["variant"] or cause["protocol"].partition("+")[2] + ".py"
-        command += ["--protocol", file]
+    else:
+        command += variant_options(cause)
     return shlex.join(command)
+
+
+def variant_options(cause: Row) -> list[str]:
+    """Return the option that loads a cause's variant, which by default is named after its file."""
+    _, _, name = cause["protocol"].partition("+")
+    return ["--protocol", cause.get("variant") or f"{name}.py"] if name else []
 
 
 def search_command(row: Row, params: Mapping[str, str], asked: Row) -> str:

@@ -172,3 +172,31 @@ def failed_jobs(names: str) -> str:
     return f"""
         SELECT place, {names}, seed, job, error
         FROM jobs WHERE error IS NOT NULL ORDER BY number, seed LIMIT {MAX_ERRORS}"""
+
+
+# ---- hunts ---------------------------------------------------------------------------------------
+
+HUNT_SIZES = """
+    SELECT number, brokers, sum(jobs) AS seeds,
+           sum(CASE WHEN outcome = 'violated' THEN jobs ELSE 0 END) AS violated,
+           sum(CASE WHEN suspected THEN jobs ELSE 0 END) AS suspected,
+           sum(CASE WHEN outcome = 'error' THEN jobs ELSE 0 END) AS errors,
+           sum(coalesce(steps, 0)) AS steps
+    FROM work WHERE searched GROUP BY number, brokers ORDER BY number, brokers"""
+# A finding has no seed of its own, and the kind of the seed that it has shrunk.
+HUNT_FAILURES = """
+    SELECT number, failed_property AS property, failed_conjunct AS conjunct, suspected,
+           sum(jobs) FILTER (WHERE searched) AS seeds, min(seed) AS first_seed,
+           sum(CASE WHEN searched THEN 0 ELSE jobs END) AS shrunk
+    FROM work WHERE failed_property IS NOT NULL
+    GROUP BY number, failed_property, failed_conjunct, suspected
+    HAVING seeds > 0 ORDER BY number, first_seed"""
+HUNT_FINDINGS = """
+    SELECT * FROM jobs WHERE seed IS NULL AND error IS NULL ORDER BY number, shrunk_seed"""
+HUNT_LINES = "SELECT DISTINCT number, item AS line FROM passed ORDER BY number, line"
+# A refused variant has the same error in every seed.
+HUNT_ERRORS = f"""
+    SELECT label, min(seed) AS seed, error
+    FROM (SELECT number, label, coalesce(seed, shrunk_seed) AS seed, error
+          FROM jobs WHERE error IS NOT NULL ORDER BY number, 3 LIMIT {MAX_ERRORS}) AS failed
+    GROUP BY number, label, error ORDER BY number, 2"""

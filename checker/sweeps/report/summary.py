@@ -9,17 +9,26 @@ from roamcheck.checker.core.storage.filenames import safe_stem
 from roamcheck.checker.pubsub.variants.variant import is_variant_file
 from roamcheck.checker.sweeps.schema import Row
 from roamcheck.checker.sweeps.storage import LocalStore, Store
-from roamcheck.checker.sweeps.sweep import NETWORK, PROBABILITY, SCENARIOS
+from roamcheck.checker.sweeps.sweep import HUNT, NETWORK, PROBABILITY, SCENARIOS
 
 from . import changes, probabilities, queries
 from .batches import JobBatches
 from .comparison import compare_protocols
+from .hunts import summarize_hunt
 from .migration import sweep_manifest
 from .on_arrow import ArrowReader
 from .on_spark import SparkReader
 from .overview import result_sentences, search_command, with_rate
 from .sql import load, select, temporary_database
-from .tables import TRACE_FIELDS, Reader, TraceKey
+from .tables import (
+    BRIEF_HUNT_LAYOUT,
+    HUNT_LAYOUT,
+    SWEEP_LAYOUT,
+    TRACE_FIELDS,
+    Layout,
+    Reader,
+    TraceKey,
+)
 
 NETWORK_SECTIONS = {
     "outcomes": queries.outcomes("network"),
@@ -50,10 +59,12 @@ def summarize(
     Raises FileError, EngineSetupError, SparkJobError, KeyboardInterrupt.
     """
     manifest = sweep_manifest(store)
+    if manifest["kind"] == HUNT:
+        return hunt_summary(store, on_progress)
     sections = section_queries(manifest["kind"])
     results: dict[str, list[Row]] = {"rates": [], "causes": [], "changes": []}  # if they apply
     with temporary_database() as database:
-        reader = open_reader(store, on_progress)
+        reader = open_reader(store, SWEEP_LAYOUT, on_progress)
         load(database, reader.tables())
         for number, (name, query) in enumerate(sections.items(), 1):
             on_progress(f"query {number} of {len(sections)}: {name}")
@@ -90,6 +101,14 @@ def summarize(
     return {**summary, "result": result_sentences(summary)}
 
 
+def hunt_summary(store: Store, on_progress: Callable[[str], None], is_brief: bool = False) -> Row:
+    """Return the report of a hunt. A brief one leaves out what takes long; see `summarize_hunt`."""
+    asked = sweep_manifest(store)["asked"]
+    reader = open_reader(store, BRIEF_HUNT_LAYOUT if is_brief else HUNT_LAYOUT, on_progress)
+    summary = summarize_hunt(reader, asked, on_progress, is_brief)
+    return {"kind": HUNT, **summary}
+
+
 def add_traces(results: dict[str, list[Row]], reader: Reader, variant: str | None) -> None:
     """Complete each cause and change with its trace. Drop a change for which none was stored."""
     rows = [*results["causes"], *results["changes"]]
@@ -112,11 +131,11 @@ def variant_file(asked: Row) -> str | None:
     return files[0] if len(files) == 1 else None
 
 
-def open_reader(store: Store, on_progress: Callable[[str], None]) -> Reader:
+def open_reader(store: Store, layout: Layout, on_progress: Callable[[str], None]) -> Reader:
     if isinstance(store, LocalStore) and not store.is_read_by_spark():
-        return ArrowReader(JobBatches(store), on_progress)
+        return ArrowReader(JobBatches(store), layout, on_progress)
     assert store.session is not None
-    return SparkReader(store.session, store.frame(), on_progress)
+    return SparkReader(store.session, store.frame(), layout, on_progress)
 
 
 def section_queries(kind: str) -> dict[str, str]:
@@ -157,6 +176,8 @@ def coverage(covered: list[Row], printed_lines: Callable[[str], Collection[str]]
 
 def trace_name(cause: Row) -> str:
     """Return the path of the trace of a cause or change, within the folder of traces."""
+    if "shrunk" in cause:  # a hunt gives each finding's scenario a name of its own
+        return safe_stem(cause["scenario"]) + ".jsonl"
     if "change" in cause:
         stem = safe_stem(f"{cause['number']}.{cause['scenario']}.{cause['property']}")
         return f"{cause['change']}/{stem}.jsonl"

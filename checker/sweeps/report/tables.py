@@ -9,11 +9,13 @@ Besides the tallies, there are:
     jobs           the explorations, and at least the slowest searches and those that failed first
     explorations   one row per job without a seed
     parameters     one row per exploration and parameter
+
+A hunt has no explorations. Its jobs without a seed are its findings.
 """
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator
+from collections.abc import Collection, Iterator, Mapping
 from typing import NamedTuple, Protocol
 
 import pyarrow as pa
@@ -61,6 +63,30 @@ TALLIES = {
     ),
     "passed": Tally(("protocol",), items="lines"),
 }
+
+
+class Layout(NamedTuple):
+    """What a reader extracts from one kind of sweep."""
+
+    columns: tuple[str, ...]  # of the table `jobs`; they include those that the tallies need
+    tallies: Mapping[str, Tally]
+
+
+SWEEP_LAYOUT = Layout(JOB_COLUMNS, TALLIES)
+_KIND = ("failed_property", "failed_conjunct", "suspected")
+# Only the findings of a hunt have traces, and they are few, so `jobs` holds them whole.
+BRIEF_HUNT_LAYOUT = Layout(
+    (
+        *("job", "number", "label", "seed", "outcome", "runs", "error", "seconds", *_KIND),
+        *("brokers", "subscribers", "moves", "steps", "shrunk_seed", "scenario", "scenario_text"),
+        *("cause_key", "cause_text", "cause_readings", "traces"),
+    ),
+    {"work": Tally(("number", "searched", "outcome", "brokers", *_KIND), sums=("steps",))},
+)
+HUNT_LAYOUT = Layout(
+    BRIEF_HUNT_LAYOUT.columns,
+    {**BRIEF_HUNT_LAYOUT.tallies, "passed": Tally(("number",), items="lines")},
+)
 
 
 class TraceKey(NamedTuple):

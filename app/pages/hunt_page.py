@@ -1,0 +1,108 @@
+"""The report of a hunt as a page: a picture of each cause, and a plot of when each was found."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from math import ceil
+
+from roamcheck.checker.core.support.html import escape
+from roamcheck.checker.core.support.text import plural
+from roamcheck.checker.sweeps.report import hunt_overview
+from roamcheck.checker.sweeps.report.hunt_overview import Discoveries
+from roamcheck.checker.sweeps.report.overview import Row
+from roamcheck.spec.readings import READINGS
+
+from .chart import Box, draw_text
+from .probability_plot import LogAxis, coordinates
+from .sweep_causes import MAX_DRAWN_CAUSES, Traces
+from .sweep_page import document, errors, note, text_table
+
+WIDTH, HEIGHT = 500, 230  # of a plot, in pixels
+LEFT, RIGHT, TOP, BOTTOM = 34, 466, 10, 186  # of the area within its axes
+MAX_COUNT_TICKS = 6
+
+
+def render_hunt(location: str, summary: Row, traces: Traces) -> str:
+    """Return the page of the hunt at `location`."""
+    sections = {
+        "Errors": errors(summary),
+        "Causes": "".join(causes(summary, traces)),
+        "When to stop": when_to_stop(summary),
+    }
+    for title, columns, rows, remark in hunt_overview.tables(summary):
+        sections[title.capitalize()] = text_table(columns, rows) + note(remark)
+    sections["Bounds"] = "".join(f"<p>{escape(line)}</p>" for line in hunt_overview.bounds(summary))
+    runs = plural(sum(hunt["seeds"] for hunt in summary["hunts"]), "run")
+    steps = plural(sum(hunt["steps"] for hunt in summary["hunts"]), "step")
+    return document(location, f"{runs} · {steps}", summary["result"], "", sections)
+
+
+def causes(summary: Row, traces: Traces) -> Iterator[str]:
+    for hunt, own in hunt_overview.causes_by_hunt(summary):
+        yield f"<h3>{escape(hunt['label'])}: {plural(len(own), 'cause')}</h3>"
+        for cause in own:
+            title = escape(hunt_overview.cause_title(cause))
+            css_class = ' class="broken"' if cause["base_holds"] else ""
+            extent = escape(hunt_overview.cause_extent(cause))
+            heading = f"<summary><b{css_class}>{title}</b><small>{extent}</small></summary>"
+            state = " open" if cause is own[0] else ""
+            body = "".join(example(cause, traces))
+            yield f'<details class="cause"{state}>{heading}{body}</details>'
+
+
+def example(cause: Row, traces: Traces) -> Iterator[str]:
+    """Yield what a cause's readings mean, and then the scenario and the trace of its example."""
+    names = [setting.partition("=")[0] for setting in cause["readings"]]
+    for reading in READINGS:
+        if reading.name in names:
+            yield note(f"{reading.name} ({reading.source}): {reading.question}")
+    yield note(cause["description"])
+    if cause["suspected"]:
+        yield "<p>The network did not come to rest, but no fair cycle was found.</p>"
+    elif cause["mutant"]:
+        yield f"<p>Fails: {escape(cause['conjunct'])}. A mutant's trace is not stored.</p>"
+    elif traces.drawn >= MAX_DRAWN_CAUSES:
+        yield "<p>The page has no room to draw it.</p>"
+    else:
+        sentence, body = traces.draw(cause)
+        yield f"<p><b>{escape(sentence)}</b></p>{body}"
+        return
+    if cause["scenario_file"]:
+        yield f"<code>{escape(hunt_overview.cause_command(cause))}</code>"
+
+
+def when_to_stop(summary: Row) -> str:
+    plots = "".join(map(plot, hunt_overview.discoveries(summary)))
+    if not plots:
+        return ""
+    evidence = "".join(f"<p>{escape(t)}</p>" for t in hunt_overview.stopping_sentences(summary))
+    return f'{evidence}<div class="plots">{plots}</div>{note(hunt_overview.SHRUNK_NOTE)}'
+
+
+def plot(found: Discoveries) -> str:
+    """Return the causes and the kinds of failure against the seeds, which are on a log scale."""
+    x = LogAxis([1, max(found.seeds, 10)], LEFT, RIGHT)
+    most = max(len(found.causes), len(found.kinds))
+    stride = ceil(most / MAX_COUNT_TICKS)
+    counts = range(0, most + stride + 1, stride)
+
+    def y(count: int) -> float:
+        return BOTTOM - (BOTTOM - TOP) * count / counts[-1]
+
+    parts = [draw_text("seeds", Box((LEFT + RIGHT) / 2, BOTTOM + 34, 0, 0))]
+    for position, label in x.ticks():
+        parts.append(f'<path d="M{position:.1f} {TOP}V{BOTTOM}"/>')
+        parts.append(draw_text(f"{float(label):,.0f}", Box(position, BOTTOM + 14, 0, 0)))
+    for count in counts:
+        parts.append(f'<path d="M{LEFT} {y(count):.1f}H{RIGHT}"/>')
+        parts.append(draw_text(str(count), Box(LEFT - 16, y(count), 0, 0)))
+    for name, curve in (("causes", found.causes), ("kinds", found.kinds)):
+        points = coordinates((x(seeds), y(count)) for seeds, count in found.steps(curve))
+        parts.append(f'<polyline class="{name}" points="{points}"/>')
+    return (
+        f"<figure><figcaption><b>{escape(found.label)}</b><br>"
+        '<span class="causes">causes, in the shrunk seeds</span> '
+        '<span class="kinds">kinds of failure, in all seeds</span></figcaption>'
+        f'<svg viewBox="0 0 {WIDTH} {HEIGHT}" role="img" aria-label="causes found against seeds">'
+        f"{''.join(parts)}</svg></figure>"
+    )

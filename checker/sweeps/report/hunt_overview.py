@@ -1,0 +1,255 @@
+"""A hunt's summary in words and cells, shared by the terminal, the figures and the page."""
+
+from __future__ import annotations
+
+import shlex
+from collections import Counter
+from collections.abc import Iterator
+from typing import NamedTuple
+
+from roamcheck.checker.core.support.text import plural
+from roamcheck.checker.pubsub.coverage.line_tags import describe, parse_citations
+
+from .overview import SETTINGS, Row, replay_command, setting_text, variant_options
+
+SHRUNK_NOTE = (
+    "A kind of failure is a property and the condition that fails. Only the lowest seeds of each"
+    " kind were shrunk and given a cause; the others were only counted. So a rare cause can hide"
+    " behind a common one of its kind, however many seeds run. Fix the common one and hunt again,"
+    " or start from another --seed."
+)
+
+
+class Table(NamedTuple):
+    title: str
+    columns: list[str]
+    rows: list[list[str]]
+    note: str = ""
+
+
+class Discoveries(NamedTuple):
+    """For one configuration, how many seeds it took to find each thing, in ascending order."""
+
+    label: str
+    seeds: int
+    causes: list[int]  # among the shrunk seeds
+    kinds: list[int]  # among all seeds
+
+    def steps(self, found: list[int]) -> list[tuple[int, int]]:
+        """Return the corners of the curve of `causes` or `kinds`, as (seeds, number found)."""
+        corners = [(1, 0)]
+        for earlier, seeds in enumerate(found):
+            corners += [(seeds, earlier), (seeds, earlier + 1)]
+        return [*corners, (self.seeds, len(found))]
+
+
+def causes_of(summary: Row, hunt: Row) -> list[Row]:
+    return [cause for cause in summary["causes"] if cause["number"] == hunt["number"]]
+
+
+def causes_by_hunt(summary: Row) -> list[tuple[Row, list[Row]]]:
+    """Return the configurations that have causes. A variant that breaks something comes first."""
+    groups = [(hunt, causes) for hunt in summary["hunts"] if (causes := causes_of(summary, hunt))]
+    return sorted(groups, key=lambda group: not any(cause["base_holds"] for cause in group[1]))
+
+
+# ---- the result ----------------------------------------------------------------------------------
+
+
+def result_sentences(summary: Row) -> list[str]:
+    """Return what each variant breaks, and then a sentence for each configuration."""
+    comparisons = []
+    outcomes = []
+    for hunt in summary["hunts"]:
+        causes = causes_of(summary, hunt)
+        if any(cause["base_holds"] is not None for cause in causes):
+            comparisons.append(comparison_sentence(hunt, causes))
+        outcomes.append(outcome_sentence(hunt, causes))
+    if summary["errors"]:
+        outcomes.append("Some jobs ended in an error, so the results are incomplete.")
+    return [*comparisons, *outcomes]
+
+
+def outcome_sentence(hunt: Row, causes: list[Row]) -> str:
+    if not hunt["seeds"]:
+        return f"{hunt['label']} has run no seed."
+    seeds = plural(hunt["seeds"], "seed")
+    phrases = {
+        "violated": "violates a property in",
+        "suspected": "does not come to rest in",
+        "errors": "ends in an error in",
+    }
+    parts = [f"{phrase} {hunt[key]:,}" for key, phrase in phrases.items() if hunt[key]]
+    if not parts:
+        return f"{hunt['label']} has no violation in {seeds}, which is not a proof."
+    parts[0] += f" of {seeds}"
+    sentence = f"{hunt['label']} {' and '.join(parts)}"
+    if not causes:
+        return f"{sentence}."
+    return f"{sentence}; shrinking {hunt['shrunk']:,} of them gave {plural(len(causes), 'cause')}."
+
+
+def comparison_sentence(hunt: Row, causes: list[Row]) -> str:
+    scenarios = plural(hunt["shrunk"], "shrunk scenario")
+    if broken := sum(cause["base_holds"] for cause in causes):
+        return f"{hunt['label']} fails where {hunt['base']} holds, in {broken:,} of {scenarios}."
+    return (
+        f"{hunt['label']} is not shown to break anything: {hunt['base']} also fails, or is"
+        f" undecided, in its {scenarios}."
+    )
+
+
+def bounds(summary: Row) -> list[str]:
+    """Return what the seeds drew and assumed. A line names its configurations unless it has all."""
+    entries = summary["asked"]["configurations"]
+    owners: dict[str, list[str]] = {}
+    for entry in entries:
+        settings = [setting_text(name, entry[name]) for name in SETTINGS]
+        settings += [f"{name}={value}" for name, value in summary["asked"]["reading"].items()]
+        checks = f"checks: {', '.join(entry['properties'])}"
+        for line in (*entry["bounds"], f"assumes: {', '.join(settings)}", checks):
+            owners.setdefault(line, []).append(entry["label"])
+    return [
+        line if len(labels) == len(entries) else f"{line} ({'; '.join(labels)})"
+        for line, labels in owners.items()
+    ]
+
+
+# ---- causes --------------------------------------------------------------------------------------
+
+
+def cause_title(cause: Row) -> str:
+    if cause["suspected"]:
+        return f"suspected: {cause['text']}"
+    if cause["base_holds"]:
+        return f"{cause['text']}, where {cause['base']} holds"
+    return str(cause["text"])
+
+
+def cause_extent(cause: Row) -> str:
+    """Return how often a cause was seen, and the size of its example."""
+    seen = plural(cause["shrunk"], "shrunk seed")
+    if cause["readings"]:  # any other cause is named after its property
+        seen += f", violating {', '.join(cause['properties'])}"
+    if cause["base_holds"]:
+        seen += f"; {cause['base']} holds in {cause['base_holds']:,}"
+    nouns = ("broker", "subscriber", "move", "step")
+    size = ", ".join(plural(cause[f"{noun}s"], noun) for noun in nouns)
+    return f"{seen}. Seed {cause['seed']} shrinks to {size}."
+
+
+def cause_command(cause: Row) -> str:
+    """Return the command that shows a cause's example, whose files must have been saved."""
+    if cause["trace"]:
+        return replay_command(cause)
+    command = ["roamcheck", "check", cause["scenario_file"], *variant_options(cause)]
+    if cause["mutant"]:
+        command += ["--mutant", cause["mutant"]]
+    return shlex.join(command)
+
+
+def discoveries(summary: Row) -> list[Discoveries]:
+    """Return the curves of the configurations that have failures."""
+
+    def positions(rows: list[Row]) -> list[int]:
+        return sorted(row["first_seed"] - summary["asked"]["seed"] + 1 for row in rows)
+
+    curves = []
+    for hunt in summary["hunts"]:
+        if kinds := positions(hunt["failures"]):
+            causes = positions(causes_of(summary, hunt))
+            seeds = max(hunt["seeds"], *kinds, *causes)  # an interrupted hunt has gaps
+            curves.append(Discoveries(hunt["label"], seeds, causes, kinds))
+    return curves
+
+
+def stopping_sentences(summary: Row) -> Iterator[str]:
+    """Yield the evidence on whether more seeds would find more."""
+    for label, seeds, causes, kinds in discoveries(summary):
+        sentence = (
+            f"{label}: the last new kind of failure came after {kinds[-1]:,} of"
+            f" {plural(seeds, 'seed')}"
+        )
+        if causes:
+            sentence += f", and the last new cause after {causes[-1]:,}"
+        # As Good and Turing observed, what was seen once estimates what was never seen.
+        if once := sum(c["label"] == label and c["shrunk"] == 1 for c in summary["causes"]):
+            sentence += f". With {plural(once, 'cause')} seen only once, others are likely"
+        yield f"{sentence}."
+    for hunt in summary["hunts"]:
+        if waiting := sum(not kind["shrunk"] for kind in hunt["failures"]):
+            yield (
+                f"{hunt['label']}: no seed was shrunk for {plural(waiting, 'kind')} of failure."
+                " If the sweep was interrupted, repeat it with --resume."
+            )
+
+
+# ---- tables --------------------------------------------------------------------------------------
+
+
+def tables(summary: Row) -> list[Table]:
+    """Return the tables that have rows. They cover all seeds, shrunk or not."""
+    candidates = (failure_table(summary), size_table(summary), coverage_table(summary))
+    return [table for table in candidates if table.rows]
+
+
+def failure_table(summary: Row) -> Table:
+    counts: dict[tuple[str, str], Counter[int]] = {}
+    for hunt in summary["hunts"]:
+        for kind in hunt["failures"]:
+            condition = "does not come to rest" if kind["suspected"] else kind["conjunct"]
+            seeds = counts.setdefault((kind["property"], condition), Counter())
+            seeds[hunt["number"]] += kind["seeds"]
+    entries = summary["asked"]["configurations"]
+    checked = {name for entry in entries for name in entry["properties"]}
+    failing = [hunt for hunt in summary["hunts"] if hunt["failures"]]
+    rows = []
+    for (name, condition), seeds in sorted(counts.items(), key=lambda item: -item[1].total()):
+        cells = []
+        for number in (hunt["number"] for hunt in failing):
+            # No configuration lists no_exception, yet all check it.
+            is_skipped = name in checked and name not in entries[number]["properties"]
+            cells.append("not checked" if is_skipped else f"{seeds[number]:,}")
+        rows.append([name, *cells, condition])
+    return Table(
+        "failing seeds by kind",
+        ["property", *(hunt["label"] for hunt in failing), "condition"],
+        rows,
+        "A run ends at its first violation, which hides any later one.",
+    )
+
+
+def size_table(summary: Row) -> Table:
+    """Return the seeds in bands of 1–2, 3–4, 5–8 brokers and so on. The largest size is apart."""
+    hunts = summary["hunts"]
+    sizes = sorted({row["brokers"] for hunt in hunts for row in hunt["sizes"]})
+    bands: dict[int, list[int]] = {}
+    for brokers in sizes:
+        key = 0 if brokers == sizes[-1] else max(brokers - 1, 1).bit_length()
+        bands.setdefault(key, []).append(brokers)
+    rows = []
+    for band in bands.values():
+        name = f"{band[0]}–{band[-1]}" if len(band) > 1 else str(band[0])
+        rows.append([name, *(failing_share(hunt, band) for hunt in hunts)])
+    return Table("failing seeds by size", ["brokers", *(hunt["label"] for hunt in hunts)], rows)
+
+
+def failing_share(hunt: Row, brokers: list[int]) -> str:
+    rows = [row for row in hunt["sizes"] if row["brokers"] in brokers]
+    seeds = sum(row["seeds"] for row in rows)
+    failed = sum(row["violated"] + row["suspected"] for row in rows)
+    if not failed:
+        return f"0 of {seeds:,}"
+    return f"{failed:,} of {seeds:,} ({100 * failed / seeds:.3g}%)"
+
+
+def coverage_table(summary: Row) -> Table:
+    rows = []
+    note = ""
+    for hunt in summary["hunts"]:
+        if coverage := hunt["coverage"]:
+            never = describe(parse_citations(coverage["never"])) or "none"
+            rows.append([hunt["label"], f"{coverage['passed']} of {coverage['lines']}", never])
+            if hunt["protocol"] != hunt["base"]:
+                note = "The lines of a function that a variant replaces count as not reached."
+    return Table("pseudocode lines", ["protocol", "reached", "reached by no seed"], rows, note)

@@ -1,0 +1,140 @@
+"""Assembles the report of a hunt: its seeds by size and by failure, and the causes of its findings.
+
+The counts cover every seed. The causes cover only the findings, which are the few seeds that were
+shrunk. A report must keep the two apart, since a cause can hide among the seeds that were counted.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from operator import itemgetter
+
+from roamcheck.checker.core.verdicts.verdict import Holds
+from roamcheck.checker.explorer.hunts.confirmation import explore, with_property
+from roamcheck.checker.pubsub.config import make_config
+from roamcheck.checker.pubsub.coverage.line_coverage import printed_lines
+from roamcheck.checker.pubsub.presenter.scenario import describe_scenario
+from roamcheck.checker.sweeps.schema import Row
+from roamcheck.model.scenario.parser import parse_scenario
+from roamcheck.nodes.errors import RoamcheckError
+
+from . import queries
+from .hunt_overview import result_sentences
+from .sql import load, select, temporary_database
+from .tables import Reader
+
+NAMES = ("label", "protocol", "base", "mutant")
+
+
+def summarize_hunt(
+    reader: Reader, asked: Row, on_progress: Callable[[str], None], is_brief: bool
+) -> Row:
+    """Return the sections of the report. A brief one has no coverage, and checks no base."""
+    with temporary_database() as database:
+        load(database, reader.tables())
+        sizes = select(database, queries.HUNT_SIZES)
+        failures = select(database, queries.HUNT_FAILURES)
+        findings = select(database, queries.HUNT_FINDINGS)
+        errors = select(database, queries.HUNT_ERRORS)
+        lines = [] if is_brief else select(database, queries.HUNT_LINES)
+    for kind in failures:  # SQLite has no Booleans
+        kind["suspected"] = bool(kind["suspected"])
+    hunts = []
+    causes = []
+    for number, entry in enumerate(asked["configurations"]):
+        hunt = {"number": number, **{name: entry[name] for name in NAMES}}
+        own = rows_of(findings, number)
+        if not is_brief and (entry["mutant"] or entry["protocol"] != entry["base"]):
+            for done, finding in enumerate(own):
+                on_progress(f"checking {entry['base']} in scenario {done + 1} of {len(own)}")
+                finding["base_holds"] = base_holds(finding)
+        causes += [hunt | cause for cause in group_by_cause(own)]
+        hunt |= seed_counts(rows_of(sizes, number))
+        hunt["failures"] = rows_of(failures, number)
+        hunt["shrunk"] = len(own)
+        hunt["coverage"] = coverage(entry["base"], rows_of(lines, number))
+        hunts.append(hunt)
+    summary = {"asked": asked, "hunts": hunts, "causes": causes, "errors": errors}
+    return {**summary, "result": result_sentences(summary)}
+
+
+def rows_of(rows: Sequence[Row], number: int) -> list[Row]:
+    """Return the rows of one configuration, without its number."""
+    own = (row for row in rows if row["number"] == number)
+    return [{name: value for name, value in row.items() if name != "number"} for row in own]
+
+
+def seed_counts(sizes: Sequence[Row]) -> Row:
+    names = ("seeds", "violated", "suspected", "errors", "steps")
+    return {
+        **{name: sum(row[name] for row in sizes) for name in names},
+        # A seed that ended in an error has no size.
+        "sizes": [row for row in sizes if row["brokers"] is not None],
+    }
+
+
+def coverage(protocol: str, reached: Sequence[Row]) -> Row | None:
+    """Return the pseudocode lines that no seed reached, or None if no seed recorded any."""
+    if not reached:
+        return None
+    printed = printed_lines(protocol)
+    passed = {row["line"] for row in reached}
+    never = [line for line in printed if line not in passed]
+    return {"lines": len(printed), "passed": len(printed) - len(never), "never": never}
+
+
+def base_holds(finding: Row) -> bool:
+    """Return whether the unchanged protocol is proved to pass where a variant or mutant fails.
+
+    Comparing seeds would not tell: one changed message gives a seed another schedule. The scenario
+    names the base protocol, so this runs none of the user's code.
+    """
+    if not finding["traces"]:
+        return False
+    try:
+        config = make_config(parse_scenario(finding["scenario_text"], where=finding["scenario"]))
+        exploration = explore(with_property(config.model(), finding["failed_property"]))
+    except RoamcheckError:
+        return False
+    if exploration.failed is not None or not exploration.complete:
+        return False
+    return all(isinstance(verdict, Holds) for verdict in exploration.verdicts.values())
+
+
+def group_by_cause(findings: Sequence[Row]) -> list[Row]:
+    """Return the causes of one configuration: first what its base lacks, then the most frequent."""
+    groups: dict[tuple[str, str], list[Row]] = {}
+    for finding in findings:
+        groups.setdefault((finding["cause_key"], finding["outcome"]), []).append(finding)
+    return sorted(
+        map(cause_row, groups.values()),
+        key=lambda row: (row["suspected"], not row["base_holds"], -row["shrunk"]),
+    )
+
+
+def cause_row(findings: Sequence[Row]) -> Row:
+    """Return a cause with its smallest finding, if possible one in which the base holds."""
+    broken = [row for row in findings if row.get("base_holds")]
+    example = min(broken or findings, key=itemgetter("steps", "brokers", "shrunk_seed"))
+    violation = next(iter(example["traces"]), {})  # a suspect has none
+    return {
+        "cause": example["cause_key"],
+        "text": example["cause_text"],
+        "readings": example["cause_readings"],
+        "suspected": not violation,
+        "properties": sorted({row["failed_property"] for row in findings}),
+        "shrunk": len(findings),
+        "first_seed": min(row["shrunk_seed"] for row in findings),
+        "base_holds": len(broken) if "base_holds" in example else None,
+        "seed": example["shrunk_seed"],
+        "property": example["failed_property"],
+        "conjunct": violation.get("conjunct", example["failed_conjunct"]),
+        **{name: example[name] for name in ("brokers", "subscribers", "moves")},
+        "steps": violation.get("length", example["steps"]),
+        "scenario": example["scenario"],
+        "description": describe_scenario(
+            parse_scenario(example["scenario_text"], where=example["scenario"])
+        ),
+        "scenario_text": example["scenario_text"],
+        "trace": violation.get("trace"),
+    }

@@ -69,12 +69,15 @@ def check(
     return check_system(system, engine_named(engine, limits), limits, progress)
 
 
+Sizes = int | str | range | tuple[int, int]
+
+
 class HuntKeywords(loader.ScenarioOptions, total=False):
     """What `search` takes in place of a target: the bounds of a hunt, and keywords of `load`."""
 
-    brokers: int | str | range | tuple[int, int]
-    subscribers: int | str | range | tuple[int, int] | None
-    moves: int | str | range | tuple[int, int] | None
+    brokers: Sizes
+    subscribers: Sizes | None
+    moves: Sizes | None
     kinds: Sequence[str] | None
     world: str | None
     losses: int | None
@@ -228,17 +231,21 @@ def probability(
 
 
 def sweep(
-    target: Target | Sequence[Target],
+    target: Target | Sequence[Target] | None = None,
     *,
     params: Mapping[str, object] | None = None,
     world: str | Sequence[str] | None = None,
     loss: Loss | Iterable[Loss] | None = None,
     properties: PropertyName | Sequence[PropertyName] = (),
+    brokers: Sizes | None = None,
+    subscribers: Sizes | None = None,
+    moves: Sizes | None = None,
+    kinds: Sequence[str] | None = None,
     max_states: int = 100_000,
-    seeds: int | Iterable[int] = 3,
-    strategy: str = "swarm",
+    seeds: int | Iterable[int] | None = None,
+    strategy: str | None = None,
     examples: int = 200,
-    steps: int = 200,
+    steps: int | None = None,
     spark: SparkSession | None = None,
     out: str | os.PathLike[str] | None = None,
     resume: bool = False,
@@ -251,29 +258,32 @@ def sweep(
     gets one random search for each of `seeds`, a number or a list. `spark` (default: the active
     session) is neither stopped nor reconfigured. The rows are stored in `out`, a path or URI, or
     else cached on the executors. With `loss`, each job instead computes what `probability` does,
-    for one combination and one of the rates.
+    for one combination and one of the rates. The defaults are 3 seeds, "swarm" and 200 steps.
+
+    With `brokers` and no target, hunt: each of 10,000 seeds is one run on a network of its own, as
+    in `search`. `params` then also takes "mutant". Each shrunk failure adds a row without a seed.
     """
     reject_keywords("sweep", [*unknown])
     for package in ("pyspark", "pyarrow"):
         if find_spec(package) is None:
             raise EngineSetupError(f"{package} is not installed: {install_hint('spark')}")
-    from roamcheck.checker.sweeps.rows import JobLimits
-
     from .sweeping import as_seeds, make_plan, sweep_to_frame
 
-    limits = JobLimits(
-        max_states=max_states,
-        strategy=strategy,
-        seeds=as_seeds(seeds),
-        examples=examples,
-        max_steps=steps,
-    )
+    sampling = {
+        "seeds": None if seeds is None else as_seeds(seeds),
+        "strategy": strategy,
+        "max_steps": steps,
+    }
+    bounds = {"brokers": brokers, "subscribers": subscribers, "moves": moves, "kinds": kinds}
     plan = make_plan(
         target,
         params={} if params is None else params,
         world=world,
         properties=property_names(properties),
-        limits=limits,
+        max_states=max_states,
+        examples=examples,
+        sampling={name: value for name, value in sampling.items() if value is not None},
+        bounds={name: value for name, value in bounds.items() if value is not None},
         loss=loss,
     )
     return sweep_to_frame(

@@ -39,6 +39,13 @@ AXIS_OPTIONS = (
         help="Override one reading in all jobs (repeatable).",
     ),
     click.option(
+        "--mutant",
+        "mutants",
+        multiple=True,
+        metavar="NAME",
+        help="In a hunt, inject a bug (repeatable; see `roamcheck list mutants`).",
+    ),
+    click.option(
         "--world",
         "worlds",
         multiple=True,
@@ -102,7 +109,10 @@ LIMIT_OPTIONS = (
         default=DEFAULT_SEEDS,
         show_default=True,
         metavar="N",
-        help="Number of random searches for each configuration that exceeds --max-states.",
+        help=(
+            "Number of random searches for each configuration that exceeds --max-states, or of"
+            " runs for each configuration of a hunt."
+        ),
     ),
     click.option(
         "--seed",
@@ -186,6 +196,7 @@ class SweepOptions(EnumerationOptions):
     protocols: tuple[str, ...]
     readings: tuple[str, ...]
     reading: tuple[str, ...]
+    mutants: tuple[str, ...]
     worlds: tuple[str, ...]
     in_flight: tuple[str, ...]
     bounce: tuple[str, ...]

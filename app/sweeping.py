@@ -70,18 +70,24 @@ def describe_seeds(seeds: Seeds) -> dict[str, object]:
 
 def make_plan(
     target: Any,
+    *,
     params: object,
     world: object,
     properties: Sequence[str],
-    limits: JobLimits,
-    loss: object = None,
+    max_states: int,
+    examples: int,
+    sampling: Mapping[str, Any],
+    bounds: Mapping[str, Any],
+    loss: object,
 ) -> Plan:
-    """Return the plan for one Python model, or for any number of scenarios.
+    """Return the plan for one Python model, for any number of scenarios, or for a hunt.
 
     A plan lists the jobs of a sweep: one for each combination of the values in `params`. `world`
-    names one or more sets of network assumptions. `limits` bounds each job. The arguments come from
-    the user, and are validated here. With `loss`, the jobs compute probabilities.
+    names one or more sets of network assumptions. `sampling` has the other fields of `JobLimits`,
+    and `bounds` those of a hunt, as far as the user has passed them. The arguments are validated
+    here. With `loss`, the jobs compute probabilities.
     """
+    limits = replace(JobLimits(max_states, seeds=DEFAULT_SEEDS, examples=examples), **sampling)
     losses = [] if loss is None else as_axis("loss", loss)
     if losses and limits != JobLimits(limits.max_states, seeds=DEFAULT_SEEDS):
         raise UsageError("seeds, strategy, examples and steps do not apply with loss")
@@ -90,6 +96,14 @@ def make_plan(
     worlds = [] if world is None else as_axis("world", world)
     for name in worlds:
         require_choice("world", name, tuple(WORLDS))
+    # A world of None stands for each scenario's own setting.
+    axes = Axes(worlds=(*worlds,) or (None,), properties=(*properties,))
+    if target is None:
+        if losses or JobLimits(max_states, examples=examples) != JobLimits():
+            raise UsageError("loss, max_states and examples do not apply to a hunt")
+        return hunt_plan(axes, params, **sampling, **bounds)
+    if bounds:
+        raise UsageError(f"{min(bounds)} applies only to a hunt, which has no target")
     targets = [os.fspath(t) if isinstance(t, os.PathLike) else t for t in as_axis("target", target)]
     # A loaded model or a Python one is swept over its own parameters. For scenarios, `params`
     # instead selects protocols and network assumptions.
@@ -100,15 +114,24 @@ def make_plan(
             targets[0], expand_values(params), limits=limits, worlds=worlds, properties=properties
         )
         return plan.at_losses(losses)
-    # A world of None stands for each scenario's own setting.
-    varied = scenario_axes(params, has_rates=bool(losses))
-    axes = Axes(worlds=(*worlds,) or (None,), properties=(*properties,), **varied)
+    axes = replace(axes, **scenario_axes(params, has_rates=bool(losses)))
     sources = (source for item in targets for source in scenario_sources(item))
     # Recorded with the results.
     names = tuple(p.name if isinstance(p, Variant) else p for p in axes.protocols)
     asked = asdict(replace(axes, protocols=names)) | asdict(replace(limits, seeds=()))
     asked |= describe_seeds(limits.seeds)
     return plan_scenarios(sources, axes, limits, asked).at_losses(losses)
+
+
+def hunt_plan(
+    axes: Axes, params: Mapping[str, object], seeds: Seeds | None = None, **bounds: object
+) -> Plan:
+    from roamcheck.checker.sweeps.hunts.plan import plan_hunts  # slow to import
+
+    params = dict(params)
+    mutants = as_axis("mutant", params.pop("mutant", None))
+    axes = replace(axes, **scenario_axes(params, has_rates=False))
+    return plan_hunts(axes, mutants, seeds, bounds)
 
 
 def scenario_axes(params: Mapping[str, object], has_rates: bool) -> dict[str, Any]:

@@ -9,17 +9,21 @@ from __future__ import annotations
 from typing import Final
 
 # Version 2 of scenarios and their traces adds subscribers that publish, and replay by timestamp.
-# Version 1 is still written for those that use neither.
-SCENARIO: Final = "roamcheck-scenario/2"
+# Version 3 adds `subscribe`, `unsubscribe` and `join` to `[free]`. The oldest version that suffices
+# is written.
+SCENARIO: Final = "roamcheck-scenario/3"
+SCENARIO_2: Final = "roamcheck-scenario/2"
 SCENARIO_1: Final = "roamcheck-scenario/1"
-TRACE: Final = "roamcheck-trace/2"
+TRACE: Final = "roamcheck-trace/3"
+TRACE_2: Final = "roamcheck-trace/2"
 TRACE_1: Final = "roamcheck-trace/1"
 NETWORK_TRACE: Final = "roamcheck-network-trace/2"
 NETWORK_TRACE_1: Final = "roamcheck-network-trace/1"  # still written if nothing newer is needed
 LOG: Final = "roamcheck-log/2"
 LOG_1: Final = "roamcheck-log/1"  # still written for logs that need nothing newer
 NETWORK: Final = "roamcheck-network/1"
-SWEEP: Final = "roamcheck-sweep/3"
+SWEEP: Final = "roamcheck-sweep/4"  # written only for hunts
+SWEEP_3: Final = "roamcheck-sweep/3"
 SWEEP_2: Final = "roamcheck-sweep/2"  # still written unless `grid.jsonl` omits random searches
 GRID: Final = "roamcheck-grid/1"
 EVALUATION: Final = "roamcheck-evaluation/1"

@@ -126,6 +126,11 @@ def sweep(
     Each configuration is explored up to --max-states; if it has more states, seeded random searches
     follow. The results are Parquet files in DIR, which `roamcheck report DIR` summarizes.
 
+    With --brokers and no SCENARIO, the sweep is a hunt: each seed draws a network and its moves,
+    and is one run. The lowest failing seeds of each kind are shrunk to small scenarios and traces
+    in DIR/findings. A hunt has the default sizes and kinds of move of `search`, the strategy
+    hypothesis, 10,000 seeds and no limit on --steps. With --resume, --seeds can be raised.
+
     With --loss, each job instead computes what `roamcheck probability` does, for one configuration
     and one rate. Any probability above 0 counts as a violation.
 
@@ -139,10 +144,7 @@ def sweep(
 
     from .grid import print_grid, print_losses
 
-    if not scenarios and options["generate"] is None and not options["enumerating"]:
-        raise click.UsageError(
-            "nothing to sweep; pass a SCENARIO or --generate N, or --enumerate with bounds"
-        )
+    is_hunt = asks_for_hunt(scenarios, options)
     lines = report.JsonLines(json_to)
     start_time = monotonic()
     if options["master"] == NO_SPARK:
@@ -151,7 +153,7 @@ def sweep(
     sampling = (*(() if options["generate"] else ("seed",)), "strategy", "examples", "steps")
     if losses := parse_losses(options["loss"]):
         reject_options(("seeds", *sampling), "does not apply with --loss, which samples nothing")
-    elif not options["seeds"]:
+    elif not options["seeds"] and not is_hunt:
         warn_unused(sampling, "with --seeds 0")
     parse_location(out)  # a malformed URI is refused before Spark starts
     conf = parse_assignments(options["conf"], "--conf")
@@ -159,30 +161,49 @@ def sweep(
     is_grid = any(map(loader.takes_params, scenarios))
     with ExitStack() as stack:
         try:
-            plan = (
-                grid_plan(scenarios, parameters, options)
-                if is_grid
-                else scenario_plan(scenarios, options)
-            ).at_losses(losses)
+            if is_hunt:
+                from . import sweep_hunt
+
+                plan = sweep_hunt.hunt_plan(to_axes(options), options)
+            elif is_grid:
+                plan = grid_plan(scenarios, parameters, options).at_losses(losses)
+            else:
+                plan = scenario_plan(scenarios, options).at_losses(losses)
             store = open_store(out, stack.enter_context(sweep_session(options["master"], conf)))
             stack.enter_context(store.locked())
             plan.prepare(store, resume)  # claims the folder, or verifies that it can be resumed
             early_code = execute_sweep(plan, store)
         except RoamcheckError as error:
             sys.exit(refuse_target(scenarios[0], error, lines) if is_grid else refuse(error))
+        total = {"out": out, "questions": len(plan.jobs), "complete": early_code is None}
         # After an early end, Spark may be unable to read the results.
         with suppress(RoamcheckError) if early_code else nullcontext():
             if losses:
                 code = print_losses(plan, store, lines)
             elif is_grid:
                 code = print_grid(scenarios[0], plan, store, lines)
+            elif is_hunt:
+                code = sweep_hunt.print_hunt(plan, store, total, monotonic() - start_time, lines)
             else:
-                total = {"out": out, "questions": len(plan.jobs), "complete": early_code is None}
                 code = print_totals(store, total, monotonic() - start_time, lines)
     sys.exit(early_code or code)
 
 
 # ---- planning ------------------------------------------------------------------------------------
+
+
+def asks_for_hunt(scenarios: tuple[str, ...], options: SweepOptions) -> bool:
+    """Return whether the sweep is a hunt. Refuse the axes that only the other kind has."""
+    if scenarios or options["generate"] is not None or options["enumerating"]:
+        reject_options(["mutants"], "applies only to a hunt, which has --brokers and no scenario")
+        return False
+    if not given_options(["brokers"]):
+        raise click.UsageError(
+            "nothing to sweep; pass a SCENARIO or --generate N, --enumerate with bounds, or"
+            " --brokers 2-32 for a hunt"
+        )
+    reject_options(["loss"], "does not apply to a hunt; lose messages with --radio silent:N")
+    return True
 
 
 def to_limits(options: SweepOptions) -> JobLimits:

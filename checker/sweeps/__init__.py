@@ -3,5 +3,5 @@
 `pipeline` runs any `jobs` and skips those that a store (`storage`) has a result for. `sweep` builds
 on it: it checks each configuration up to a state limit, then runs seeded random searches on those
 that exceed it. `networks` plans the sweep of a Python model, and `scenarios` that of
-TOML scenarios.
+TOML scenarios. `hunts` has other phases: it runs seeds, and shrinks some that fail.
 """

@@ -20,7 +20,7 @@ from itertools import islice
 from multiprocessing.connection import Connection, Pipe
 from pathlib import Path
 from time import monotonic
-from typing import Generic, NoReturn, TypeVar
+from typing import Generic, NoReturn, Protocol, TypeVar, runtime_checkable
 
 from roamcheck.checker.core.support.interrupts import STOP_SIGNALS, check_interrupt
 
@@ -170,6 +170,13 @@ def describe_death(status: int | None) -> str:
     return f"was killed by {names.get(-code, f'signal {-code}')}"
 
 
+@runtime_checkable
+class ReportsDeaths(Protocol):
+    """A job function whose error rows name their configuration."""
+
+    def death_row(self, job: Job, how: str) -> Row: ...
+
+
 class JobProcess:
     """Computes the rows of jobs in a child process. A job that kills two gets an error row."""
 
@@ -221,7 +228,7 @@ class JobProcess:
             size = 2 * len(rows)
 
     def death_row(self, job: Job, death: ProcessDiedError) -> Row:
-        if isinstance(self.execute, JobChecker):
+        if isinstance(self.execute, ReportsDeaths):
             return self.execute.death_row(job, str(death))
         return {"error": f"the job's process {death}"}
 

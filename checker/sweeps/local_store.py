@@ -60,6 +60,7 @@ if TYPE_CHECKING:
 T = TypeVar("T")
 MAX_DRIVER_ROWS = 20_000  # this process reads so many in less time than a Spark job takes to start
 LINES = "grid.jsonl"
+FINDINGS = "findings"
 LEGACY_MANIFEST = "grid.json"
 TABLES = ("jobs", "violations")
 GRID_ENTRIES = ("runs.parquet", LINES, LEGACY_MANIFEST)
@@ -110,12 +111,16 @@ class LocalStore(Store):
         if stored is None:
             self.claim(current, resume)
         elif not store.is_same_release(stored):
-            self.archive(SWEEP_ENTRIES, current, resume)
+            findings = [FINDINGS] if stored.get("kind") == store.HUNT else []
+            self.archive([*findings, *SWEEP_ENTRIES], current, resume)
         # Without stored rows there is nothing to lose, so the inputs may differ.
         elif self.files():
             store.require_same_inputs(self.location, stored, current, resume)
             current["format"] = stored["format"]  # see `export_lines`
             self.stored()  # reports a damaged file before any work
+        # Its files would pass for those of this hunt.
+        if kind == store.HUNT and current != stored and (self.path / FINDINGS).exists():
+            raise FileError(f"{self.location}: has {FINDINGS}/ already; name another with --out")
         if current != stored:
             self.replace_manifest(current)
 
@@ -280,7 +285,7 @@ class LocalStore(Store):
                 # Replace the file by one with its other rows, if a sweep has written it.
                 if PART.fullmatch(path.name):
                     if kept := without(read_table(path), positions):
-                        self.append(kept)
+                        self.add_file(encode_table(kept))
                     path.unlink(missing_ok=True)
 
     def export_violations(self) -> None:
@@ -307,8 +312,8 @@ class LocalStore(Store):
 
     def export_lines(self, records: Iterable[Row], is_abridged: bool = False) -> None:
         # In version 2 of the format, `grid.jsonl` lists every random search.
-        if is_abridged and (manifest := self.manifest()) and manifest["format"] != formats.SWEEP:
-            self.replace_manifest(manifest | {"format": formats.SWEEP})
+        if is_abridged and (manifest := self.manifest()) and manifest["format"] == formats.SWEEP_2:
+            self.replace_manifest(manifest | {"format": formats.SWEEP_3})
         with atomic_file(self.path / LINES) as file:
             for record in records:
                 file.write(f"{encode_line(record)}\n".encode(errors="backslashreplace"))

@@ -145,9 +145,7 @@ class JobChecker(ABC):
                 return row | probability_columns(self.load(job), job.loss, self.limits.max_states)
             return row | self.columns(self.run(job))
         except Exception as error:
-            # A RoamcheckError means invalid input. Any other exception is a fault of the checker.
-            code = ExitCode.USAGE if isinstance(error, RoamcheckError) else ExitCode.UNDECIDED
-            return row | error_columns(describe_job_error(error), code)
+            return row | exception_columns(error)
 
     def blank_row(self, job: Job) -> Row:
         """Return the row without a result. "tabled" is the default exhaustive engine."""
@@ -201,13 +199,19 @@ def error_columns(message: str, code: ExitCode) -> Row:
     return {"outcome": "error", "error": message, "exit_code": int(code)}
 
 
-def result_columns(result: Result, description: Row) -> Row:
+def exception_columns(error: Exception) -> Row:
+    # A RoamcheckError means invalid input. Any other exception is a fault of the checker.
+    code = ExitCode.USAGE if isinstance(error, RoamcheckError) else ExitCode.UNDECIDED
+    return error_columns(describe_job_error(error), code)
+
+
+def result_columns(result: Result, description: Row, saves_traces: bool = True) -> Row:
     """Return the columns that every kind of model has. They do not depend on the machine."""
     record = description | result.outcome_json()
     stats = result.stats
     del record["seconds"]
     traces = [
-        violation_entry(result.system, name, prop)
+        violation_entry(result.system, name, prop, saves_traces)
         for name, prop in result.properties.items()
         if prop.failed and prop.trace is not None
     ]
@@ -281,7 +285,7 @@ def verdict_entry(name: str, prop: PropertyResult) -> Row:
     return {"property": name, **entry, "why": None if prop.failed else prop.reason}
 
 
-def violation_entry(system: System, name: str, prop: PropertyResult) -> Row:
+def violation_entry(system: System, name: str, prop: PropertyResult, saves_trace: bool) -> Row:
     """Return a violated property's item in the column `traces`."""
     assert isinstance(prop.verdict, Violated)
     assert prop.trace is not None
@@ -297,5 +301,5 @@ def violation_entry(system: System, name: str, prop: PropertyResult) -> Row:
         "cause": signature(system.name, name, violation.conjunct),
         # The pseudocode lines at fault, which only a sweep of scenarios fills in.
         "cause_lines": [],
-        "trace": prop.trace.dumps(),
+        "trace": prop.trace.dumps() if saves_trace else None,
     }

@@ -50,6 +50,21 @@ _PROBABILITY = [
     ("min_bounds", pa.list_(pa.float64())),
     ("max_bounds", pa.list_(pa.float64())),
 ]
+_HUNT = [
+    ("mutant", pa.string()),
+    ("brokers", pa.int32()),
+    ("subscribers", pa.int32()),
+    ("moves", pa.int32()),
+    ("failed_property", pa.string()),
+    ("failed_conjunct", pa.string()),
+    ("suspected", pa.bool_()),
+    # Only a finding has these. Its `seed` is null, so that each seed has one row.
+    ("shrunk_seed", pa.int64()),
+    ("scenario_text", pa.string()),
+    ("cause_key", pa.string()),
+    ("cause_text", pa.string()),
+    ("cause_readings", _TEXTS),
+]
 IDENTITY = pa.schema(
     [
         ("job", pa.string()),
@@ -100,6 +115,7 @@ JOBS = pa.schema(
         ("loss", pa.string()),
         ("probabilities", pa.list_(pa.struct(_PROBABILITY))),
         ("passes_strict", pa.bool_()),
+        *_HUNT,
     ]
 )
 VIOLATIONS = pa.schema([*IDENTITY, *_VIOLATION])

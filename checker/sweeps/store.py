@@ -4,6 +4,7 @@
     jobs/         Parquet files with one row for each finished job
     violations/   derived from `jobs/`: one row for each trace
     grid.jsonl    derived from `jobs/`: the JSON results of a Python model or an evaluation
+    findings/     derived from `jobs/`: the scenario files and traces of a hunt
 
 A job is finished once `jobs/` has a row without an error for its key. A retried job or a
 repeated Spark task adds another row; `schema.PRECEDENCE_SQL` picks one.
@@ -43,7 +44,8 @@ if TYPE_CHECKING:
 
 LOG = logging.getLogger("roamcheck")
 MANIFEST = "sweep.json"
-CURRENT_FORMATS = (formats.SWEEP, formats.SWEEP_2)
+HUNT = "hunt"  # the kind of sweep that has no explorations, which older releases would misread
+CURRENT_FORMATS = (formats.SWEEP, formats.SWEEP_3, formats.SWEEP_2)
 FORMATS = (*CURRENT_FORMATS, "roamcheck-sweep/1")
 T = TypeVar("T")
 
@@ -162,7 +164,8 @@ def make_manifest(kind: str, asked: Mapping[str, Any], questions: int) -> dict[s
     the number of configurations.
     """
     inputs = {"version": version(), **asked}
-    return {"format": formats.SWEEP_2, "kind": kind, "asked": inputs, "questions": questions}
+    marker = formats.SWEEP if kind == HUNT else formats.SWEEP_2
+    return {"format": marker, "kind": kind, "asked": inputs, "questions": questions}
 
 
 def parse_manifest(text: str, where: str) -> dict[str, Any]:

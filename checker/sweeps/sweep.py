@@ -18,6 +18,7 @@ from .pipeline import ProgressCallback, run_batches, run_jobs
 from .results import is_large, json_results
 from .rows import JobLimits
 from .seeds import seed_ranges
+from .store import HUNT as HUNT
 from .store import Store
 
 NETWORK, SCENARIOS, PROBABILITY = "network", "scenarios", "probability"
@@ -29,7 +30,7 @@ SECONDS_PER_SEARCH, SECONDS_PER_STEP = 0.01, 1e-5
 class Plan:
     """Everything that is needed to run a sweep."""
 
-    kind: str  # NETWORK, SCENARIOS or PROBABILITY
+    kind: str  # NETWORK, SCENARIOS, PROBABILITY or HUNT
     asked: Mapping[str, Any] = field(repr=False)  # what `--resume` compares
     jobs: JobList[Job]  # one exploration for each configuration
     limits: JobLimits
@@ -63,6 +64,20 @@ class Plan:
         settings = (limits.strategy, limits.examples, limits.max_steps)
         return Batch(replace(job, cost=cost), seeds, settings)
 
+    def run(self, store: Store, on_progress: ProgressCallback) -> None:
+        """Explore, and then search the configurations whose exploration ended incomplete."""
+        jobs = explorations(self, store)
+        run_jobs(store, jobs, self.execute, lambda text: on_progress(f"explore: {text}"))
+        if self.limits.seeds:
+            searches = search_batches(self, store)
+            run_batches(store, searches, self.execute, lambda text: on_progress(f"search: {text}"))
+
+    def export(self, store: Store) -> None:
+        """Update the files that derive from the job rows."""
+        store.export_violations()
+        if self.kind != SCENARIOS:
+            store.export_lines(json_results(store), is_abridged=is_large(store))
+
 
 def run_sweep(
     plan: Plan, store: Store, resume: bool = False, on_progress: ProgressCallback = lambda _: None
@@ -74,23 +89,14 @@ def run_sweep(
 
 
 def run_phases(plan: Plan, store: Store, on_progress: ProgressCallback) -> None:
-    """Explore, then search. The derived files are updated even if the sweep ends early."""
+    """Run the plan. The derived files are updated even if the sweep ends early."""
     try:
-        run_jobs(
-            store,
-            explorations(plan, store),
-            plan.execute,
-            lambda text: on_progress(f"explore: {text}"),
-        )
-        # Random searches follow only the exhaustive checks that ended incomplete.
-        if plan.limits.seeds:
-            searches = search_batches(plan, store)
-            run_batches(store, searches, plan.execute, lambda text: on_progress(f"search: {text}"))
+        plan.run(store, on_progress)
     except BaseException:
         with suppress(RoamcheckError, OSError):  # the first error is the one to report
-            export(plan, store)
+            plan.export(store)
         raise
-    export(plan, store)
+    plan.export(store)
 
 
 def explorations(plan: Plan, store: Store) -> Iterator[Job]:
@@ -122,10 +128,3 @@ def search_batches(plan: Plan, store: Store) -> Iterator[Batch]:
         if span is not None and not span.is_complete and not span.has_failed:
             numbered = replace(job, number=span.number)
             yield from (plan.searches(numbered, seeds) for seeds in ranges)
-
-
-def export(plan: Plan, store: Store) -> None:
-    """Update the files that derive from the job rows."""
-    store.export_violations()
-    if plan.kind != SCENARIOS:
-        store.export_lines(json_results(store), is_abridged=is_large(store))

@@ -199,6 +199,7 @@ FORMS = [
         needs={"--master local[2]": "master conf"},
         values="--radio silent:1",
         scenario={
+            "refused": "mutant",
             "warned": "at-most",
             "reaches": {
                 SESSION: "master conf",
@@ -214,6 +215,19 @@ FORMS = [
                 SESSION: "master conf",
                 f"{CHECKER}.sweeps.local_store.LocalStore.prepare": "resume",
             },
+        },
+    ),
+    Form(
+        "sweep --brokers 3 --seeds 1 --master none --out out",
+        refused="set loss examples overlay components publishers filters events leaders where",
+        warned="max-states unordered yes at-most",
+        needs={"--master local[2]": "master conf"},
+        values="--radio silent:1 --property no-stranded-event",
+        reaches={
+            SESSION: "master conf",
+            f"{CHECKER}.sweeps.sweep.run_phases": (
+                f"{CONFIG} {SAMPLING} {BOUNDS} mutant generate enumerate"
+            ),
         },
     ),
     Form(

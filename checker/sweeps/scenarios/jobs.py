@@ -75,6 +75,33 @@ class Axes:
     radios: tuple[Radio | None, ...] = (None,)
     properties: tuple[str, ...] = ()  # empty: all properties
 
+    def combinations(self) -> Iterator[dict[str, Any]]:
+        """Yield the keywords of `make_config` for each combination."""
+        for protocol, readings, world, in_flight, bounce, client_links, radio in product(
+            self.protocols,
+            self.readings,
+            self.worlds,
+            self.in_flight,
+            self.bounce,
+            self.client_links,
+            self.radios,
+        ):
+            overrides = {
+                "in-flight": in_flight,
+                "bounce": bounce,
+                "client-links": client_links,
+                "radio": None if radio is None else radio.kind,
+            }
+            yield {
+                "protocol": protocol,
+                "readings": readings,
+                "reading": dict(self.reading),
+                "assumptions": {name: value for name, value in overrides.items() if value},
+                "world": world,
+                "losses": None if radio is None else radio.losses,
+                "properties": self.properties,
+            }
+
 
 def plan_scenarios(
     sources: Iterable[Source], axes: Axes, limits: JobLimits, asked: Mapping[str, Any]
@@ -118,33 +145,10 @@ def scenario_inputs(source: Source, axes: Axes) -> Iterator[ScenarioInput]:
     if scenario is None:
         yield ScenarioInput(source.origin, config=None, error=source.error)
         return
-    radios = (None,) if has_own_losses(scenario) else axes.radios
-    for protocol, readings, world, in_flight, bounce, client_links, radio in product(
-        axes.protocols,
-        axes.readings,
-        axes.worlds,
-        axes.in_flight,
-        axes.bounce,
-        axes.client_links,
-        radios,
-    ):
-        overrides = {
-            "in-flight": in_flight,
-            "bounce": bounce,
-            "client-links": client_links,
-            "radio": None if radio is None else radio.kind,
-        }
-        config = make_config(
-            scenario,
-            protocol=protocol,
-            readings=readings,
-            reading=dict(axes.reading),
-            assumptions={name: value for name, value in overrides.items() if value is not None},
-            world=world,
-            losses=None if radio is None else radio.losses,
-            properties=axes.properties,
-        )
-        yield ScenarioInput(source.origin, config, readings)
+    if has_own_losses(scenario):
+        axes = replace(axes, radios=(None,))
+    for keywords in axes.combinations():
+        yield ScenarioInput(source.origin, make_config(scenario, **keywords), keywords["readings"])
 
 
 def has_own_losses(scenario: Scenario) -> bool:

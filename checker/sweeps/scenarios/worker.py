@@ -80,22 +80,10 @@ class ScenarioChecker(JobChecker):
         # The scenario is invalid, so only its origin is known.
         if (config := source.config) is None:
             return {"place": source.origin}
-        assume = config.assume
-        radio = assume.radio
-        if job.loss is not None:  # it replaces the budget, and makes a reliable radio lossy
-            radio = "silent" if radio == "reliable" else radio
-        elif radio != "reliable":
-            radio += f":{config.scenario.free.losses}"
         return {
+            **config_columns(config, source.readings or "file", has_rate=job.loss is not None),
             "place": source.origin,
             "scenario": config.scenario.name,
-            "protocol": config.protocol_name,
-            "readings": source.readings or "file",
-            "world": assume.world_text(),
-            "in_flight": assume.in_flight,
-            "bounce": assume.bounce,
-            "client_links": assume.client_links,
-            "radio": radio,
             "reading_values": config.reading_values(include_unused=True),
         }
 
@@ -127,6 +115,25 @@ class ScenarioChecker(JobChecker):
                 entry.update(cause_columns(config, result, entry["property"]))
         lines = worker_caches().lines.printed(KNOWN_PROTOCOLS[config.protocol])
         return row | {"lines": list(lines)}
+
+
+def config_columns(config: ScenarioConfig, readings: str, has_rate: bool = False) -> Row:
+    """Return a configuration's value on each axis."""
+    assume = config.assume
+    radio = assume.radio
+    if has_rate:  # a rate of loss replaces the budget, and makes a reliable radio lossy
+        radio = "silent" if radio == "reliable" else radio
+    elif radio != "reliable":
+        radio += f":{config.scenario.free.losses}"
+    return {
+        "protocol": config.protocol_name,
+        "readings": readings,
+        "world": assume.world_text(),
+        "in_flight": assume.in_flight,
+        "bounce": assume.bounce,
+        "client_links": assume.client_links,
+        "radio": radio,
+    }
 
 
 def cause_columns(config: ScenarioConfig, result: Result, name: str) -> Row:

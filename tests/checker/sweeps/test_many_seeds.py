@@ -93,7 +93,7 @@ def test_large_sweep_lists_errors_and_the_shortest_of_each_cause(tmp_path, monke
     listed = [search.get("seed", "error") for search in record["searches"]]
     assert listed == [0, 1, *["error"] * 10, 298, 299]
     assert record["searches_omitted"] == {"error": 2, "undecided": 95, "violated": 189}
-    assert store.manifest()["format"] == formats.SWEEP
+    assert store.manifest()["format"] == formats.SWEEP_3
     counts = results.count_outcomes(store)
     assert counts.searched == Counter(
         row["outcome"] for row in store.rows() if row["seed"] is not None

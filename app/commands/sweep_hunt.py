@@ -1,0 +1,120 @@
+"""`roamcheck sweep` with sizes and no scenario: the options of a hunt, and what it prints."""
+
+from __future__ import annotations
+
+from collections import Counter
+from pathlib import PurePath
+from typing import Any
+
+from roamcheck.app import report
+from roamcheck.app.options import given_options, reject_options, warn_unused
+from roamcheck.app.sweep_options import SweepOptions
+from roamcheck.checker.core.verdicts.exit_code import ExitCode
+from roamcheck.checker.explorer.hunts.hunt import NO_HEARTBEATS
+from roamcheck.checker.sweeps.hunts.plan import DEFAULT_SEEDS, plan_hunts
+from roamcheck.checker.sweeps.hunts.results import Tally, finding_files, tally
+from roamcheck.checker.sweeps.local_store import FINDINGS, LocalStore
+from roamcheck.checker.sweeps.scenarios.jobs import Axes
+from roamcheck.checker.sweeps.schema import Row
+from roamcheck.checker.sweeps.store import Store
+from roamcheck.checker.sweeps.sweep import Plan
+from roamcheck.nodes.errors import UsageError
+
+from .papers.options import reject_enumeration_bounds
+from .sweep_tables import print_hunt_tables
+
+FINDING_KEYS = (
+    *("outcome", "failed_property", "failed_conjunct", "cause_key", "cause_text", "cause_readings"),
+    *("brokers", "subscribers", "moves", "steps"),
+)
+
+
+def hunt_plan(axes: Axes, options: SweepOptions) -> Plan:
+    """Return the plan for the options. Raises RoamcheckError."""
+    reject_options(["parameters"], "applies only to Python models")
+    reject_options(["examples"], "does not apply to a hunt, which has one run per seed")
+    reject_enumeration_bounds("brokers", "subscribers", "moves", "kinds", "overlay", "unordered")
+    if options["overlay"] == "heartbeat":
+        raise UsageError(f"--overlay: {NO_HEARTBEATS}")
+    warn_unused(["max_states"], "on a hunt, which stores no states")
+    warn_unused(["unordered"], "on a hunt, whose moves have no fixed order")
+    # The defaults of these options are those of scenarios. A hunt has its own.
+    names = ("brokers", "subscribers", "moves", "kinds", "strategy")
+    bounds = {key: value for key, value in options.items() if key in names and given_options([key])}
+    if given_options(["steps"]):
+        bounds["max_steps"] = options["steps"]
+    count = options["seeds"] if given_options(["seeds"]) else DEFAULT_SEEDS
+    seeds = range(options["seed"], options["seed"] + count)
+    with report.redirect_model_output():
+        return plan_hunts(axes, options["mutants"], seeds, bounds)
+
+
+def print_hunt(
+    plan: Plan, store: Store, total: dict[str, Any], seconds: float, lines: report.JsonLines
+) -> ExitCode:
+    """Print all stored results, and return their exit code. `total` is as in `print_totals`."""
+    counts = tally(store)
+    out = total["out"]
+    has_files = isinstance(store, LocalStore)
+    hunts = [
+        {"number": number, **entry, **hunt_json(number, counts, has_files)}
+        for number, entry in enumerate(plan.asked["configurations"])
+    ]
+    warnings = sorted(counts.warnings)
+    ending = {"exit_code": int(counts.exit_code), "seconds": round(seconds, 3)}
+    lines.add({**total, "hunts": hunts, "warnings": warnings, **ending})
+    lines.close()
+    if not lines.quiet:
+        report.say(
+            f"{len(hunts):,} configuration{'' if len(hunts) == 1 else 's'},"
+            f" {counts.outcomes.total():,} runs, {counts.steps.total():,} steps; {seconds:.1f} s"
+        )
+        print_hunt_tables(store)
+        if has_files and any(map(finding_files, counts.findings)):
+            report.say(f"the shrunk failures are in {out.rstrip('/')}/{FINDINGS}")
+        report.say(f"results are in {out}; summarize them with: roamcheck report {out}")
+    for text in warnings:
+        report.warn(f"warning: {text}")
+    for hunt in hunts:
+        for error in hunt["errors"]:
+            report.warn(f"error: {hunt['label']}, seed {error['seed']}: {error['error']}")
+    return counts.exit_code
+
+
+def hunt_json(number: int, counts: Tally, has_files: bool) -> Row:
+    """Return the results of one configuration."""
+    outcomes = Counter({name: n for (owner, name), n in counts.outcomes.items() if owner == number})
+    findings = [row for row in counts.findings if row["number"] == number]
+    errors = [(*error,) for (owner, _), error in counts.errors.items() if owner == number]
+    errors += [(row["shrunk_seed"], row["error"]) for row in findings if row["error"]]
+    failures = [
+        {
+            "property": kind.property,
+            "conjunct": kind.conjunct,
+            "suspected": kind.is_suspected,
+            "seeds": count,
+            "first_seed": counts.lowest[kind][0],
+        }
+        for kind, count in sorted(counts.failures.items())
+        if kind.number == number
+    ]
+    return {
+        "seeds": outcomes.total(),
+        "steps": counts.steps[number],
+        "outcomes": dict(sorted(outcomes.items())),
+        "failures": failures,
+        "findings": [finding_json(row, has_files) for row in findings],
+        "errors": [{"seed": seed, "error": text} for seed, text in sorted(errors)],
+    }
+
+
+def finding_json(row: Row, has_files: bool) -> Row:
+    """Return a finding, with the paths of its files within the sweep's folder."""
+    names = finding_files(row) if has_files else ()
+    paths = {PurePath(name).suffix: f"{FINDINGS}/{name}" for name in names}
+    return {
+        "seed": row["shrunk_seed"],
+        **{key: row[key] for key in FINDING_KEYS},
+        "scenario": paths.get(".toml"),
+        "trace": paths.get(".jsonl"),
+    }

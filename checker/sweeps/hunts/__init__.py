@@ -1,0 +1,1 @@
+"""A sweep without scenarios, in which each seed is one run on a network of its own."""

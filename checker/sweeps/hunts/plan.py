@@ -1,0 +1,159 @@
+"""Plans a hunt for each combination of the axes, and runs their seeds and then their findings.
+
+A published protocol fails in thousands of seeds, and shrinking one costs as much as running fifty.
+So only a few of each kind are shrunk. The first to arrive would depend on timing. The lowest do
+not, but they are known only when all lower seeds have run.
+
+Waiting for the last seed would leave an interrupted hunt without a counterexample. So the seeds run
+in *stages* of growing length, and each stage ends by shrinking its share of the failures.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass, replace
+from functools import partial
+from itertools import product
+from typing import Any
+
+from roamcheck import __version__
+from roamcheck.checker.core.verdicts.exit_code import ExitCode
+from roamcheck.checker.explorer.hunts.hunt import Hunt
+from roamcheck.checker.explorer.hunts.system import load_hunt
+from roamcheck.checker.pubsub.coverage.substitution import require_unassigned
+from roamcheck.checker.sweeps.jobs import Batch, Job, JobList, signature
+from roamcheck.checker.sweeps.local_store import LocalStore
+from roamcheck.checker.sweeps.pipeline import ProgressCallback, run_batches, run_jobs
+from roamcheck.checker.sweeps.rows import JobLimits
+from roamcheck.checker.sweeps.scenarios.jobs import Axes, config_to_json, load_protocols
+from roamcheck.checker.sweeps.scenarios.worker import config_columns
+from roamcheck.checker.sweeps.schema import Row
+from roamcheck.checker.sweeps.seeds import Seeds, seed_ranges
+from roamcheck.checker.sweeps.store import HUNT, Store
+from roamcheck.checker.sweeps.sweep import Plan
+from roamcheck.nodes.errors import UsageError
+
+from .results import Tally, export_findings, tally
+from .worker import HuntWorker
+
+DEFAULT_SEEDS = 10_000
+FIRST_STAGE = 512  # seeds
+STAGE_GROWTH = 16  # stages are few, because a cluster is idle between them
+# Estimates, until some jobs have been timed.
+SECONDS_PER_SEED = 0.005
+SECONDS_PER_FINDING = 0.3
+LABEL_COLUMNS = ("mutant", "readings", "radio", "world", "in_flight", "bounce", "client_links")
+
+
+@dataclass(frozen=True)
+class HuntPlan(Plan):
+    """Its `jobs` are not run. Each is the pattern for the seeds of one configuration."""
+
+    def run(self, store: Store, on_progress: ProgressCallback) -> None:
+        def show(phase: str, text: str) -> None:
+            on_progress(f"{phase}: {text}")
+
+        (seeds,) = seed_ranges(self.limits.seeds)
+        jobs = list(self.jobs)
+        for stage in stages(seeds):
+            phase = f"first {stage.stop - seeds.start:,} of {len(seeds):,} seeds"
+            batches = [Batch(job, stage) for job in jobs]
+            run_batches(store, batches, self.execute, partial(show, phase))
+            counts = tally(store)
+            jobs = [job for job in jobs if not is_refused(job, stage, counts)]
+            findings = finding_jobs(jobs, stage, counts)
+            run_jobs(store, findings, self.execute, partial(show, "shrink"))
+
+    def export(self, store: Store) -> None:
+        store.export_violations()
+        if isinstance(store, LocalStore):
+            export_findings(store)
+
+
+def stages(seeds: range) -> Iterator[range]:
+    start, stop = 0, FIRST_STAGE
+    while stage := seeds[start:stop]:
+        yield stage
+        start, stop = stop, stop * STAGE_GROWTH
+
+
+def is_refused(job: Job, stage: range, counts: Tally) -> bool:
+    """Return whether the stage has shown a variant to be invalid, so that more seeds are futile."""
+    error = counts.errors.get((job.number, ExitCode.USAGE))
+    return error is not None and error.seed in stage
+
+
+def finding_jobs(jobs: Sequence[Job], stage: range, counts: Tally) -> Iterator[Job]:
+    """Yield a job for each seed of a finished stage that is among the lowest of its kind."""
+    for job in jobs:
+        lowest = (seeds for kind, seeds in counts.lowest.items() if kind.number == job.number)
+        for seed in sorted(seed for seeds in lowest for seed in seeds if seed in stage):
+            key = signature(job.key, "finding", seed)
+            yield Job(key, job.number, payload=seed, cost=SECONDS_PER_FINDING)
+
+
+def plan_hunts(
+    axes: Axes, mutants: Sequence[str | None], seeds: Seeds | None, bounds: Mapping[str, Any]
+) -> HuntPlan:
+    """Return the plan of a sweep. `bounds` are keywords of `load_hunt`. Raises RoamcheckError."""
+    require_unassigned()
+    axes = replace(axes, protocols=load_protocols(axes.protocols))
+    hunts: dict[str, Hunt] = {}
+    names: list[Row] = []
+    for keywords, mutant in product(axes.combinations(), mutants or [None]):
+        hunt = load_hunt(mutant=mutant, **bounds, **keywords).hunt
+        key = signature(config_to_json(hunt.config), mutant, hunt.settings(), __version__)
+        if key not in hunts:
+            hunts[key] = hunt
+            columns = config_columns(hunt.config, keywords["readings"] or "printed")
+            names.append(columns | {"mutant": mutant})
+    names = [row | {"label": label} for row, label in zip(names, labels(names), strict=True)]
+    first = next(iter(hunts.values()))
+    seeds = range(DEFAULT_SEEDS) if seeds is None else seeds
+    limits = JobLimits(strategy=first.strategy, seeds=seeds)
+    limits.validate()
+    if not seeds:
+        raise UsageError("a hunt needs at least one seed; raise --seeds")
+    if len(ranges := seed_ranges(seeds)) > 1:
+        raise UsageError("a hunt needs consecutive seeds; pass a count, or range(FIRST, STOP)")
+    # The number of seeds is left out, so that `--resume` can raise it. The last entry would be
+    # enough, but a refusal names the first that differs.
+    variants = filter(None, (hunt.config.variant for hunt in hunts.values()))
+    asked = {
+        "seed": ranges[0].start,
+        "labels": [row["label"] for row in names],
+        **{name: names[0][name] for name in LABEL_COLUMNS},
+        **first.settings(),
+        "reading": dict(axes.reading),
+        "properties": sorted(set(axes.properties)),
+        **{f"checksum of {variant.name}": variant.digest()[:12] for variant in variants},
+        "configurations": list(map(manifest_entry, hunts, hunts.values(), names)),
+    }
+    jobs = JobList(Job(key, n, payload=None, cost=SECONDS_PER_SEED) for n, key in enumerate(hunts))
+    worker = HuntWorker(list(hunts.values()), names)
+    return HuntPlan(kind=HUNT, asked=asked, jobs=jobs, limits=limits, execute=worker)
+
+
+def labels(configurations: Sequence[Row]) -> list[str]:
+    """Name each by its protocol, its mutant, and the settings that tell it from the others."""
+    names = [row["protocol"] for row in configurations]
+    for column in LABEL_COLUMNS:
+        longer = [
+            name if row[column] is None else f"{name} {column.replace('_', '-')}={row[column]}"
+            for name, row in zip(names, configurations, strict=True)
+        ]
+        if column == "mutant" or len(set(longer)) > len(set(names)):
+            names = longer
+    return names
+
+
+def manifest_entry(key: str, hunt: Hunt, names: Row) -> Row:
+    """Return what a report needs to know of a configuration, and no row repeats."""
+    return names | {
+        "key": key,
+        "base": hunt.config.protocol,
+        "reading_values": hunt.config.reading_values(include_unused=True),
+        "properties": list(hunt.config.properties),
+        "settings": hunt.settings(),
+        "bounds": hunt.describe(),
+    }

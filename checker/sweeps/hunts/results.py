@@ -1,0 +1,135 @@
+"""Counts the seeds of a hunt in bounded memory, and writes the files of its findings."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterable
+from dataclasses import dataclass, field
+from operator import itemgetter
+from typing import NamedTuple
+
+import pyarrow as pa
+
+from roamcheck.checker.core.storage.filenames import safe_stem
+from roamcheck.checker.core.storage.files import write_text
+from roamcheck.checker.core.verdicts.exit_code import ExitCode, worst
+from roamcheck.checker.explorer.hunts.findings import SHRUNK_PER_KIND
+from roamcheck.checker.sweeps.local_store import FINDINGS, LocalStore
+from roamcheck.checker.sweeps.parquet import table_rows
+from roamcheck.checker.sweeps.schema import Row
+from roamcheck.checker.sweeps.store import Store
+
+KIND_COLUMNS = ("number", "failed_property", "failed_conjunct", "suspected")
+COLUMNS = (
+    *KIND_COLUMNS,
+    *("label", "protocol", "mutant", "seed", "outcome", "exit_code", "error", "warnings"),
+    *("brokers", "subscribers", "moves", "steps", "shrunk_seed", "scenario", "scenario_text"),
+    *("cause_key", "cause_text", "cause_readings", "traces"),
+)
+
+
+class Kind(NamedTuple):
+    """What the failures of a configuration must share to be counted together."""
+
+    number: int
+    property: str
+    conjunct: str
+    is_suspected: bool
+
+
+class SeedError(NamedTuple):
+    seed: int
+    text: str
+
+
+@dataclass
+class Tally:
+    """A summary of rows that does not depend on their order, or on how they were split."""
+
+    outcomes: Counter[tuple[int, str]] = field(default_factory=Counter)  # seeds, by configuration
+    steps: Counter[int] = field(default_factory=Counter)  # by configuration
+    failures: Counter[Kind] = field(default_factory=Counter)
+    lowest: dict[Kind, list[int]] = field(default_factory=dict)  # the seeds to shrink
+    # The lowest seed with an error, by configuration and exit code.
+    errors: dict[tuple[int, int], SeedError] = field(default_factory=dict)
+    warnings: set[str] = field(default_factory=set)
+    findings: list[Row] = field(default_factory=list)
+
+    @property
+    def exit_code(self) -> ExitCode:
+        """Never HOLDS, since random runs prove nothing."""
+        codes = [ExitCode.UNDECIDED]
+        codes += [ExitCode(code) for _, code in self.errors]
+        codes += [ExitCode(row["exit_code"]) for row in self.findings]
+        if not all(kind.is_suspected for kind in self.failures):
+            codes.append(ExitCode.VIOLATED)
+        return worst(codes)
+
+    def add_rows(self, table: pa.Table) -> None:
+        self.findings += table_rows(table.filter(table["seed"].is_null()))
+        seeds = table.filter(table["seed"].is_valid())
+        groups = seeds.group_by(["number", "outcome"], use_threads=False)
+        for row in groups.aggregate([("seed", "count"), ("steps", "sum")]).to_pylist():
+            self.outcomes[row["number"], row["outcome"]] += row["seed_count"]
+            self.steps[row["number"]] += row["steps_sum"] or 0
+        failed = seeds.filter(seeds["failed_property"].is_valid())
+        groups = failed.group_by(list(KIND_COLUMNS), use_threads=False)
+        for row in groups.aggregate([("seed", "list")]).to_pylist():
+            kind = Kind(*(row[name] for name in KIND_COLUMNS))
+            self.add_failures(kind, row["seed_list"], len(row["seed_list"]))
+        for row in table_rows(seeds.filter(seeds["error"].is_valid())):
+            self.add_error((row["number"], row["exit_code"]), SeedError(row["seed"], row["error"]))
+        for chunk in seeds["warnings"].chunks:
+            self.warnings.update(chunk.flatten().unique().to_pylist())
+
+    def add_failures(self, kind: Kind, seeds: list[int], count: int) -> None:
+        self.failures[kind] += count
+        self.lowest[kind] = sorted([*self.lowest.get(kind, ()), *seeds])[:SHRUNK_PER_KIND]
+
+    def add_error(self, key: tuple[int, int], error: SeedError) -> None:
+        self.errors[key] = min(error, self.errors.get(key, error))
+
+    def merge(self, other: Tally) -> None:
+        self.outcomes.update(other.outcomes)
+        self.steps.update(other.steps)
+        self.warnings |= other.warnings
+        self.findings += other.findings
+        for kind, count in other.failures.items():
+            self.add_failures(kind, other.lowest[kind], count)
+        for key, error in other.errors.items():
+            self.add_error(key, error)
+
+
+def tally(store: Store) -> Tally:
+    """Summarize a stored hunt. Raises FileError and SparkJobError."""
+    total = Tally()
+    for part in store.summarize(tally_tables, COLUMNS):
+        total.merge(part)
+    total.findings.sort(key=itemgetter("number", "shrunk_seed"))
+    return total
+
+
+def tally_tables(tables: Iterable[pa.Table]) -> Tally:
+    part = Tally()
+    for table in tables:
+        part.add_rows(table)
+    return part
+
+
+def finding_files(row: Row) -> dict[str, str]:
+    """Return a finding's scenario and trace by file name. A suspect or a mutant has no trace."""
+    if row["scenario_text"] is None:  # shrinking ended in an error
+        return {}
+    stem = safe_stem(row["scenario"])  # the folder may be someone else's
+    files = {f"{stem}.toml": row["scenario_text"]}
+    if row["traces"] and (trace := row["traces"][0]["trace"]):
+        files[f"{stem}.jsonl"] = trace
+    return files
+
+
+def export_findings(store: LocalStore) -> None:
+    """Write the missing files. The user may have edited the others. Raises FileError."""
+    for row in tally(store).findings:
+        for name, text in finding_files(row).items():
+            if not (path := store.path / FINDINGS / name).exists():
+                write_text(path, text)

@@ -1,0 +1,139 @@
+"""Turns a seed of a hunt into a row, and a failing seed into the row of its finding."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass, field
+
+from roamcheck import __version__
+from roamcheck.checker.core.storage.filenames import safe_stem
+from roamcheck.checker.core.verdicts.exit_code import ExitCode
+from roamcheck.checker.explorer.hunts.findings import examine
+from roamcheck.checker.explorer.hunts.hunt import Hunt
+from roamcheck.checker.explorer.hunts.hunter import Hunter
+from roamcheck.checker.explorer.hunts.runs import Failure, Run
+from roamcheck.checker.sweeps.jobs import Job
+from roamcheck.checker.sweeps.rows import (
+    DEFAULTS,
+    OUTCOMES,
+    error_columns,
+    exception_columns,
+    result_columns,
+)
+from roamcheck.checker.sweeps.scenarios.worker import worker_caches
+from roamcheck.checker.sweeps.schema import Row
+from roamcheck.model.scenario import to_toml
+from roamcheck.nodes.errors import ModelError
+from roamcheck.spec.protocols import KNOWN_PROTOCOLS
+
+
+@dataclass
+class HuntWorker:
+    """Runs a job's seed. A job without one shrinks the seed that is its payload.
+
+    The hunts are kept here, because a payload is pickled again for every few seeds.
+    """
+
+    hunts: Sequence[Hunt]  # by the number of the configuration
+    names: Sequence[Row]  # the columns that name each
+    # Only the latest, by configuration and by whether it records lines.
+    hunters: dict[tuple[int, bool], Hunter] = field(default_factory=dict)
+    # An impure variant may have spoilt this process, and one that hangs would do so in every seed.
+    refusals: dict[int, Row] = field(default_factory=dict)
+
+    def __call__(self, job: Job) -> Row:
+        row = self.blank_row(job)
+        if job.number in self.refusals:
+            return row | self.refusals[job.number]
+        try:
+            if job.seed is None:
+                return row | self.finding_columns(job.number, job.payload)
+            return row | self.seed_columns(job.number, job.seed)
+        except Exception as error:
+            columns = exception_columns(error)
+            if isinstance(error, ModelError):
+                self.refusals[job.number] = columns
+            return row | columns
+
+    def blank_row(self, job: Job) -> Row:
+        return {
+            **DEFAULTS,
+            **self.names[job.number],
+            "place": "hunt",
+            "engine": self.hunts[job.number].strategy,
+            "version": __version__,
+            "shrunk_seed": job.payload,
+        }
+
+    def death_row(self, job: Job, how: str) -> Row:
+        return self.blank_row(job) | error_columns(f"its process {how}", ExitCode.UNDECIDED)
+
+    def hunter(self, number: int, records_lines: bool) -> Hunter:
+        key = number, records_lines
+        if key not in self.hunters:
+            algorithms = worker_caches().lines.algorithms if records_lines else None
+            self.hunters = {key: Hunter(self.hunts[number], algorithms)}
+        return self.hunters[key]
+
+    def seed_columns(self, number: int, seed: int) -> Row:
+        hunter = self.hunter(number, records_lines=True)
+        coverage = worker_caches().lines
+        with hunter.guarded():
+            coverage.clear()
+            run = hunter.run(seed)
+            # Within the block, because the guards may repeat calls of earlier seeds at its end.
+            lines = coverage.printed(KNOWN_PROTOCOLS[self.hunts[number].config.protocol])
+        is_violated = run.failure is not None and not run.failure.is_suspected
+        code = ExitCode.VIOLATED if is_violated else ExitCode.UNDECIDED
+        return {
+            **size_columns(run),
+            **kind_columns(run.failure),
+            "outcome": OUTCOMES[code],
+            "exit_code": int(code),
+            "runs": 1,
+            "lines": lines,
+            "warnings": [] if hunter.guards is None else list(hunter.guards.warnings()),
+        }
+
+    def finding_columns(self, number: int, seed: int) -> Row:
+        hunter = self.hunter(number, records_lines=False)
+        with hunter.guarded():
+            run = hunter.run(seed)
+            if run.failure is None:
+                return error_columns("it failed once, but not when repeated", ExitCode.DISAGREES)
+            finding = examine(hunter, run)
+        result = finding.result
+        if result.stats.interrupted:  # so that no partial result is stored
+            raise KeyboardInterrupt
+        can_replay = self.hunts[number].mutant is None
+        row = result_columns(result, result.system_json(), saves_traces=can_replay)
+        for entry in row["traces"]:
+            entry["cause"] = finding.cause.key
+        protocol = self.names[number]["protocol"]
+        return {
+            **row,
+            **size_columns(finding.run),
+            **kind_columns(run.failure),
+            "runs": None,
+            "scenario": safe_stem(f"{number}.{protocol}.{finding.property}.{seed}"),
+            "scenario_text": to_toml(finding.scenario),
+            "cause_key": finding.cause.key,
+            "cause_text": finding.cause.text,
+            "cause_readings": [f"{k}={v}" for k, v in finding.cause.readings],
+        }
+
+
+def size_columns(run: Run) -> Row:
+    return {
+        "brokers": len(run.setup.parents),
+        "subscribers": len(run.setup.subscribers),
+        "moves": len(run.moves),
+        "steps": len(run.steps),
+    }
+
+
+def kind_columns(failure: Failure | None) -> Row:
+    if failure is None:
+        return {}
+    name, conjunct = failure.kind()
+    return {"failed_property": name, "failed_conjunct": conjunct, "suspected": failure.is_suspected}

@@ -306,7 +306,8 @@ def generated_sources(options: SweepOptions, axes: Axes) -> Iterator[Source]:
         # subscriber.
         brokers = max(2, options["brokers"][-1])
         limits = GenerationLimits(count, brokers, max(1, options["subscribers"][-1]))
-        yield from generate_sources(limits, options["seed"], protocols)
+        with report.counting("scenarios", count) as tick:
+            yield from generate_sources(limits, options["seed"], protocols, tick)
         return
     bounds = generation.with_default_moves(to_bounds(options), protocols)
     for scenario in generation.draw_scenarios(bounds, count, options["seed"]):

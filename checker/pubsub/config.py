@@ -292,6 +292,7 @@ def overlay_only(scenario: Scenario) -> Scenario:
         return tuple(other for other in ancestors if other in kept)
 
     free = replace(scenario.free, publish=0, client_moves=0, losses=0, repeats=0)
+    free = replace(free, subscribe=0, unsubscribe=0, join=0)
     return replace(
         scenario,
         filters=(),
@@ -327,6 +328,9 @@ def unsupported_moves(scenario: Scenario, protocol: Protocol) -> tuple[str, ...]
         "migrate": free.broker_moves,
         "merge": free.merges,
         "crash": free.crashes + free.volatile_crashes,
+        "subscribe": free.subscribe,
+        "unsubscribe": free.unsubscribe,
+        "attach": free.join,
     }
     needed += [name for name, budget in budgets.items() if budget > 0]
     return tuple(dict.fromkeys(name for name in needed if name not in protocol.moves))

@@ -55,7 +55,7 @@ def possible_visitors(scenario: Scenario) -> dict[BrokerId, tuple[Client, ...]]:
     """Return the clients that may ever attach to each broker, in the scenario's order.
 
     These are its initial clients and those that a listed move attaches. With unscripted (`free`)
-    client moves, every subscriber can reach every broker; publishers make no such moves.
+    client moves or joins, a subscriber can reach every broker; publishers make no such moves.
     """
     attachments = {(s.name, s.at) for s in scenario.subscribers}
     attachments |= {(p.name, p.at) for p in scenario.publishers}
@@ -64,8 +64,7 @@ def possible_visitors(scenario: Scenario) -> dict[BrokerId, tuple[Client, ...]]:
         for move in scenario.moves
         if move.do == "attach"
     }
-    if scenario.free.client_moves:
-        attachments |= {(s.name, b) for s in scenario.subscribers for b in scenario.brokers}
+    attachments |= {(s, b) for s in scenario.mobile_subscribers() for b in scenario.brokers}
     clients: list[Client] = [SubscriberId(s.name) for s in scenario.subscribers]
     clients += [PublisherId(p.name) for p in scenario.publishers]
     return {
@@ -117,8 +116,7 @@ def may_crash(scenario: Scenario, b: BrokerId) -> bool:
 
 def may_attach(scenario: Scenario, client: str) -> bool:
     """Return whether the client may attach to a broker after the start."""
-    roams = scenario.free.client_moves > 0 and any(s.name == client for s in scenario.subscribers)
-    return roams or any(
+    return client in scenario.mobile_subscribers() or any(
         move.do == "attach" and client in (move.subscriber, move.publisher)
         for move in scenario.moves
     )

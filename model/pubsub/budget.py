@@ -20,9 +20,15 @@ FREE_BUDGETS = (
     "volatile-crashes",
     "losses",
     "repeats",
+    "subscribe",
+    "unsubscribe",
+    "join",
 )
 HEARTBEAT_BUDGETS = ("heartbeats-lost", "heartbeats-late")
 PERIODS = "periods"
+# A subscriber joins only once, so each late one also has a budget of 1, such as "join of s1".
+# A new field of `ScenarioBudget` would change the digests in stored traces.
+JOIN_OF = "join of "
 
 
 @serialized_as("Budget")
@@ -39,6 +45,10 @@ class ScenarioBudget:
         """Return how many unscripted steps of the kind `name`, such as "crashes", remain."""
         return next((n for key, n in self.left if key == name), 0)
 
+    def after_using(self, *names: str) -> ScenarioBudget:
+        """Return the budget with one step less of each of these kinds."""
+        return replace(self, left=tuple([(name, n - (name in names)) for name, n in self.left]))
+
     def spent(self, losses_left: str) -> bool:
         """Return whether the environment has used up every budget that it must use.
 
@@ -46,7 +56,8 @@ class ScenarioBudget:
         losses-left is "not-spent": an execution with fewer losses than allowed is still complete.
         """
         optional = () if losses_left == "not-spent" else ("losses", *HEARTBEAT_BUDGETS)
-        return not any(n for name, n in self.left if name not in ("repeats", PERIODS, *optional))
+        unspent = (name for name, n in self.left if n and not name.startswith(JOIN_OF))
+        return all(name in ("repeats", PERIODS, *optional) for name in unspent)
 
 
 @dataclass(frozen=True, slots=True)
@@ -60,12 +71,14 @@ class MoveCost:
     free_budget: str = ""  # the budget that a free move uses
     starts_roaming: str = ""  # the subscriber that detaches
     stops_roaming: str = ""  # the subscriber that attaches
+    is_late: bool = False  # whether the first attach of that subscriber is a free join
 
     def __call__(self, budget: ScenarioBudget) -> ScenarioBudget | Disabled:
         """Return the budget after paying this cost, or why it cannot be paid.
 
         A cost with neither `move` nor `free_budget` is the second half of a free client move: a
-        subscriber that has detached (is "roaming") attaches again at no charge.
+        subscriber that has detached (is "roaming") attaches again at no charge. A join is the same
+        step with another price, since a trace names a step only by its action and arguments.
         """
         # A reason states the unmet condition. It is `permanent` if no later state can meet it.
         if self.move:
@@ -77,8 +90,11 @@ class MoveCost:
         elif self.free_budget:
             if not budget.remaining(self.free_budget):
                 return Disabled(f"free {self.free_budget} remain", permanent=True)
-            left = tuple([(name, n - (name == self.free_budget)) for name, n in budget.left])
-            budget = replace(budget, left=left)
+            budget = budget.after_using(self.free_budget)
+        elif self.is_late and budget.remaining(JOIN_OF + self.stops_roaming):
+            if not budget.remaining("join"):
+                return Disabled("free joins remain", permanent=True)
+            budget = budget.after_using("join", JOIN_OF + self.stops_roaming)
         elif self.stops_roaming not in budget.roaming:
             is_exhausted = not budget.remaining("client-moves")
             return Disabled(
@@ -94,7 +110,8 @@ class MoveCost:
     def writes(self) -> set[tuple[str, str]]:
         """The parts of the budget that this cost changes."""
         roamer = self.starts_roaming or self.stops_roaming
-        parts = (("move", self.move), ("free", self.free_budget), ("roams", roamer))
+        free = "join" if self.is_late else self.free_budget
+        parts = (("move", self.move), ("free", free), ("roams", roamer))
         return {(kind, name) for kind, name in parts if name}
 
     def is_independent_of(self, other: MoveCost) -> bool:
@@ -105,14 +122,10 @@ class MoveCost:
 
 
 def free_budget(scenario: Scenario) -> tuple[tuple[str, int], ...]:
-    """Return the non-zero limits on unscripted environment steps, as (kind, count) pairs.
-
-    Publications are capped by the events that no scripted move uses.
-    """
-    reserved = {move.event for move in scenario.moves}
-    events = sum(event.name not in reserved for event in scenario.events)
-    granted = {name: getattr(scenario.free, name.replace("-", "_")) for name in FREE_BUDGETS}
-    granted["publish"] = min(granted["publish"], events)
+    """Return the non-zero limits on unscripted environment steps, as (kind, count) pairs."""
+    usable = scenario.usable_budgets()
+    granted = {name: getattr(usable, name.replace("-", "_")) for name in FREE_BUDGETS}
+    granted |= {JOIN_OF + s: 1 for s in scenario.late_subscribers()}
     if scenario.overlay is not None:
         # A heartbeat overlay also limits lost and delayed heartbeats, and optionally its rounds.
         rules = scenario.overlay

@@ -72,8 +72,7 @@ def listed_action(world: World, move: ScenarioMove) -> ScenarioAction:
 def free_moves(world: World) -> Iterator[tuple[ScenarioAction, MoveCost]]:
     """Yield each unscripted environment action that the `[free]` table allows, with its cost.
 
-    Events that a listed move publishes are left out. A client move is charged when the subscriber
-    detaches, and the attach that follows is free.
+    Events that a listed move publishes are left out.
     """
     budgets = world.scenario.free
     pairs = list(permutations(world.broker, 2))
@@ -82,11 +81,7 @@ def free_moves(world: World) -> Iterator[tuple[ScenarioAction, MoveCost]]:
         for event in world.scenario.events:
             if event.name not in reserved:
                 yield publish(world, event.name), MoveCost(free_budget="publish")
-    if budgets.client_moves:
-        for s in world.subscriber:
-            yield detach(world, s), MoveCost(free_budget="client-moves", starts_roaming=s)
-            for b in world.broker:
-                yield attach(world, s, b), MoveCost(stops_roaming=s)
+    yield from free_subscriber_moves(world)
     if budgets.link_failures:
         for u, v in combinations(world.broker, 2):
             if v in world.linkable[u]:
@@ -111,6 +106,25 @@ def free_moves(world: World) -> Iterator[tuple[ScenarioAction, MoveCost]]:
         )
 
 
+def free_subscriber_moves(world: World) -> Iterator[tuple[ScenarioAction, MoveCost]]:
+    """Yield the unscripted actions of subscribers, with their costs.
+
+    A client move is charged when the subscriber detaches, and the attach that follows is free.
+    """
+    budgets = world.scenario.usable_budgets()
+    late = world.scenario.late_subscribers()
+    for s in world.subscriber:
+        if budgets.client_moves:
+            yield detach(world, s), MoveCost(free_budget="client-moves", starts_roaming=s)
+        if budgets.client_moves or s in late:
+            for b in world.broker:
+                yield attach(world, s, b), MoveCost(stops_roaming=s, is_late=s in late)
+        for do in ("subscribe", "unsubscribe"):
+            if getattr(budgets, do):
+                for f, _ in world.scenario.filters:
+                    yield change_filter(world, do, s, f), MoveCost(free_budget=do)
+
+
 # ---- clients -------------------------------------------------------------------------------------
 
 
@@ -123,13 +137,13 @@ def detached_reason(world: World, client: str) -> str:
     return reason if may_attach(world.scenario, client) else PermanentReason(reason)
 
 
-def publish(world: World, event: str) -> ScenarioAction:
-    """Return the action in which the event's publisher hands it to its current broker.
+def publish(world: World, event: str, by: str | None = None) -> ScenarioAction:
+    """Return the action in which the event's publisher, or client `by`, hands it to its broker.
 
     `effect` receives the publisher's current links. `max_change` bounds all possible effects. The
     publisher defers an event that it has already published.
     """
-    p = next(declared.publisher for declared in world.scenario.events if declared.name == event)
+    p = by or next(e.publisher for e in world.scenario.events if e.name == event)
     change = Change(tells=((p, event),))
     return ScenarioAction(
         action="publish",

@@ -141,6 +141,9 @@ class Free:
     losses: int = 0
     # Premature retransmissions of unacknowledged messages (acknowledged links only).
     repeats: int = 0
+    subscribe: int = 0
+    unsubscribe: int = 0
+    join: int = 0  # first attachments of subscribers that start without a broker
 
 
 @dataclass(frozen=True, slots=True)
@@ -229,11 +232,51 @@ class Scenario:
         sources = {event.publisher for event in self.events}
         return tuple(s.name for s in self.subscribers if s.name in sources)
 
+    def late_subscribers(self) -> tuple[str, ...]:
+        """Return the subscribers that a free `join` may attach: those that nothing else does."""
+        if not self.free.join:
+            return ()
+        listed = {move.subscriber for move in self.moves if move.do == "attach"}
+        return tuple(s.name for s in self.subscribers if s.at is None and s.name not in listed)
+
+    def mobile_subscribers(self) -> tuple[str, ...]:
+        """Return the subscribers that a free move may attach to any broker."""
+        if self.free.client_moves:
+            return tuple(s.name for s in self.subscribers)
+        return self.late_subscribers()
+
+    def usable_budgets(self) -> Free:
+        """Return `free` without the moves of clients that no execution has room for.
+
+        An execution ends only once its budgets are spent. With `unsubscribe = 2` and only one
+        filter to drop, none would end, and liveness could not be decided.
+        """
+        free = self.free
+        published = {move.event for move in self.moves}
+        unpublished = sum(event.name not in published for event in self.events)
+        # Count the pairs of a subscriber and a filter, as they are after all listed moves.
+        pairs = len(self.subscribers) * len(self.filters)
+        held = sum(len({*s.filters}) for s in self.subscribers)
+        held += sum(move.do == "subscribe" for move in self.moves)
+        held -= sum(move.do == "unsubscribe" for move in self.moves)
+        # Each of the two kinds makes room for the other.
+        can_add = max(0, pairs - held + free.unsubscribe) if pairs else 0
+        can_drop = max(0, held + free.subscribe) if pairs else 0
+        return replace(
+            free,
+            publish=min(free.publish, unpublished),
+            subscribe=min(free.subscribe, can_add),
+            unsubscribe=min(free.unsubscribe, can_drop),
+            join=min(free.join, len(self.late_subscribers())),
+        )
+
     def required_format(self) -> str:
         """Return the oldest file format that can express the scenario.
 
         Version 2 is needed for a subscriber that also publishes, and for the replay of missed
         events by timestamp. `FORMAT` is version 1.
         """
+        if self.free.subscribe or self.free.unsubscribe or self.free.join:
+            return formats.SCENARIO
         is_newer = self.publishing_subscribers() or ("replay", SINCE_TIMESTAMP) in self.readings
-        return formats.SCENARIO if is_newer else FORMAT
+        return formats.SCENARIO_2 if is_newer else FORMAT

@@ -1,4 +1,4 @@
-"""Parses and validates the scenario format, `roamcheck-scenario/1` and `/2`.
+"""Parses and validates the scenario format, `roamcheck-scenario/1` to `/3`.
 
 A ScenarioError gives the location, the offending value and the fix in one line.
 """
@@ -172,13 +172,13 @@ def _read_scenario(data: object) -> Scenario:
     top = Table((), data, None)
     if problem := newer_version_problem(top.get("format")):
         raise FieldError(("format",), None, problem, formats.UPGRADE_HINT)
-    if top.get("format") not in (FORMAT, formats.SCENARIO):
+    if top.get("format") not in (FORMAT, formats.SCENARIO_2, formats.SCENARIO):
         actual = show(top.get("format")) if "format" in top.data else None
         raise FieldError(
             ("format",),
             actual,
             "unknown format" if actual else "missing",
-            f"this version reads format = {show(FORMAT)} or {show(formats.SCENARIO)}",
+            f"this version reads format = {show(FORMAT)} to {show(formats.SCENARIO)}",
         )
     top.reject_unknown_keys(_KEYS[""])
     network = Table(("network",), top.get("network", {}), _KEYS["network"])

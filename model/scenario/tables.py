@@ -13,7 +13,6 @@ from roamcheck.spec.filters import NAME, NAME_RULE
 KeyPath = tuple[str | int, ...]  # keys and list indices from the top of the file
 
 MAX_BUDGET = 1000
-MAX_LINE_LENGTH = 500  # characters of a title or a source
 
 
 class FieldError(Exception):
@@ -140,12 +139,12 @@ class Table:
     def line(self, key: str) -> str:
         """Return a single-line string, empty if the key is absent."""
         raw = require_string((*self.path, key), self.get(key, ""))
-        if len(raw) > MAX_LINE_LENGTH or not all(map(is_text_character, raw)):
+        if not all(map(is_text_character, raw)):
             raise FieldError(
                 (*self.path, key),
                 show(raw),
                 "invalid text",
-                f"expected one line of at most {MAX_LINE_LENGTH} printable characters",
+                "expected one line of printable characters",
             )
         return raw
 

@@ -69,12 +69,12 @@ def _check_size(scenario: Scenario) -> None:
     """Limit the number of links, including those that free moves can create.
 
     Free moves are the unscripted steps that `[free]` allows. A migration or merge can link any two
-    brokers, and a client move can attach a subscriber to any broker.
+    brokers, and a client move or join can attach a subscriber to any broker.
     """
     brokers = len(scenario.brokers)
     any_pair_can_link = scenario.free.broker_moves or scenario.free.merges
     links = brokers * (brokers - 1) // 2 if any_pair_can_link else len(scenario.links)
-    links += len(scenario.subscribers) * brokers if scenario.free.client_moves else 0
+    links += len(scenario.mobile_subscribers()) * brokers
     if links > MAX_LINKS:
         raise FieldError(
             ("network", "brokers"),
@@ -308,6 +308,7 @@ def warnings(scenario: Scenario) -> tuple[str, ...]:
     return (
         *_filter_and_event_warnings(scenario),
         *_move_warnings(scenario),
+        *_budget_warnings(scenario),
         *overlay_warnings(scenario),
         *_size_warnings(scenario),
         *_radio_warnings(scenario),
@@ -333,6 +334,8 @@ def _filter_and_event_warnings(scenario: Scenario) -> Iterator[str]:
         move.filter for move in scenario.moves
     }
     unused = [name for name, _ in scenario.filters if name not in used]
+    if scenario.free.subscribe:  # a subscriber may add any filter
+        unused = []
     unmatched_events = [
         e.name
         for e in scenario.events
@@ -388,6 +391,20 @@ def _move_warnings(scenario: Scenario) -> Iterator[str]:
             )
 
 
+def _budget_warnings(scenario: Scenario) -> Iterator[str]:
+    """Yield a warning for each free move of subscribers that can never happen."""
+    usable = scenario.usable_budgets()
+    needs = {
+        "subscribe": "that lacks a filter, which no listed move adds",
+        "unsubscribe": "with a filter that no listed move drops",
+        "join": "without `at`, which no listed move attaches",
+    }
+    for name, need in needs.items():
+        budget = getattr(scenario.free, name)
+        if budget and not getattr(usable, name):
+            yield f"{name} = {budget} in [free] has no effect: it needs a subscriber {need}"
+
+
 def _size_warnings(scenario: Scenario) -> Iterator[str]:
     """Yield a warning if the moves and budgets allow very many interleavings."""
     exponent = log10_interleavings(scenario)
@@ -418,6 +435,8 @@ def log10_interleavings(scenario: Scenario) -> float:
     brokers = len(scenario.brokers)
     # The number of other brokers to which one can migrate or merge.
     overlay = max(len(scenario.brokers) - 1, 1)
+    usable = scenario.usable_budgets()
+    subscriptions = len(scenario.subscribers) * len(scenario.filters)
     # For each kind of unscripted step: (how many may occur, choices for each). A client move is two
     # steps, a detach and an attach, which share its choices.
     free = (
@@ -431,6 +450,9 @@ def log10_interleavings(scenario: Scenario) -> float:
         (scenario.free.volatile_crashes, brokers),
         (scenario.free.losses, 1),
         (scenario.free.repeats, 1),
+        (usable.subscribe, subscriptions),
+        (usable.unsubscribe, subscriptions),
+        (usable.join, len(scenario.late_subscribers()) * brokers),
     )
     steps = len(ordered) + sum(budget for budget, _ in free)
     # lgamma(n + 1) is ln(n!). The formula divides steps! by the size of each set in `bit`.

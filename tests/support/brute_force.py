@@ -14,9 +14,12 @@ import networkx as nx
 
 from roamcheck.checker.explorer.enumeration.space import (
     CLIENT_MOVE,
+    FILTER_KINDS,
+    JOIN,
     LINK_DOWN,
     NONE,
     PUBLISHER_MOVE,
+    SUBSCRIBE,
     Action,
     Candidate,
     EnumerationBounds,
@@ -25,7 +28,9 @@ from roamcheck.checker.explorer.enumeration.space import (
     is_feasible,
 )
 
-MOVERS = {CLIENT_MOVE: "subscriber", PUBLISHER_MOVE: "publisher"}
+MOVERS = dict.fromkeys((CLIENT_MOVE, JOIN, *FILTER_KINDS), "subscriber")
+MOVERS[PUBLISHER_MOVE] = "publisher"
+TARGETS = dict.fromkeys(FILTER_KINDS, "filter")
 LABEL_MATCHERS = {
     "node_match": nx.algorithms.isomorphism.categorical_node_match("kind", None),
     "edge_match": nx.algorithms.isomorphism.categorical_edge_match("role", None),
@@ -91,7 +96,7 @@ def renamings(brokers: list[tuple[int, ...]], size: ScenarioSize) -> Iterator[Re
 def renamed(original: frozenset[Fact], g: Renaming) -> frozenset[Fact]:
     """Apply the renaming `g` to a set of facts."""
     new = (
-        (relation, tuple((sort, g[sort][n]) for sort, n in arguments))
+        (relation, tuple((sort, NONE if n == NONE else g[sort][n]) for sort, n in arguments))
         for relation, arguments in original
     )
     return frozenset(
@@ -116,7 +121,10 @@ def facts(c: Candidate) -> tuple[frozenset[Fact], frozenset[Fact]]:
     ]
     rest = {("before", (unit[i], unit[j])) for i, j in c.before}
     for k, (kind, x, y) in enumerate(c.moves):
-        ends = ((MOVERS.get(kind, "broker"), x), *(() if y == NONE else (("broker", y),)))
+        ends = (
+            (MOVERS.get(kind, "broker"), x),
+            *(() if y == NONE else ((TARGETS.get(kind, "broker"), y),)),
+        )
         rest.add(
             (
                 f"move {kind}",
@@ -144,21 +152,34 @@ def labelled(
     size: ScenarioSize, bounds: EnumerationBounds, overlays: Iterable[tuple[int, ...]] | None = None
 ) -> Iterator[Candidate]:
     """Yield every labelled candidate, optionally restricted to `overlays`."""
-    spots = [*product(range(size.brokers), range(size.filters))]
+    homes = range(NONE if JOIN in bounds.kinds else 0, size.brokers)
+    filters = range(NONE if SUBSCRIBE in bounds.kinds else 0, size.filters)
+    spots = [*product(homes, filters)]
     topics = [*product(range(size.publishers), range(size.filters))]
     for parents in overlays or forests(size.brokers, size.components):
         for subscribers in product(spots, repeat=size.subscribers):
             for publishers in product(range(size.brokers), repeat=size.publishers):
                 for events in product(topics, repeat=size.events):
-                    if {p for p, _ in events} != {*range(size.publishers)} or {
-                        f for _, f in (*subscribers, *events)
-                    } != {*range(size.filters)}:
+                    if {p for p, _ in events} != {*range(size.publishers)}:
                         continue
                     for moves in product(actions(size, bounds.kinds), repeat=size.moves):
+                        if not everything_takes_part(size, subscribers, events, moves):
+                            continue
                         for before in orders(size.units) if bounds.ordered else ((),):
                             yield Candidate(
                                 size, parents, subscribers, publishers, events, moves, before
                             )
+
+
+def everything_takes_part(size, subscribers, events, moves) -> bool:
+    """Return whether all filters are used, and each subscriber gets what it starts without."""
+    added = [(s, f) for kind, s, f in moves if kind == SUBSCRIBE]
+    joining = sorted(s for kind, s, _ in moves if kind == JOIN)
+    return (
+        {f for _, f in (*subscribers, *events, *added)} >= {*range(size.filters)}
+        and joining == [s for s, (b, _) in enumerate(subscribers) if b == NONE]
+        and all(s in dict(added) for s, (_, f) in enumerate(subscribers) if f == NONE)
+    )
 
 
 def forests(brokers: int, components: int) -> Iterator[tuple[int, ...]]:
@@ -228,7 +249,7 @@ def add_move(graph: nx.DiGraph, node: tuple[str, int], action: Action) -> None:
     subject = MOVERS.get(kind, "broker")
     for role, target in (
         ("subject", (subject, x)),
-        *(() if y == NONE else (("goal", ("broker", y)),)),
+        *(() if y == NONE else (("goal", (TARGETS.get(kind, "broker"), y)),)),
     ):
         label = "end" if kind == LINK_DOWN else role
         if graph.has_edge(node, target):  # subject and target must differ

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from functools import partial
 from random import Random
 
@@ -55,16 +56,17 @@ def draw_scenarios(options: SearchOptions) -> list[Scenario]:
     bounds = GenerationLimits(count, *upper_bounds(options), options["budget"])
     make = partial(draw_scenario, limits=bounds, protocol=protocol)
     if options["strategy"] == "hypothesis":
-        scenarios: list[Scenario] = search.import_hypothesis_guide().generate_examples(
-            make, count, options["seed"]
-        )
+        with report.counting("scenarios", count) as tick:
+            scenarios: list[Scenario] = search.import_hypothesis_guide().generate_examples(
+                make, count, options["seed"], tick
+            )
     else:
         random = Random(options["seed"])
         scenarios = [make(random.randrange) for _ in range(count)]
     return sorted(scenarios, key=size)
 
 
-def draw_scripted(options: SearchOptions, count: int, protocol: str) -> list[Scenario]:
+def draw_scripted(options: SearchOptions, count: int, protocol: str) -> Iterator[Scenario]:
     """Return scenarios with scripted moves. `--brokers` and `--subscribers` are upper bounds."""
     max_brokers, max_subscribers = upper_bounds(options)
     sizes = tuple(

@@ -142,7 +142,7 @@ def scenario_title(candidate: Candidate) -> str:
     )
     if candidate.radio is not None:
         overlay += "; radio links: " + " ".join(f"b{u + 1}–b{v + 1}" for u, v in candidate.radio)
-    clients = [f"s{s + 1}@b{b + 1}" for s, (b, _) in enumerate(candidate.subscribers)]
+    clients = [_format_subscriber(s, b, f) for s, (b, f) in enumerate(candidate.subscribers)]
     clients += [f"p{p + 1}@b{b + 1}" for p, b in enumerate(candidate.publishers)]
     # `candidate.before` orders pairs of indices into the moves, followed by the publications.
     units = [_format_move(kind, x, y) for kind, x, y in candidate.moves]
@@ -151,9 +151,21 @@ def scenario_title(candidate: Candidate) -> str:
     return "; ".join(filter(None, (overlay, " ".join(clients), ", ".join(units), *order)))
 
 
+def _format_subscriber(s: int, b: int, f: int) -> str:
+    """Describe a subscriber that starts at broker `b` with filter `f`; either may be NONE."""
+    place = f"s{s + 1}" if b == NONE else f"s{s + 1}@b{b + 1}"
+    return f"{place} (no filter)" if f == NONE else place
+
+
 def _format_move(kind: int, x: int, y: int) -> str:
-    """Describe a move of the node with index `x` to the broker `y`, or of the link between them."""
+    """Describe a move, whose subject has the index `x` and whose target has the index `y`."""
     name = KINDS[kind]
+    if name == "subscribe":
+        return f"s{x + 1} subscribes to f{y + 1}"
+    if name == "unsubscribe":
+        return f"s{x + 1} unsubscribes from f{y + 1}"
+    if name == "join":
+        return f"s{x + 1} joins b{y + 1}"
     if name == "client-move":
         return f"s{x + 1} to b{y + 1}"
     if name == "publisher-move":

@@ -2,19 +2,25 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import replace
 from functools import partial
+from itertools import islice
 from random import Random
+from statistics import fmean
 from typing import TYPE_CHECKING
 
 from roamcheck.app import report
 from roamcheck.app.options import given_options
 from roamcheck.checker.explorer.enumeration.space import (
     KINDS,
+    MERGE,
+    MIGRATE,
     BoundsError,
     Candidate,
     EnumerationBounds,
+    ScenarioSize,
+    protocol_move,
     to_scenario,
 )
 from roamcheck.checker.explorer.sampling.search import import_hypothesis_guide
@@ -29,13 +35,11 @@ DEFAULT_MOVES = range(1, 4)  # a merge takes two: a tree must be cut first
 # Draws can repeat a scenario or run into a dead end, so there are some to spare.
 DRAWS_PER_SCENARIO = 2
 MIN_DRAWS = 100
-# The kinds of move that a protocol lists under another name.
-PROTOCOL_MOVES = {
-    "client-move": "detach",
-    "publisher-move": "detach-publisher",
-    "crash-durable": "crash",
-    "crash-volatile": "crash",
-}
+# Work is counted in choices of Hypothesis, which makes about 15,000 a second. A clock would give a
+# seed different scenarios on different machines.
+QUICK_WORK = 50_000
+BEARABLE_WORK = 1_500_000
+MAX_WORK_PER_DRAW = 1_200
 
 
 def repeats_old_seed(old_options: Iterable[str], new_options: Iterable[str]) -> bool:
@@ -58,7 +62,7 @@ def with_default_moves(bounds: EnumerationBounds, protocols: Sequence[str]) -> E
     """Return the bounds with the generator's defaults for `--kinds` and `--moves`, if not given."""
     if not given_options(["kinds"]):
         supported = {move for name in protocols for move in KNOWN_PROTOCOLS[name].moves}
-        names = {kind: PROTOCOL_MOVES.get(KINDS[kind], KINDS[kind]) for kind in bounds.kinds}
+        names = {kind: protocol_move(KINDS[kind]) for kind in bounds.kinds}
         bounds = replace(bounds, kinds=tuple(kind for kind in names if names[kind] in supported))
     if not given_options(["moves"]):
         counts = DEFAULT_MOVES if bounds.kinds else (0,)
@@ -69,28 +73,92 @@ def with_default_moves(bounds: EnumerationBounds, protocols: Sequence[str]) -> E
 
 def draw_scenarios(
     bounds: EnumerationBounds, count: int, seed: int, hypothesis: bool = True
-) -> list[Scenario]:
-    """Return up to `count` distinct scenarios. Raises BoundsError or EngineSetupError."""
-    from roamcheck.checker.explorer.enumeration.drawing import Choose, draw_candidate
-
-    draw: Callable[[Choose], Candidate | None] = partial(draw_candidate, bounds=bounds)
+) -> Iterator[Scenario]:
+    """Yield up to `count` distinct scenarios. Raises BoundsError or EngineSetupError."""
     draws = max(MIN_DRAWS, DRAWS_PER_SCENARIO * count)
-    random = Random(seed)
-    if hypothesis:
-        drawn = import_hypothesis_guide().generate_examples(draw, draws, seed)
+    candidates: Iterable[Candidate]
+    has_pool = can_afford_pool(bounds, draws)
+    if has_pool:
+        candidates = pick_from_pool(
+            bounds, draws=draws, count=count, seed=seed, hypothesis=hypothesis
+        )
     else:
-        drawn = [draw(random.randrange) for _ in range(draws)]
-    candidates = [candidate for candidate in dict.fromkeys(drawn) if candidate is not None]
-    if not candidates:
+        candidates = islice(distinct_candidates(bounds, draws, Random(seed)), count)
+    number = 0
+    with report.counting("scenarios", count) as tick:
+        for number, candidate in enumerate(candidates, 1):
+            tick(number)
+            # A title lists every ordered pair of moves, which would fill pages in a large scenario.
+            title = scenario_title(candidate if has_pool else replace(candidate, before=()))
+            yield to_scenario(candidate, f"generated-{number:06}", title)
+    if not number:
         raise BoundsError(
             "--generate found no scenario that can fire all its moves; change the sizes or --kinds"
             " (a merge needs two trees, or a link-down first)"
         )
-    if len(candidates) < count:
-        report.warn(f"warning: --generate found only {len(candidates):,} scenarios in these bounds")
+    if number < count:
+        report.warn(f"warning: --generate found only {number:,} scenarios in these bounds")
+
+
+def can_afford_pool(bounds: EnumerationBounds, draws: int) -> bool:
+    """Return whether to make all `draws` first, and then pick the scenarios among them.
+
+    Releases up to 0.4.0 always did. A command line that names its seed relies on getting their
+    scenarios again, unless they took minutes to draw them.
+    """
+    work = fmean(work_per_draw(size, bounds) for size in bounds.sizes)
+    if draws * work <= QUICK_WORK:
+        return True
+    if not given_options(["seed"]) or work > MAX_WORK_PER_DRAW:
+        return False
+    if {MIGRATE, MERGE} & {*bounds.kinds}:
+        # For each move, those releases built an overlay for every pair of brokers.
+        work += fmean(size.moves * size.brokers**3 / 60 for size in bounds.sizes)
+    return draws * work <= BEARABLE_WORK
+
+
+def work_per_draw(size: ScenarioSize, bounds: EnumerationBounds) -> float:
+    """Estimate the work of drawing one scenario with Hypothesis."""
+    choices = size.brokers + size.publishers + 2 * (size.subscribers + size.moves) + 4 * size.events
+    if bounds.ordered:
+        choices += size.units**2 // 2
+    if bounds.heartbeats:
+        choices += size.brokers**2 // 2
+    listing_moves = size.moves * size.brokers**2 / 200
+    starting_an_example = 10
+    return starting_an_example + choices + listing_moves
+
+
+def pick_from_pool(
+    bounds: EnumerationBounds, *, draws: int, count: int, seed: int, hypothesis: bool
+) -> list[Candidate]:
+    """Make all `draws`, and return up to `count` distinct candidates among them."""
+    from roamcheck.checker.explorer.enumeration.drawing import Choose, draw_candidate
+
+    random = Random(seed)
+    draw: Callable[[Choose], Candidate | None] = partial(draw_candidate, bounds=bounds)
+    with report.counting("draws", draws) as tick:
+        if hypothesis:
+            drawn = import_hypothesis_guide().generate_examples(draw, draws, seed, tick)
+        else:
+            drawn = []
+            while len(drawn) < draws:
+                drawn.append(draw(random.randrange))
+                tick(len(drawn))
+    pool = [candidate for candidate in dict.fromkeys(drawn) if candidate is not None]
     # Hypothesis starts with the simplest choices, so the first ones would all be alike.
-    chosen = sorted(random.sample(range(len(candidates)), min(count, len(candidates))))
-    return [
-        to_scenario(candidates[k], f"generated-{number:06}", scenario_title(candidates[k]))
-        for number, k in enumerate(chosen, 1)
-    ]
+    return [pool[k] for k in sorted(random.sample(range(len(pool)), min(count, len(pool))))]
+
+
+def distinct_candidates(
+    bounds: EnumerationBounds, draws: int, random: Random
+) -> Iterator[Candidate]:
+    """Yield each new candidate as soon as it is drawn."""
+    from roamcheck.checker.explorer.enumeration.drawing import draw_candidate
+
+    seen = set()
+    for _ in range(draws):
+        candidate = draw_candidate(random.randrange, bounds)
+        if candidate is not None and candidate not in seen:
+            seen.add(candidate)
+            yield candidate

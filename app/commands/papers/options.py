@@ -81,8 +81,9 @@ def enumeration_options(command: Callable[..., Any]) -> Callable[..., Any]:
             metavar="KIND,…",
             help=(
                 "Kinds of moves: client-move, link-down, migrate, merge, crash-durable,"
-                " crash-volatile, publisher-move, link-up. Default: all but publisher-move and"
-                " link-up, or link-down and link-up with --overlay heartbeat."
+                " crash-volatile, publisher-move, link-up, subscribe, unsubscribe, join."
+                " Default: the first six, or link-down and link-up with --overlay heartbeat; in a"
+                " hunt, those that the protocol promises to survive."
             ),
         ),
         click.option(

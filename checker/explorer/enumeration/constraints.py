@@ -17,15 +17,19 @@ import z3
 
 from roamcheck.nodes.errors import UsageError
 
+from . import space
 from .space import (
     CLIENT_MOVE,
     DURABLE,
+    JOIN,
     LINK_DOWN,
     LINK_UP,
     MERGE,
     MIGRATE,
     NONE,
     PUBLISHER_MOVE,
+    SUBSCRIBE,
+    UNSUBSCRIBE,
     VOLATILE,
     Action,
 )
@@ -56,8 +60,14 @@ KINDS: dict[str, tuple[int, ...]] = {  # plurals are accepted too
     "durable crash": (DURABLE,),
     "volatile crash": (VOLATILE,),
     "crash": (DURABLE, VOLATILE),
+    "subscription": (SUBSCRIBE,),
+    "subscribe": (SUBSCRIBE,),
+    "unsubscription": (UNSUBSCRIBE,),
+    "unsubscribe": (UNSUBSCRIBE,),
+    "late join": (JOIN,),
+    "join": (JOIN,),
     "publication": (),
-    "move": (CLIENT_MOVE, LINK_DOWN, MIGRATE, MERGE, DURABLE, VOLATILE, PUBLISHER_MOVE, LINK_UP),
+    "move": tuple(range(len(space.KINDS))),
 }
 NUMBERS = {"no": 0, "one": 1, "two": 2, "three": 3, "four": 4, "five": 5}
 PHRASES = (
@@ -255,12 +265,12 @@ def _is_broker_move(action: Action) -> bool:
 
 def _client_placements(problem: ScenarioEncoding, role: str) -> list[list[tuple[int, z3.BoolRef]]]:
     """Return, for each client with this role, the (broker, literal) pairs of its initial
-    position.
+    position. A subscriber that joins late has none.
     """
     if role == "publisher":
         return [[*choice.items()] for choice in problem.publishers]
     return [
-        [(broker, literal) for (broker, _), literal in choice.items()]
+        [(broker, literal) for (broker, _), literal in choice.items() if broker != NONE]
         for choice in problem.subscribers
     ]
 
@@ -386,16 +396,11 @@ def _subscriber_returns(problem: ScenarioEncoding, match: re.Match[str]) -> z3.B
 
 @_rule("an event matches")
 def _event_matches(problem: ScenarioEncoding, match: re.Match[str]) -> z3.BoolRef:
-    """Return the formula: some event matches some subscriber's filter."""
-    pairs = [
-        (subscription, event) for subscription in problem.subscribers for event in problem.events
-    ]
+    """Return the formula: some event matches a filter that a subscriber has at some time."""
     return z3.Or(
         *(
-            z3.And(subscription[s], event[e])
-            for subscription, event in pairs
-            for s in subscription  # (broker, filter)
-            for e in event  # (publisher, filter)
-            if s[1] == e[1]
+            z3.And(literal, problem.is_wanted(f))
+            for event in problem.events
+            for (_, f), literal in event.items()
         )
     )

@@ -1,7 +1,7 @@
 """Decide whether one execution can fire all moves of a scenario.
 
-The guards of moves depend only on the overlay and the client links, so a depth-first search over
-that abstraction suffices; messages are ignored.
+The guards of moves depend only on the overlay, and on the clients' links and filters. So a
+depth-first search over that abstraction suffices; messages are ignored.
 """
 
 from __future__ import annotations
@@ -22,6 +22,7 @@ class TopologyState:
     overlay: Overlay
     fired: frozenset[str]
     attachments: tuple[tuple[str, str | None], ...]  # (client, broker or None)
+    subscriptions: frozenset[tuple[str, str]]  # (subscriber, filter)
 
     def broker_of(self, client: str) -> str | None:
         """Return the client's broker, or None if it is detached."""
@@ -39,11 +40,11 @@ class TopologyState:
 
 def initial_state(scenario: Scenario) -> TopologyState:
     """Return the state before any move."""
-    # Only the links between brokers and those of clients enable moves, so messages are ignored.
     clients = [(client.name, client.at) for client in scenario.subscribers] + [
         (client.name, client.at) for client in scenario.publishers
     ]
-    return TopologyState(initial_ground(scenario), frozenset(), tuple(clients))
+    subscriptions = frozenset((s.name, f) for s in scenario.subscribers for f in s.filters)
+    return TopologyState(initial_ground(scenario), frozenset(), tuple(clients), subscriptions)
 
 
 def after_moves(
@@ -166,5 +167,8 @@ def _apply_move(
                     (name, None if at == b else at) for name, at in state.attachments
                 ),
             )
-        case _:  # subscribe and unsubscribe are always enabled
-            return state
+        case _:  # subscribe or unsubscribe, which a detached subscriber can do too
+            subscription = (client, move.filter or "")
+            if (subscription in state.subscriptions) == (move.do == "subscribe"):
+                return None
+            return replace(state, subscriptions=state.subscriptions ^ {subscription})

@@ -21,11 +21,14 @@ from roamcheck.checker.pubsub.solver import Undecided, new_solver
 
 from .space import (
     DURABLE,
+    JOIN,
     LINK_DOWN,
     LINK_UP,
     MERGE,
     MIGRATE,
     NONE,
+    SUBSCRIBE,
+    UNSUBSCRIBE,
     VOLATILE,
     Action,
     Candidate,
@@ -165,7 +168,13 @@ class ScenarioEncoding:
     @cached_property
     def subscribers(self) -> list[Choice]:
         """The choice of (broker, filter) for each subscriber."""
-        values = [(b, f) for b in range(self.size.brokers) for f in range(self.size.filters)]
+        brokers = [*range(self.size.brokers)]
+        filters = [*range(self.size.filters)]
+        if JOIN in self.bounds.kinds:
+            brokers.append(NONE)
+        if SUBSCRIBE in self.bounds.kinds:
+            filters.append(NONE)
+        values = [*product(brokers, filters)]
         return [
             add_choice(self.solver, f"subscriber{s}", values) for s in range(self.size.subscribers)
         ]
@@ -216,6 +225,20 @@ class ScenarioEncoding:
         """Return the formula: the action of move `k` satisfies `predicate`."""
         return z3.Or(*(literal for action, literal in self.moves[k].items() if predicate(action)))
 
+    def move_literals(self, kind: int, field: int, equals: int) -> list[z3.BoolRef]:
+        """Return the literals of all moves of `kind` with this subject (field 1) or target (2)."""
+        return [
+            literal
+            for choice in self.moves
+            for action, literal in choice.items()
+            if action[0] == kind and action[field] == equals
+        ]
+
+    def is_wanted(self, f: int) -> z3.BoolRef:
+        """Return the formula: some subscriber starts with filter `f`, or subscribes to it."""
+        initially = any_value(self.subscribers, field=1, equals=f)
+        return z3.Or(initially, *self.move_literals(SUBSCRIBE, field=2, equals=f))
+
     def branch(self, b: int) -> frozenset[int]:
         """Return the initial subtree of broker `b`, including `b`."""
         subtree = {b}
@@ -240,7 +263,9 @@ class ScenarioEncoding:
         solver = self.solver
         # A subscriber chooses (broker, filter), and an event (publisher, filter).
         for f in range(size.filters):  # every filter is used
-            solver.add(any_value([*self.subscribers, *self.events], field=1, equals=f))
+            solver.add(z3.Or(self.is_wanted(f), any_value(self.events, field=1, equals=f)))
+        for s in range(size.subscribers):
+            solver.add(*self.late_start(s))
         for p in range(size.publishers):  # every publisher has an event
             solver.add(any_value(self.events, field=0, equals=p))
         # In the canonical form, the moves are sorted.
@@ -269,6 +294,16 @@ class ScenarioEncoding:
                     solver.add(z3.Implies(literal, needed))
         solver.add(*(constraint(self) for constraint in self.constraints))
 
+    def late_start(self, s: int) -> Iterator[z3.BoolRef]:
+        """Yield the formulas by which subscriber `s` gets the broker or filter that it lacks."""
+        start = [self.subscribers[s]]
+        joins = self.move_literals(JOIN, field=1, equals=s)
+        yield any_value(start, field=0, equals=NONE) == z3.Or(*joins)
+        if joins:
+            yield z3.AtMost(*joins, 1)
+        subscribes = self.move_literals(SUBSCRIBE, field=1, equals=s)
+        yield z3.Implies(any_value(start, field=1, equals=NONE), z3.Or(*subscribes))
+
     def precondition(self, k: int, action: Action) -> z3.BoolRef | None:
         """Return a necessary, but not sufficient, condition for move `k` to perform `action`.
 
@@ -286,6 +321,13 @@ class ScenarioEncoding:
                 )
             )
 
+        # A subscriber adds only a filter that it lacks, and drops only one that it has.
+        if kind == SUBSCRIBE:
+            has_filter = any_value([self.subscribers[x]], field=1, equals=y)
+            return z3.Implies(has_filter, enabled_by(lambda other: other == (UNSUBSCRIBE, x, y)))
+        if kind == UNSUBSCRIBE:
+            has_filter = any_value([self.subscribers[x]], field=1, equals=y)
+            return z3.Or(has_filter, enabled_by(lambda other: other == (SUBSCRIBE, x, y)))
         # With heartbeats, a radio link must be up before it can go down, and the reverse.
         if self.radio is not None:
             pair = {x, y}

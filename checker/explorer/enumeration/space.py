@@ -20,8 +20,8 @@ if TYPE_CHECKING:
     from roamcheck.model.scenario import Scenario, ScenarioMove
 
 NONE = -1
-# Every move has a subject. All but crashes also have a target: the destination, or the other end of
-# the link.
+# Every move has a subject. All but crashes also have a target: the destination, the other end of
+# the link, or the filter.
 KINDS = (
     "client-move",
     "link-down",
@@ -31,6 +31,9 @@ KINDS = (
     "crash-volatile",
     "publisher-move",
     "link-up",
+    "subscribe",
+    "unsubscribe",
+    "join",
 )
 (
     CLIENT_MOVE,
@@ -41,8 +44,13 @@ KINDS = (
     VOLATILE,
     PUBLISHER_MOVE,
     LINK_UP,
+    SUBSCRIBE,
+    UNSUBSCRIBE,
+    JOIN,
 ) = range(len(KINDS))
-# Publishers move only if --kinds requests it.
+FILTER_KINDS = (SUBSCRIBE, UNSUBSCRIBE)
+# Every overlay allows these, but they occur only if --kinds requests them.
+OPTIONAL_KINDS = (PUBLISHER_MOVE, *FILTER_KINDS, JOIN)
 DEFAULT_KINDS = (CLIENT_MOVE, LINK_DOWN, MIGRATE, MERGE, DURABLE, VOLATILE)
 # A heartbeat overlay migrates and merges by itself. These are its allowed and its default kinds.
 HEARTBEAT_KINDS = (CLIENT_MOVE, LINK_DOWN, DURABLE, VOLATILE, LINK_UP)
@@ -52,6 +60,18 @@ Action = tuple[int, int, int]  # kind, subject, target or NONE
 # except in heartbeat overlays, where names determine the leader.
 Parents = tuple[int, ...]
 Radio = tuple[tuple[int, int], ...]  # pairs of brokers in radio range
+
+
+def protocol_move(kind_name: str) -> str:
+    """Return the name under which `Protocol.moves` lists this kind of move."""
+    other_names = {
+        "client-move": "detach",
+        "publisher-move": "detach-publisher",
+        "crash-durable": "crash",
+        "crash-volatile": "crash",
+        "join": "attach",
+    }
+    return other_names.get(kind_name, kind_name)
 
 
 class BoundsError(UsageError):
@@ -87,7 +107,7 @@ class EnumerationBounds:
     heartbeats: bool = False  # whether the brokers build the overlay from heartbeats
 
     def __post_init__(self) -> None:
-        allowed = (*(HEARTBEAT_KINDS if self.heartbeats else DEFAULT_KINDS), PUBLISHER_MOVE)
+        allowed = (*(HEARTBEAT_KINDS if self.heartbeats else DEFAULT_KINDS), *OPTIONAL_KINDS)
         for kind in self.kinds:
             if kind in allowed:
                 continue
@@ -128,6 +148,8 @@ class Candidate:
     """A scenario with indices in place of names.
 
     `before` is a strict partial order on the *units*: the moves, followed by the publications.
+    A subscriber starts with the broker NONE exactly if it joins later. It may start with the filter
+    NONE if it subscribes later.
     """
 
     size: ScenarioSize
@@ -177,21 +199,24 @@ def automorphisms(parents: Parents, rooted: bool) -> tuple[tuple[int, ...], ...]
     )
 
 
-def renamed_action(
-    action: Action,
-    brokers: tuple[int, ...],
-    subscribers: tuple[int, ...],
-    publishers: tuple[int, ...],
-) -> Action:
-    """Apply a renaming of brokers and clients to a move. The ends of a link are sorted.
+def renamed_index(index: int, new_indices: tuple[int, ...]) -> int:
+    return NONE if index == NONE else new_indices[index]
 
-    Each renaming maps an old index to a new one. The action is (kind, subject, target), and a crash
-    has the target NONE.
+
+def renamed_action(action: Action, renaming: Renaming) -> Action:
+    """Apply a renaming to a move. The ends of a link are sorted.
+
+    The action is (kind, subject, target), and a crash has the target NONE.
     """
+    brokers, subscribers, publishers, filters, _ = renaming
     kind, x, y = action
-    if kind in (CLIENT_MOVE, PUBLISHER_MOVE):
-        return kind, (subscribers if kind == CLIENT_MOVE else publishers)[x], brokers[y]
-    x, y = brokers[x], NONE if y == NONE else brokers[y]
+    if kind in FILTER_KINDS:
+        return kind, subscribers[x], filters[y]
+    if kind in (CLIENT_MOVE, JOIN):
+        return kind, subscribers[x], brokers[y]
+    if kind == PUBLISHER_MOVE:
+        return kind, publishers[x], brokers[y]
+    x, y = brokers[x], renamed_index(y, brokers)
     return (kind, min(x, y), max(x, y)) if kind in (LINK_DOWN, LINK_UP) else (kind, x, y)
 
 
@@ -210,7 +235,10 @@ def renamed_placements(candidate: Candidate, renaming: Renaming) -> Placements:
     new_publishers = [0] * len(candidate.publishers)
     new_events = [(0, 0)] * len(candidate.events)
     for s, (broker, topic) in enumerate(candidate.subscribers):
-        new_subscribers[subscribers[s]] = brokers[broker], filters[topic]
+        new_subscribers[subscribers[s]] = (
+            renamed_index(broker, brokers),
+            renamed_index(topic, filters),
+        )
     for p, broker in enumerate(candidate.publishers):
         new_publishers[publishers[p]] = brokers[broker]
     for e, (publisher, topic) in enumerate(candidate.events):
@@ -250,11 +278,9 @@ def is_canonical(candidate: Candidate, symmetries: tuple[Renaming, ...]) -> bool
     """
     moves = range(len(candidate.moves))
     order = sorted(candidate.before)
-    # The renaming of filters is skipped, because no move names a filter.
-    for brokers, subscribers, publishers, _, events in symmetries:
-        renamed = [
-            renamed_action(move, brokers, subscribers, publishers) for move in candidate.moves
-        ]
+    for renaming in symmetries:
+        events = renaming[-1]
+        renamed = [renamed_action(move, renaming) for move in candidate.moves]
         ranked = sorted(renamed)
         if tuple(ranked) > candidate.moves:
             continue
@@ -301,17 +327,14 @@ def to_scenario(candidate: Candidate, name: str = "enumerated", title: str = "")
         (ScenarioMove(f"publish-e{e + 1}", "publish", event=f"e{e + 1}"),)
         for e in range(candidate.size.events)
     ]
-    # The transitive reduction: the (earlier, later) pairs with no element between them.
-    direct = [
-        (i, j)
-        for i, j in candidate.before
-        if not any(
-            (i, k) in candidate.before and (k, j) in candidate.before for k in range(len(units))
-        )
-    ]
+    earlier: list[set[int]] = [set() for _ in units]
+    for i, j in candidate.before:
+        earlier[j].add(i)
     moves: list[ScenarioMove] = []
-    for j, unit in enumerate(units):
-        after = tuple(units[i][-1].id for i in range(len(units)) if (i, j) in direct)
+    for unit, predecessors in zip(units, earlier, strict=True):
+        # The transitive reduction: leave out what another predecessor waits for.
+        direct = predecessors.difference(*(earlier[i] for i in predecessors))
+        after = tuple(units[i][-1].id for i in sorted(direct))
         moves += [replace(unit[0], after=after), *unit[1:]]
     return Scenario(
         name=name,
@@ -331,7 +354,11 @@ def to_scenario(candidate: Candidate, name: str = "enumerated", title: str = "")
             for f in range(candidate.size.filters)
         ),
         subscribers=tuple(
-            ScenarioSubscriber(f"s{s + 1}", brokers[b], (f"f{f + 1}",))
+            ScenarioSubscriber(
+                name=f"s{s + 1}",
+                at=None if b == NONE else brokers[b],
+                filters=() if f == NONE else (f"f{f + 1}",),
+            )
             for s, (b, f) in enumerate(candidate.subscribers)
         ),
         publishers=tuple(
@@ -363,6 +390,10 @@ def scenario_moves(number: int, action: Action, brokers: Sequence[str]) -> tuple
             f"{name}-leaves", "detach", subscriber=subscriber, publisher=publisher
         )
         return detach, replace(detach, id=name, do="attach", after=(detach.id,), to=brokers[y])
+    if kind == JOIN:
+        return (ScenarioMove(name, "attach", subscriber=f"s{x + 1}", to=brokers[y]),)
+    if kind in FILTER_KINDS:
+        return (ScenarioMove(name, KINDS[kind], subscriber=f"s{x + 1}", filter=f"f{y + 1}"),)
     if kind in (LINK_DOWN, LINK_UP):
         return (ScenarioMove(name, KINDS[kind], link=(brokers[x], brokers[y])),)
     if kind in (MIGRATE, MERGE):
@@ -389,7 +420,9 @@ def actions(size: ScenarioSize, kinds: tuple[int, ...]) -> tuple[Action, ...]:
     brokers = range(size.brokers)
     result = []
     for kind in kinds:
-        if kind == CLIENT_MOVE:
+        if kind in FILTER_KINDS:
+            result += [(kind, s, f) for s in range(size.subscribers) for f in range(size.filters)]
+        elif kind in (CLIENT_MOVE, JOIN):
             result += [(kind, s, b) for s in range(size.subscribers) for b in brokers]
         elif kind == PUBLISHER_MOVE:
             result += [(kind, p, b) for p in range(size.publishers) for b in brokers]

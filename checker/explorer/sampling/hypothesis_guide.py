@@ -130,11 +130,15 @@ class Guide:
 
 @without_cache_folder()
 def generate_examples(
-    make: Callable[[Callable[[int], int]], T], count: int, random_seed: int
+    make: Callable[[Callable[[int], int]], T],
+    count: int,
+    random_seed: int,
+    progress: Callable[[int], None] | None = None,
 ) -> list[T]:
     """Return up to `count` results of `make`, simplest first.
 
-    `make` receives a function that draws an integer in `range(n)`.
+    `make` receives a function that draws an integer in `range(n)`, and `progress` the number of
+    results so far.
     """
     examples: list[T] = []
 
@@ -147,6 +151,8 @@ def generate_examples(
     @given(strategy())
     def collect(example: T) -> None:
         examples.append(example)
+        if progress is not None:
+            progress(len(examples))
 
     collect()
     return examples

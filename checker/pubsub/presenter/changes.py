@@ -6,7 +6,7 @@ from collections.abc import Iterable, Iterator
 
 from roamcheck.checker.core.wording.changes import SlotChange, diff_queue, display_value
 from roamcheck.model.interface import Model, State, Value
-from roamcheck.model.pubsub.budget import ScenarioBudget
+from roamcheck.model.pubsub.budget import JOIN_OF, ScenarioBudget
 from roamcheck.model.pubsub.heartbeats import HeartbeatOverlay
 from roamcheck.model.pubsub.overlay import Overlay, link
 from roamcheck.spec.messages import Timestamp, format_hops
@@ -171,7 +171,7 @@ def _diff_overlay(old: Overlay, new: Overlay) -> Iterator[str]:
 def _diff_budget(old: ScenarioBudget, new: ScenarioBudget) -> Iterator[str]:
     """Yield the new count of each kind of unscripted (free) step whose allowance changed."""
     for name, remaining in new.left:
-        if old.remaining(name) != remaining:
+        if old.remaining(name) != remaining and not name.startswith(JOIN_OF):
             yield f"free {name} left: {remaining}"
 
 

@@ -18,6 +18,9 @@ FREE_MOVES = {
     "merges": "merge",
     "crashes": "durable broker failure",
     "volatile_crashes": "volatile broker failure",
+    "subscribe": "subscription",
+    "unsubscribe": "unsubscription",
+    "join": "late join",
 }
 # By action. A trace words its steps with these too.
 MOVES = {

@@ -183,6 +183,9 @@ def estimate_seconds(config: ScenarioConfig | None, limits: JobLimits) -> float:
         + free.merges
         + free.crashes
         + free.volatile_crashes
+        + free.subscribe
+        + free.unsubscribe
+        + free.join
     )
     # In a settled scenario, the subscriptions are in place before the search starts.
     subscriptions = (

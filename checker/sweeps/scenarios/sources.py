@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
 from pathlib import Path
 
@@ -49,7 +49,10 @@ def load_source(target: str) -> Source:
 
 
 def generate_sources(
-    bounds: GenerationLimits, seed: int, protocols: Sequence[str]
+    bounds: GenerationLimits,
+    seed: int,
+    protocols: Sequence[str],
+    progress: Callable[[int], None] | None = None,
 ) -> Iterator[Source]:
     """Yield scenarios drawn by Hypothesis, with moves that all `protocols` support.
 
@@ -57,7 +60,10 @@ def generate_sources(
     """
     most_restrictive = min(protocols, key=lambda name: len(KNOWN_PROTOCOLS[name].moves))
     scenarios: list[Scenario] = import_hypothesis_guide().generate_examples(
-        lambda choose: draw_scenario(choose, bounds, most_restrictive), bounds.scenarios, seed
+        lambda choose: draw_scenario(choose, bounds, most_restrictive),
+        bounds.scenarios,
+        seed,
+        progress,
     )
     for number, scenario in enumerate(scenarios, 1):
         yield Source("generated", replace(scenario, name=f"generated-{number:06}"))

@@ -23,11 +23,14 @@ from roamcheck.checker.explorer.enumeration.generator import (
 from roamcheck.checker.explorer.enumeration.space import (
     CLIENT_MOVE,
     DURABLE,
+    JOIN,
     LINK_DOWN,
     MERGE,
     MIGRATE,
     NONE,
     PUBLISHER_MOVE,
+    SUBSCRIBE,
+    UNSUBSCRIBE,
     VOLATILE,
     BoundsError,
     Candidate,
@@ -72,7 +75,15 @@ def test_number_of_forest_topologies_matches_brute_force(components: int) -> Non
 
 
 ALL_KINDS = (CLIENT_MOVE, LINK_DOWN, MIGRATE, MERGE, DURABLE, VOLATILE)
+SUBSCRIBER_KINDS = (SUBSCRIBE, UNSUBSCRIBE, JOIN)
 BOUNDS = [
+    EnumerationBounds(
+        (ScenarioSize(1, subscribers=2, filters=2, moves=2),), SUBSCRIBER_KINDS, ordered=False
+    ),
+    EnumerationBounds(
+        (ScenarioSize(2, events=0, publishers=0, moves=2),),
+        (CLIENT_MOVE, DURABLE, *SUBSCRIBER_KINDS),
+    ),
     EnumerationBounds((ScenarioSize(1),), ALL_KINDS),
     EnumerationBounds((ScenarioSize(2), ScenarioSize(2, 2)), ALL_KINDS),
     EnumerationBounds((ScenarioSize(3),), ALL_KINDS),
@@ -143,6 +154,7 @@ def test_every_environment_action_of_an_enumerated_scenario_fires_in_some_run() 
     [
         EnumerationBounds((ScenarioSize(2, moves=2),), ALL_KINDS, ordered=False),
         EnumerationBounds((ScenarioSize(3, 2),), ALL_KINDS),
+        EnumerationBounds((ScenarioSize(2, moves=2),), (CLIENT_MOVE, *SUBSCRIBER_KINDS)),
         EnumerationBounds((ScenarioSize(2, moves=2),), (PUBLISHER_MOVE, VOLATILE, MIGRATE)),
         EnumerationBounds((ScenarioSize(3, moves=2),), (LINK_DOWN, MIGRATE, MERGE), ordered=False),
         EnumerationBounds(
@@ -245,6 +257,30 @@ PHRASE_ORACLES: dict[str, Any] = {
         not of_kind(c, MIGRATE) and bool(of_kind(c, MERGE, DURABLE, VOLATILE))
     ),
 }
+
+
+@pytest.mark.parametrize(
+    ("phrase", "oracle"),
+    [
+        ("a join", lambda c: of_kind(c, JOIN)),
+        ("two subscriptions", lambda c: len(of_kind(c, SUBSCRIBE)) == 2),
+        ("two moves and no unsubscription", lambda c: not of_kind(c, UNSUBSCRIBE)),
+        ("subscriber at the leader", lambda c: not of_kind(c, JOIN)),
+        (
+            "an event matches",
+            lambda c: (
+                c.events[0][1] == c.subscribers[0][1] or (SUBSCRIBE, 0, c.events[0][1]) in c.moves
+            ),
+        ),
+    ],
+)
+def test_where_selects_among_the_moves_of_subscribers(phrase, oracle) -> None:
+    size = ScenarioSize(1, filters=2, moves=2)
+    bounds = EnumerationBounds((size,), SUBSCRIBER_KINDS, ordered=False)
+    everything = [*enumerate_scenarios(bounds)]
+    selected = [*enumerate_scenarios(bounds, (parse_constraint(phrase),))]
+    assert selected == [*filter(oracle, everything)]
+    assert 0 < len(selected) < len(everything)
 
 
 THREE_BROKERS = EnumerationBounds(

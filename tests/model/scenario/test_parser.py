@@ -288,7 +288,7 @@ INVALID_EDITS: list[tuple[str, str, str]] = [
         "",
         (
             'format: missing; this version reads format = "roamcheck-scenario/1"'
-            ' or "roamcheck-scenario/2"'
+            ' to "roamcheck-scenario/3"'
         ),
     ),
     (
@@ -296,7 +296,7 @@ INVALID_EDITS: list[tuple[str, str, str]] = [
         "scenario/x",
         (
             '1: format = "roamcheck-scenario/x": unknown format; this version reads format ='
-            ' "roamcheck-scenario/1" or "roamcheck-scenario/2"'
+            ' "roamcheck-scenario/1" to "roamcheck-scenario/3"'
         ),
     ),
     (
@@ -340,7 +340,7 @@ INVALID_EDITS: list[tuple[str, str, str]] = [
     (
         '"TR19 Figure 1b"',
         '"""\na\nb"""',
-        '4: source = "a\\nb": invalid text; expected one line of at most 500 printable characters',
+        '4: source = "a\\nb": invalid text; expected one line of printable characters',
     ),
     (
         "[subscribers.nomad]",
@@ -358,7 +358,8 @@ INVALID_EDITS: list[tuple[str, str, str]] = [
         "[[free]]",
         (
             "56: free = [a table]: not a table; keys are publish, client-moves, broker-moves,"
-            " link-failures, link-changes, merges, crashes, volatile-crashes, losses, repeats"
+            " link-failures, link-changes, merges, crashes, volatile-crashes, losses, repeats,"
+            " subscribe, unsubscribe, join"
         ),
     ),
     (
@@ -382,7 +383,7 @@ INVALID_EDITS: list[tuple[str, str, str]] = [
         (
             "58: [free] client_moves = 1: unknown key; did you mean client-moves? keys are publish,"
             " client-moves, broker-moves, link-failures, link-changes, merges, crashes,"
-            " volatile-crashes, losses, repeats"
+            " volatile-crashes, losses, repeats, subscribe, unsubscribe, join"
         ),
     ),
     (
@@ -776,7 +777,7 @@ def test_scenario_error_names_its_file_in_plain_text_and_can_be_pickled() -> Non
     assert (
         str(caught.value)
         == 'a\\n\\x1b[31m.toml: format: missing; this version reads format = "roamcheck-scenario/1"'
-        ' or "roamcheck-scenario/2"'
+        ' to "roamcheck-scenario/3"'
     )
     restored = pickle.loads(pickle.dumps(caught.value))
     assert str(restored) == str(caught.value)

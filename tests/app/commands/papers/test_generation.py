@@ -6,19 +6,24 @@ from unittest.mock import patch
 
 import pytest
 
-from roamcheck.checker.explorer.enumeration.drawing import draw_candidate
+from roamcheck.checker.explorer.enumeration.drawing import draw_candidate, enabled_moves
+from roamcheck.checker.explorer.enumeration.feasibility import after_moves, initial_state
 from roamcheck.checker.explorer.enumeration.space import (
     DEFAULT_KINDS,
     HEARTBEAT_KINDS,
+    OPTIONAL_KINDS,
     PUBLISHER_MOVE,
     EnumerationBounds,
     ScenarioSize,
+    actions,
     is_feasible,
+    scenario_moves,
     to_scenario,
 )
 from roamcheck.checker.pubsub.random_scenarios import GenerationLimits
 from roamcheck.checker.sweeps.scenarios.sources import generate_sources
 from roamcheck.model.scenario import as_data, from_data
+from support.brute_force import everything_takes_part
 from support.commands import roamcheck
 
 SWEEP = ("sweep", "--master=none", "--out=out", "--max-states=1", "--seeds=0")
@@ -38,16 +43,53 @@ def kinds_of(scenarios):
 
 @pytest.mark.parametrize("heartbeats", [False, True])
 def test_drawn_scenarios_are_valid_and_can_fire_all_their_moves(heartbeats):
-    kinds = (*(HEARTBEAT_KINDS if heartbeats else DEFAULT_KINDS), PUBLISHER_MOVE)
+    kinds = (*(HEARTBEAT_KINDS if heartbeats else DEFAULT_KINDS), *OPTIONAL_KINDS)
     size = ScenarioSize(4, components=2, subscribers=2, publishers=2, filters=2, events=3, moves=4)
     bounds = EnumerationBounds((size,), kinds, heartbeats=heartbeats)
     candidates = [draw_candidate(Random(seed).randrange, bounds) for seed in range(25)]
     assert {move[0] for candidate in candidates for move in candidate.moves} == {*kinds}
     for candidate in candidates:
         assert is_feasible(candidate)
+        assert everything_takes_part(size, candidate.subscribers, candidate.events, candidate.moves)
         scenario = from_data(as_data(to_scenario(candidate)), "drawn")
         assert (len(scenario.brokers), len(scenario.leaders), len(scenario.events)) == (4, 2, 3)
         assert {event.publisher for event in scenario.events} == {"p1", "p2"}
+
+
+@pytest.mark.parametrize("heartbeats", [False, True])
+def test_moves_are_drawn_among_exactly_the_enabled_ones(heartbeats):
+    kinds = (*(HEARTBEAT_KINDS if heartbeats else DEFAULT_KINDS), PUBLISHER_MOVE)
+    size = ScenarioSize(10, subscribers=2, moves=20)  # b10 sorts before b2
+    bounds = EnumerationBounds((size,), kinds, heartbeats=heartbeats)
+    candidate = draw_candidate(Random(1).randrange, bounds)
+    scenario = to_scenario(candidate)
+    state = initial_state(scenario)
+
+    def after(move):
+        return after_moves(scenario, scenario_moves(0, move, scenario.brokers), state)
+
+    for move in candidate.moves:
+        state = after(move)
+        for kind in kinds:
+            enabled = [action[1:] for action in actions(size, (kind,)) if after(action)]
+            assert enabled_moves(candidate, state, kind) == enabled
+
+
+@pytest.mark.integration
+def test_a_large_scenario_takes_one_draw_and_can_be_read_back(tmp_path):
+    line = "--generate 1 --brokers 32 --subscribers 32 --moves 30 --seed 1"
+    with patch(f"{draw_candidate.__module__}.draw_candidate", wraps=draw_candidate) as draw:
+        _, (scenario,) = planned(tmp_path, line)
+    assert draw.call_count == 1
+    assert from_data(as_data(scenario), "drawn").moves == scenario.moves
+
+
+@pytest.mark.integration
+def test_a_named_seed_keeps_its_scenarios_even_if_drawing_them_is_slow(tmp_path):
+    line = "--generate 5 --moves 2 --seed 1"
+    _, scenarios = planned(tmp_path, line)
+    with patch("roamcheck.app.commands.papers.generation.QUICK_WORK", 0):
+        assert planned(tmp_path, f"{line} --out again")[1] == scenarios != []
 
 
 @pytest.mark.integration

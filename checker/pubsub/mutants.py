@@ -25,7 +25,13 @@ from roamcheck.spec.protocols import PROTOCOLS
 from roamcheck.spec.readings import NAMED_SETS, PHOENIX
 
 from .config import ScenarioConfig, make_config
-from .coverage.instrumentation import function_spans, reachable_functions, recompile, source, tags
+from .coverage.instrumentation import (
+    function_spans,
+    reachable_functions,
+    recompile_edited,
+    source,
+    tags,
+)
 from .scenario_files import bundled_scenarios, load_scenario
 
 DATA = files(__package__)
@@ -128,14 +134,25 @@ def _row(mutant: Mutant) -> dict[str, Any]:
 # ---- applying mutants ----------------------------------------------------------------------------
 
 
-def apply(name: str) -> Mapping[str, ModuleType]:
-    """Return the mutated algorithm modules, for `ScenarioConfig.model`. Raises MutantError."""
+def mutant_named(name: str) -> Mutant:
     if name not in MUTANTS:
         raise MutantError(f"unknown mutant {name!r}; see `roamcheck list mutants`")
-    mutant = MUTANTS[name]
-    return recompile(
-        lambda module, text: mutated_source(mutant, text) if module == mutant.module else text
-    )
+    return MUTANTS[name]
+
+
+def apply(
+    name: str, algorithms: Mapping[str, ModuleType] | None = None
+) -> Mapping[str, ModuleType]:
+    """Return the mutated algorithm modules, for `ScenarioConfig.model`. Raises MutantError.
+
+    They get the instrumentation of `algorithms`, if it has any.
+    """
+    mutant = mutant_named(name)
+
+    def mutate(module: str, text: str) -> str:
+        return mutated_source(mutant, text) if module == mutant.module else text
+
+    return recompile_edited(mutate, algorithms)
 
 
 def mutated_source(mutant: Mutant, text: str | None = None) -> str:

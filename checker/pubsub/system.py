@@ -181,7 +181,7 @@ class ScenarioSystem(System):
             return self.config.world(self.algorithms)
         from .mutants import apply  # parses the mutant registry
 
-        return self.config.world(apply(self.mutant))
+        return self.config.world(apply(self.mutant, self.algorithms))
 
     def imports(self) -> AbstractContextManager[object]:
         variant = self.config.variant

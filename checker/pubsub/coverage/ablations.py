@@ -11,7 +11,7 @@ from collections.abc import Collection, Mapping
 from functools import cache
 from types import ModuleType
 
-from .instrumentation import Recompiled, recompile
+from .instrumentation import Recompiled, recompile, recompile_edited
 
 Edit = tuple[str, str, str]  # module, original text (every occurrence), replacement
 
@@ -88,10 +88,7 @@ def ablated(
     # Only `Recompiled` modules carry a source transformation that must be preserved.
     if not isinstance(algorithms, Recompiled):
         return ablated_originals(removed)
-    return recompile(
-        lambda module, text: algorithms.transform(module, edited(module, text, removed)),
-        algorithms.builtins,
-    )
+    return recompile_edited(lambda module, text: edited(module, text, removed), algorithms)
 
 
 @cache

@@ -86,6 +86,17 @@ def recompile(
     return copies
 
 
+def recompile_edited(
+    edit: Callable[[str, str], str], algorithms: Mapping[str, ModuleType] | None
+) -> dict[str, ModuleType]:
+    """Edit the source, and then repeat any transformation that `algorithms` carries."""
+    if not isinstance(algorithms, Recompiled):
+        return recompile(edit)
+    return recompile(
+        lambda module, text: algorithms.transform(module, edit(module, text)), algorithms.builtins
+    )
+
+
 def _compile(transformed: str | ast.Module, file: str) -> CodeType:
     return (
         _compile_text(transformed, file)

@@ -10,7 +10,7 @@ in *stages* of growing length, and each stage ends by shrinking its share of the
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import partial
 from itertools import product
@@ -21,6 +21,7 @@ from roamcheck.checker.core.verdicts.exit_code import ExitCode
 from roamcheck.checker.explorer.hunts.hunt import Hunt
 from roamcheck.checker.explorer.hunts.system import load_hunt
 from roamcheck.checker.pubsub.coverage.substitution import require_unassigned
+from roamcheck.checker.pubsub.mutants import mutant_named, protocols_of
 from roamcheck.checker.sweeps.jobs import Batch, Job, JobList, signature
 from roamcheck.checker.sweeps.local_store import LocalStore
 from roamcheck.checker.sweeps.pipeline import ProgressCallback, run_batches, run_jobs
@@ -29,7 +30,7 @@ from roamcheck.checker.sweeps.scenarios.jobs import Axes, config_to_json, load_p
 from roamcheck.checker.sweeps.scenarios.worker import config_columns
 from roamcheck.checker.sweeps.schema import Row
 from roamcheck.checker.sweeps.seeds import Seeds, seed_ranges
-from roamcheck.checker.sweeps.store import HUNT, Store
+from roamcheck.checker.sweeps.store import HUNT, LOG, Store
 from roamcheck.checker.sweeps.sweep import Plan
 from roamcheck.nodes.errors import UsageError
 
@@ -108,6 +109,7 @@ def plan_hunts(
             columns = config_columns(hunt.config, keywords["readings"] or "printed")
             names.append(columns | {"mutant": mutant})
     names = [row | {"label": label} for row, label in zip(names, labels(names), strict=True)]
+    review_mutants(hunts.values())
     first = next(iter(hunts.values()))
     seeds = range(DEFAULT_SEEDS) if seeds is None else seeds
     limits = JobLimits(strategy=first.strategy, seeds=seeds)
@@ -132,6 +134,13 @@ def plan_hunts(
     jobs = JobList(Job(key, n, payload=None, cost=SECONDS_PER_SEED) for n, key in enumerate(hunts))
     worker = HuntWorker(list(hunts.values()), names)
     return HuntPlan(kind=HUNT, asked=asked, jobs=jobs, limits=limits, execute=worker)
+
+
+def review_mutants(hunts: Iterable[Hunt]) -> None:
+    """Raise MutantError before any work starts, and warn of a mutant that cannot run."""
+    for name, protocol in dict.fromkeys((hunt.mutant, hunt.config.protocol) for hunt in hunts):
+        if name is not None and protocol not in protocols_of(mutant_named(name)):
+            LOG.warning("warning: --mutant %s has no effect on %s", name, protocol)
 
 
 def labels(configurations: Sequence[Row]) -> list[str]:

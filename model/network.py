@@ -161,7 +161,8 @@ class Change:
     def __post_init__(self) -> None:
         # Turn lists and generators into tuples, two levels deep, so that they are immutable.
         for name in CHANGE_LISTS:
-            if (value := getattr(self, name)) != ():
+            value = getattr(self, name)
+            if type(value) is not tuple or (value and {*map(type, value)} != {tuple}):
                 items = materialize(value, f"Change({name}=...)", depth=2)
                 if isinstance(items, list | tuple):
                     items = tuple(tuple(item) if type(item) is list else item for item in items)

@@ -148,7 +148,7 @@ class Party(Generic[State]):
 
     def with_own(self, own: Any) -> Self:
         """Return the node with a new local state."""
-        return type(self)(own, self.family)
+        return self if own is self.own else type(self)(own, self.family)
 
     def linked(self, other: str) -> bool:
         """Return whether the node considers its link to `other` up."""

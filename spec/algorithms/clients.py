@@ -7,9 +7,9 @@ a subscriber has the next sequence number t and hop count 0.
 from __future__ import annotations
 
 from collections.abc import Iterable
-from dataclasses import replace
 from typing import NamedTuple
 
+from roamcheck.spec.copying import replace
 from roamcheck.spec.messages import NOBODY, BrokerId, FilterId, Filters, Mig, Sub, SubscriberId, Uns
 from roamcheck.spec.rules import Rules
 from roamcheck.spec.state import Publisher, Subscriber

@@ -8,13 +8,15 @@ a loss, which `Line.due` records.
 
 from __future__ import annotations
 
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from typing import NamedTuple
 
+from roamcheck.spec.copying import copied_often, replace
 from roamcheck.spec.messages import Ack, EventId, Frame, Message
 from roamcheck.spec.state import Publisher, Subscriber
 
 
+@copied_often
 @dataclass(frozen=True, slots=True)
 class Line:
     """The go-back-N state of one end of a link."""
@@ -42,8 +44,8 @@ class Receipt(NamedTuple):
 
 def send(line: Line, m: Message) -> tuple[Line, Frame]:
     """Wrap m in the next frame, and keep it until it is acknowledged."""
-    line = replace(line, unacknowledged=(*line.unacknowledged, m))
-    return line, line.frames()[-1]
+    frame = Frame(line.first + len(line.unacknowledged), m)
+    return replace(line, unacknowledged=(*line.unacknowledged, m)), frame
 
 
 def receive(line: Line, frame: Frame) -> Receipt:
@@ -61,6 +63,7 @@ def apply_ack(line: Line, ack: Ack) -> Line:
     return replace(line, first=line.first + count, unacknowledged=rest, due=line.due and bool(rest))
 
 
+@copied_often
 @dataclass(frozen=True, slots=True)
 class LayeredSubscriber(Subscriber):
     """A subscriber with link-layer state and, in `has`, the events used to detect duplicates."""
@@ -69,6 +72,7 @@ class LayeredSubscriber(Subscriber):
     has: tuple[EventId, ...] = ()  # in order of arrival
 
 
+@copied_often
 @dataclass(frozen=True, slots=True)
 class LayeredPublisher(Publisher):
     """A publisher with link-layer state."""

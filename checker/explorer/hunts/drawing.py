@@ -23,7 +23,15 @@ INITIAL_FILTERS = (*[("f1",)] * 4, ("f2",), ("f2",), ("f1", "f2"), ("f1", "f2"),
 SLOW_SPEED = 0.03  # the probability that a slow step is taken when it is drawn
 MOVE_ATTEMPTS = 12  # a drawn move may not be enabled
 # Without more merges than cuts, a network falls apart, and its messages travel nowhere.
-BASE_WEIGHTS = {"publish": 1.5, "client-move": 1.5, "merge": 3, "publisher-move": 0.5}
+# Most drawn migrations are not enabled.
+BASE_WEIGHTS = {
+    "publish": 1.5,
+    "client-move": 1.5,
+    "migrate": 4,
+    "merge": 3,
+    "crash-durable": 0.4,
+    "publisher-move": 0.4,
+}
 
 
 @cache

@@ -9,6 +9,8 @@ span several brokers are first narrowed down by `suspects.py`.
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Sequence
+from itertools import compress
+from operator import is_not
 from typing import Any
 
 from roamcheck.model.compiler.layout import GROUND, Channel
@@ -26,6 +28,7 @@ from .runs import Failure, Setup
 from .steps import Slots
 from .suspects import ArrowCount, RouteComparison
 
+Rows = tuple[Any, ...]  # of one of a broker's tables
 # Where several fail in one state, the first is reported: a lost event matters more than its cause.
 AT_REST = (
     "delivered",
@@ -35,6 +38,7 @@ AT_REST = (
     "routing-converged",
     "hop-count-exact",
 )
+MAX_KNOWN_ROWS = 1 << 15
 NEVER_AT_REST = ("eventual-quiescence", "eventual-delivery")
 
 
@@ -48,6 +52,8 @@ class Checks:
         self.is_framed = world.framed
         self.declared = universe_of(world)
         self.is_well_formed = p.message_validator(self.declared, world.rules.names_subscribers)
+        # The rows for one subscriber that have passed. They are the same in broker after broker.
+        self.valid_rows: set[object] = set()
 
 
 class Monitor:
@@ -99,29 +105,36 @@ class Monitor:
 
     def check_broker(self, i: Broker, old: Any) -> None:
         """Check the rows of the subscribers for which one of the broker's tables has a new row."""
-        checks = self.checks
-        stamps = new_rows(i.timestamps, old.timestamps)
-        queues = new_rows(i.queues, old.queues)
-        rerouted = {entry[2] for entry in new_rows(i.routing, old.routing)}
-        tables: dict[str, Any] = {}
+        stamps = () if i.timestamps is old.timestamps else new_rows(i.timestamps, old.timestamps)
+        queues = () if i.queues is old.queues else new_rows(i.queues, old.queues)
+        rerouted = set() if i.routing is old.routing else with_new_entries(i.routing, old.routing)
         if isinstance(i, ArrowBroker):
-            rerouted.update([s for s, _ in new_rows(i.directions, old.directions)])
-            tables["directions"] = (
-                [row for row in i.directions if row[0] in rerouted] if rerouted else ()
-            )
+            if i.directions is not old.directions:
+                rerouted.update(dict(new_rows(i.directions, old.directions)))
             if self.arrows is not None:
-                self.links += [(i.me, z) for z in self.arrows.update(i, old)]
-        if not (rerouted or stamps or queues):
-            return
-        tables["routing"] = (
-            [entry for entry in i.routing if entry[2] in rerouted] if rerouted else ()
-        )
-        part = replace(i, timestamps=stamps, queues=queues, **tables)
-        self.require("well-formed", p.well_formed_broker(part, checks.declared, checks.rules))
-        self.require("one-next-hop", p.one_next_hop(part))
+                for z in self.arrows.update(i, old):
+                    self.links.append((i.me, z))
+        if rerouted or stamps or queues:
+            self.check_rows(i, rerouted, stamps, queues)
         for s, _ in stamps:
             if s in self.subscribers:
                 self.require("timestamp-bound", p.timestamp_bound(i, self.slots[s].own))
+
+    def check_rows(self, i: Broker, rerouted: set[str], stamps: Rows, queues: Rows) -> None:
+        """Check a broker that has only these rows, and the routes of the `rerouted` subscribers."""
+        checks = self.checks
+        tables: dict[str, Rows] = {"timestamps": stamps, "queues": queues}
+        tables["routing"] = tuple([entry for entry in i.routing if entry.subscriber in rerouted])
+        if isinstance(i, ArrowBroker):
+            tables["directions"] = tuple([row for row in i.directions if row[0] in rerouted])
+        key = tuple(tables.values()) if len(rerouted) <= 1 and not queues else None
+        if key in checks.valid_rows:
+            return
+        part = replace(i, **tables)  # type: ignore[arg-type]
+        self.require("well-formed", p.well_formed_broker(part, checks.declared, checks.rules))
+        self.require("one-next-hop", p.one_next_hop(part))
+        if key is not None and self.failure is None and len(checks.valid_rows) < MAX_KNOWN_ROWS:
+            checks.valid_rows.add(key)
 
     def check_subscriber(self, s: Subscriber) -> None:
         old = self.subscribers[s.me]
@@ -194,12 +207,16 @@ class Monitor:
         return Failure(names[0], violation, is_suspected=True) if names else None
 
 
-def new_rows(table: tuple[Any, ...], old: tuple[Any, ...]) -> tuple[Any, ...]:
-    """Return the rows that a sorted table has gained, or all if it has one of them twice."""
-    if table is old:
-        return ()
-    rows = set(table)
-    if len(rows) < len(table):
-        return table
-    rows.difference_update(old)
-    return tuple(sorted(rows))
+def new_rows(table: Rows, old: Rows) -> Rows:
+    """Return at least the rows that a table has gained."""
+    if len(table) == len(old):  # most often, a row was replaced
+        return tuple(compress(table, map(is_not, table, old)))
+    return tuple(sorted(set(table).difference(old)))
+
+
+def with_new_entries(routing: Rows, old: Rows) -> set[str]:
+    """Return the subscribers that have a new routing entry, or all if an entry is there twice."""
+    entries = set(routing)
+    if len(entries) == len(routing):
+        entries.difference_update(old)
+    return {entry.subscriber for entry in entries}

@@ -8,7 +8,7 @@ run and take one call each.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from functools import lru_cache, partial
 from typing import Any
 
@@ -19,6 +19,8 @@ from roamcheck.model.pubsub import build, moves
 from roamcheck.model.pubsub.action import ScenarioAction
 from roamcheck.model.pubsub.initial import initial_client
 from roamcheck.model.pubsub.world import World
+from roamcheck.nodes.interface import Note
+from roamcheck.spec.state import Send
 
 from .runs import RunStep
 
@@ -125,6 +127,23 @@ class InPlace(StepExecution):
     ) -> None:
         self.called[node] = None
 
+    def call_unrouted(
+        self, node: str, event: str, *arguments: Any, connection: int | None = None
+    ) -> Sequence[Any]:
+        """As in the base class, for nodes that are always present, running and deterministic."""
+        self.called[node] = None
+        ((self.values[node], sends),) = self.world.react(node, self.values[node], event, arguments)
+        return sends  # type: ignore[no-any-return]
+
+    def send(self, node: str, sends: Sequence[Any]) -> None:
+        for send in sends:
+            if type(send) is Send or type(send) is tuple:
+                self.transmit(node, send[0], send[1])
+            elif type(send) is Note and send.to in self.world.subscriber:
+                self.append(send.to, ("noted", send.word))
+            else:
+                super().send(node, (send,))
+
     def reset(self, name: str) -> None:
         super().reset(name)
         self.called[name] = None
@@ -159,13 +178,16 @@ class InPlace(StepExecution):
         change = move.effect(source if move.input_slot is GROUND else source.links)
         if isinstance(change, str) or self.pending_detection(change, move.awaited_ends):
             return False
+        # There is no branch if a client defers a request, and then nothing has changed.
+        if change.tells:  # a client's request, which touches no link
+            return bool([*self.inject(change.tells)])
         for u, v in (*change.falls, *change.cuts):
             if self.values[u].linked(v):
                 self.ends += [(u, v), (v, u)]
-        self.ends += [end for u, v, _ in change.opens for end in ((u, v), (v, u))]
+        for u, v, _ in change.opens:
+            self.ends += [(u, v), (v, u)]
         if change.environment is not None:
             self.values[GROUND] = change.environment
-        # There is no branch if a client defers a request, and then nothing has changed.
         return bool([*self.apply_change(change)])
 
     def evaluate(self, step: RunStep) -> StepContext | None:

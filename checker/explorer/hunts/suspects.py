@@ -9,7 +9,8 @@ the test against `fire` checks that on the mutants.
 from __future__ import annotations
 
 from collections.abc import Hashable, Iterable, Sequence
-from typing import Any, NamedTuple
+from dataclasses import dataclass
+from typing import Any
 
 from roamcheck.model.pubsub.overlay import OverlayView
 from roamcheck.spec.messages import Entry, Message
@@ -25,7 +26,8 @@ class Bits(dict[Hashable, int]):
         return self.setdefault(key, 1 << len(self))
 
 
-class Arrows(NamedTuple):
+@dataclass(slots=True)
+class Arrows:
     """A broker's tables as sets of subscribers."""
 
     known: int  # those whose filters it knows
@@ -59,13 +61,18 @@ class ArrowCount:
 
     def update(self, i: ArrowBroker, old: ArrowBroker) -> Iterable[str]:
         """Note a broker's new state, and return the neighbours whose links it can affect."""
-        before = self.brokers.get(i.me) or self.add(old)
-        known = before.known if i.timestamps is old.timestamps else self.known(i)
-        by_hop = before.by_hop if i.directions is old.directions else self.by_hop(i)
-        self.brokers[i.me] = Arrows(known, by_hop)
-        if known != before.known or i.neighbours != old.neighbours or i.greeted != old.greeted:
+        arrows = self.brokers.get(i.me) or self.add(old)
+        known = arrows.known
+        by_hop = arrows.by_hop
+        if i.timestamps is not old.timestamps:
+            arrows.known = self.known(i)
+        if i.directions is not old.directions:
+            arrows.by_hop = self.by_hop(i)
+        if known != arrows.known or i.neighbours != old.neighbours or i.greeted != old.greeted:
             return i.neighbours
-        return [z for z in i.neighbours if by_hop.get(z) != before.by_hop.get(z)]
+        if by_hop is arrows.by_hop:
+            return ()
+        return [z for z in i.neighbours if by_hop.get(z) != arrows.by_hop.get(z)]
 
     def is_suspect(
         self,
@@ -82,7 +89,7 @@ class ArrowCount:
         some = outward | inward
         several = outward & inward
         for sender, receiver, messages in ((i, j, forward), (j, i, backward)):
-            is_joiner = (receiver.me, JOINER) in sender.greeted
+            is_joiner = bool(messages) and (receiver.me, JOINER) in sender.greeted
             for m in messages:
                 if type(m) in REVERSALS:
                     for s in reversed_subscribers(m, is_joiner):

@@ -1,5 +1,5 @@
 # make demo               set up .venv and find a lost event
-# make sweep              enumerate and draw scenarios, check them on Spark, write one report; your variant: PROTOCOL=mine.py
+# make sweep              on Spark, check enumerated scenarios and hunt in up to 32 brokers; your variant: PROTOCOL=mine.py
 # make check              lint, types and the fast tests
 # make check-integration  the slower tests: Spark, browser, proofs, documented commands, samples of the long tables; then check-newest
 # make check-newest       the tests of the extension, nodes and guards on the newest supported Python, which is installed if it is missing
@@ -54,32 +54,41 @@ PROTOCOL := mft-pubsub-r
 # A report runs a variant's code to draw its traces, and only if it is named.
 DRAW_VARIANT = $(if $(findstring .py,$(PROTOCOL)),--model '$(PROTOCOL)')
 
-# The enumerated scenarios stay below --max-states and are decided. The drawn ones exceed it, so the seeds search them.
-# The published protocol has violations, so the sweep exits with 1. That can hide a job that failed, which the totals list.
+# The published protocol has violations, so a sweep exits with 1. That can hide a job that failed, which its totals list.
+REQUIRE_NO_ERRORS = ! grep -q '"error": "' $(1) || { echo 'Some jobs failed; see the errors above.' >&2; exit 2; }
+
+# The enumerated scenarios stay below --max-states, so they decide what is fixed and broken. The hunt names the causes.
 sweep: $(VENV)/installed-for-sweep
 	@rm -rf build/sweep && mkdir -p build/sweep
-	@echo '# 1 of 3: Z3 enumerates scenarios of three brokers'
+	@echo '# 1 of 4: Z3 enumerates scenarios of three brokers'
 	$(BIN)/roamcheck scenarios --enumerate --brokers 3 --moves 1-2 --unordered \
 	  --where 'one move or two migrations or (one partition and one merge)' \
 	  --where 'subscriber at a leaf' \
 	  --where 'publisher and subscriber at different brokers' \
 	  --out build/sweep/scenarios
-	@echo; echo '# 2 of 3: Spark checks them, and Hypothesis samples larger ones'
+	@echo; echo '# 2 of 4: Spark checks every schedule of each'
 	$(BIN)/roamcheck sweep build/sweep/scenarios \
 	  --protocol mft-pubsub --protocol '$(PROTOCOL)' \
 	  --radio reliable --radio silent:1 --max-states 2000 \
-	  --generate 3 --brokers 5 --moves 4 \
-	  --kinds client-move,migrate,link-down,merge --unordered \
 	  --strategy hypothesis --seeds 3 --examples 10 \
 	  --out build/sweep/results --json build/sweep/totals.json \
 	  || test $$? = 1  # violations were found
-	@grep -q '"failed": \[\]' build/sweep/totals.json || { echo 'Some jobs failed; see the errors above.' >&2; exit 2; }
-	@echo; echo '# 3 of 3: the report'
+	@$(call REQUIRE_NO_ERRORS,build/sweep/totals.json)
+	@echo; echo '# 3 of 4: Spark hunts in networks of up to 32 brokers, guided by Hypothesis'
+	$(BIN)/roamcheck sweep --brokers 2-32 --seeds 2000 \
+	  --protocol mft-pubsub --protocol '$(PROTOCOL)' \
+	  --out build/sweep/hunt --json build/sweep/hunt.json \
+	  || test $$? = 1  # violations were found
+	@$(call REQUIRE_NO_ERRORS,build/sweep/hunt.json)
+	@echo; echo '# 4 of 4: the reports'
 	$(BIN)/roamcheck report build/sweep/results --master none $(DRAW_VARIANT) \
+	  --html build/sweep/comparison.html > build/sweep/comparison.txt
+	$(BIN)/roamcheck report build/sweep/hunt --master none $(DRAW_VARIANT) \
 	  --html build/sweep/report.html > build/sweep/report.txt
-	@echo; sed '/^$$/q' build/sweep/report.txt
-	@echo 'The report as text:   build/sweep/report.txt'
-	@echo 'The report as a page: build/sweep/report.html'
+	@echo; echo 'In the enumerated scenarios:'; sed '/^$$/q' build/sweep/comparison.txt
+	@echo 'In the hunt:'; sed '/^$$/q' build/sweep/report.txt
+	@echo 'Fixed and broken: build/sweep/comparison.txt, build/sweep/comparison.html'
+	@echo 'The causes:       build/sweep/report.txt, build/sweep/report.html'
 
 PYTEST := $(BIN)/pytest -n auto --maxprocesses 8 --dist loadgroup --durations=30
 

@@ -125,7 +125,7 @@ def plot_discoveries(hunts: Sequence[Discoveries]) -> Figure:
             (found.causes, "-", "causes, in the shrunk seeds"),
             (found.kinds, "--", "kinds of failure, in all seeds"),
         ):
-            seeds, counts = zip(*found.steps(curve), strict=True)
+            seeds, counts = zip(*curve.corners(), strict=True)
             label = plot_text(f"{found.label}: {meaning}")
             axes.plot(seeds, counts, style, color=f"C{index}", label=label)
     axes.legend(loc="upper left", bbox_to_anchor=(0, -0.18), frameon=False)

@@ -83,7 +83,7 @@ def sweep_report(
     shortest traces, and the slowest jobs. Verdicts of a network are grouped by parameter. For
     scenarios, it adds pseudocode coverage and, with two protocols, what the second fixed and broke.
     For a sweep with --loss, it prints the probabilities instead. For a hunt, it prints the causes,
-    when each was found, the failing seeds by kind and size, and the lines that no seed reached.
+    when each was found, the failing seeds by property and size, and the lines that no seed reached.
 
     A folder on this machine is read without Spark, unless --master or --conf is given.
 

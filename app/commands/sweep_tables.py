@@ -370,19 +370,26 @@ def print_hunt_tables(store: Store) -> None:
     for sentence in summary["result"]:
         print_text(sentence)
     for hunt, causes in hunt_overview.causes_by_hunt(summary):
-        rows = [[f"{row['shrunk']:,}", hunt_overview.cause_title(row)] for row in causes]
-        print_section(f"causes of {hunt['label']}", ["shrunk seeds", "cause"], rows)
+        print_cause_names(f"causes of {hunt['label']}", causes)
     report.say("")
+
+
+def print_cause_names(title: str, causes: Sequence[Row]) -> None:
+    rows = [[f"{row['shrunk']:,}", hunt_overview.cause_title(row)] for row in causes]
+    print_section(title, ["shrunk", "cause"], rows)
 
 
 def print_hunt_report(summary: Row) -> None:
     for hunt, causes in hunt_overview.causes_by_hunt(summary):
-        print_title(f"{plural(len(causes), 'cause')} of {hunt['label']}")
-        for cause in causes[:MAX_PRINTED_ROWS]:
+        own, inherited = hunt_overview.split_inherited(causes)
+        if own:
+            print_title(f"{plural(len(own), 'cause')} of {hunt['label']}")
+        for cause in own[:MAX_PRINTED_ROWS]:
             print_text(hunt_overview.cause_title(cause))
             print_text(hunt_overview.cause_extent(cause), INDENT)
             report.say(INDENT + escape_controls(hunt_overview.cause_command(cause)))
-        print_omitted(len(causes))
+        print_omitted(len(own))
+        print_cause_names(f"causes of {hunt['label']} where {hunt['base']} fails too", inherited)
     if evidence := [*hunt_overview.stopping_sentences(summary)]:
         print_title("when to stop")
         for text in (*evidence, hunt_overview.SHRUNK_NOTE):

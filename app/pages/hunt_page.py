@@ -38,16 +38,24 @@ def render_hunt(location: str, summary: Row, traces: Traces) -> str:
 
 
 def causes(summary: Row, traces: Traces) -> Iterator[str]:
-    for hunt, own in hunt_overview.causes_by_hunt(summary):
-        yield f"<h3>{escape(hunt['label'])}: {plural(len(own), 'cause')}</h3>"
+    for index, (hunt, found) in enumerate(hunt_overview.causes_by_hunt(summary)):
+        yield f"<h3>{escape(hunt['label'])}: {plural(len(found), 'cause')}</h3>"
+        own, inherited = hunt_overview.split_inherited(found)
         for cause in own:
-            title = escape(hunt_overview.cause_title(cause))
-            css_class = ' class="broken"' if cause["base_holds"] else ""
-            extent = escape(hunt_overview.cause_extent(cause))
-            heading = f"<summary><b{css_class}>{title}</b><small>{extent}</small></summary>"
-            state = " open" if cause is own[0] else ""
-            body = "".join(example(cause, traces))
-            yield f'<details class="cause"{state}>{heading}{body}</details>'
+            yield cause_item(cause, traces, is_open=index == 0 and cause is own[0])
+        if inherited:
+            label = escape(f"{plural(len(inherited), 'cause')} where {hunt['base']} fails too")
+            items = "".join(cause_item(cause, traces, is_open=False) for cause in inherited)
+            yield f'<details class="other"><summary>{label}</summary>{items}</details>'
+
+
+def cause_item(cause: Row, traces: Traces, is_open: bool) -> str:
+    title = escape(hunt_overview.cause_title(cause))
+    css_class = ' class="broken"' if cause["base_holds"] else ""
+    extent = escape(hunt_overview.cause_extent(cause))
+    heading = f"<summary><b{css_class}>{title}</b><small>{extent}</small></summary>"
+    body = "".join(example(cause, traces))
+    return f'<details class="cause"{" open" if is_open else ""}>{heading}{body}</details>'
 
 
 def example(cause: Row, traces: Traces) -> Iterator[str]:
@@ -79,10 +87,10 @@ def when_to_stop(summary: Row) -> str:
     return f'{evidence}<div class="plots">{plots}</div>{note(hunt_overview.SHRUNK_NOTE)}'
 
 
-def plot(found: Discoveries) -> str:
+def plot(hunt: Discoveries) -> str:
     """Return the causes and the kinds of failure against the seeds, which are on a log scale."""
-    x = LogAxis([1, max(found.seeds, 10)], LEFT, RIGHT)
-    most = max(len(found.causes), len(found.kinds))
+    x = LogAxis([1, max(hunt.kinds.seeds, 10)], LEFT, RIGHT)
+    most = max(len(hunt.causes.found), len(hunt.kinds.found))
     stride = ceil(most / MAX_COUNT_TICKS)
     counts = range(0, most + stride + 1, stride)
 
@@ -96,11 +104,11 @@ def plot(found: Discoveries) -> str:
     for count in counts:
         parts.append(f'<path d="M{LEFT} {y(count):.1f}H{RIGHT}"/>')
         parts.append(draw_text(str(count), Box(LEFT - 16, y(count), 0, 0)))
-    for name, curve in (("causes", found.causes), ("kinds", found.kinds)):
-        points = coordinates((x(seeds), y(count)) for seeds, count in found.steps(curve))
+    for name, curve in (("causes", hunt.causes), ("kinds", hunt.kinds)):
+        points = coordinates((x(seeds), y(count)) for seeds, count in curve.corners())
         parts.append(f'<polyline class="{name}" points="{points}"/>')
     return (
-        f"<figure><figcaption><b>{escape(found.label)}</b><br>"
+        f"<figure><figcaption><b>{escape(hunt.label)}</b><br>"
         '<span class="causes">causes, in the shrunk seeds</span> '
         '<span class="kinds">kinds of failure, in all seeds</span></figcaption>'
         f'<svg viewBox="0 0 {WIDTH} {HEIGHT}" role="img" aria-label="causes found against seeds">'

@@ -15,14 +15,16 @@ MAKEFILE = Path(__file__).parents[2] / "Makefile"
 STAND_IN = """#!/bin/sh
 printf "'%s' " "$@" >> calls; echo >> calls
 test "$1" = sweep || exit 0
-echo '{{"failed": {failed}}}' > build/sweep/totals.json
+for totals; do :; done
+echo '{{}}' > "$totals"
+test "$totals" = build/sweep/{failed}.json && echo '{{"failed": [{{"error": "x"}}]}}' > "$totals"
 exit {code}
 """
 
 pytestmark = pytest.mark.skipif(which("make") is None, reason="needs make")
 
 
-def make_sweep(folder, *variables, code=1, failed="[]"):
+def make_sweep(folder, *variables, code=1, failed=None):
     """Run the target without installing, and return its result and its calls of roamcheck."""
     (folder / "roamcheck").write_text(STAND_IN.format(code=code, failed=failed))
     (folder / "roamcheck").chmod(0o755)
@@ -35,7 +37,14 @@ def make_sweep(folder, *variables, code=1, failed="[]"):
 
 @pytest.mark.parametrize(
     ("code", "failed", "succeeds"),
-    [(1, "[]", True), (0, "[]", True), (2, "[]", False), (3, "[]", False), (1, "[{}]", False)],
+    [
+        (1, None, True),
+        (0, None, True),
+        (2, None, False),
+        (3, None, False),
+        (1, "totals", False),
+        (1, "hunt", False),
+    ],
 )
 def test_errors_fail_the_target_but_violations_do_not(tmp_path, code, failed, succeeds):
     result, _ = make_sweep(tmp_path, code=code, failed=failed)
@@ -44,15 +53,17 @@ def test_errors_fail_the_target_but_violations_do_not(tmp_path, code, failed, su
 
 
 def test_a_variant_takes_the_place_of_the_repair(tmp_path):
-    _, (_, sweep, report) = make_sweep(tmp_path, "PROTOCOL=my variant.py")
-    protocols = [sweep[k + 1] for k, word in enumerate(sweep) if word == "--protocol"]
-    assert protocols == ["mft-pubsub", "my variant.py"]
-    assert report[report.index("--model") + 1] == "my variant.py"
+    _, (_, sweep, hunt, comparison, report) = make_sweep(tmp_path, "PROTOCOL=my variant.py")
+    for call in (sweep, hunt):
+        protocols = [call[k + 1] for k, word in enumerate(call) if word == "--protocol"]
+        assert protocols == ["mft-pubsub", "my variant.py"]
+    for call in (comparison, report):
+        assert call[call.index("--model") + 1] == "my variant.py"
 
 
 @pytest.mark.integration
 def test_the_commands_plan_every_kind_of_move_and_write_the_report(tmp_path):
-    _, (enumeration, sweep, report) = make_sweep(tmp_path)
+    _, (enumeration, sweep, hunt, comparison, report) = make_sweep(tmp_path)
     assert roamcheck(*enumeration, cwd=tmp_path).returncode == 0
     with patch("roamcheck.checker.sweeps.sweep.run_phases") as run_phases:
         result = roamcheck(*sweep, "--master=none", cwd=tmp_path)
@@ -65,5 +76,8 @@ def test_the_commands_plan_every_kind_of_move_and_write_the_report(tmp_path):
     # One small scenario is enough to have rows to report.
     small = ["sweep", "figure-1b", "--master=none", "--out=build/sweep/results"]
     assert roamcheck(*small, cwd=tmp_path).returncode in (0, 1)
+    assert roamcheck(*comparison, cwd=tmp_path).returncode == 0
+    assert (tmp_path / "build/sweep/comparison.html").exists()
+    assert roamcheck(*hunt, "--seeds=2", "--master=none", cwd=tmp_path).returncode in (1, 3)
     assert roamcheck(*report, cwd=tmp_path).returncode == 0
-    assert (tmp_path / "build/sweep/report.html").exists()
+    assert "2–32 brokers" in (tmp_path / "build/sweep/report.html").read_text()

@@ -1,4 +1,4 @@
-"""A network sweep with every kind of verdict, and a shorthand for `roamcheck report --json`."""
+"""A network sweep with every kind of verdict, a small hunt, and a shorthand for `report --json`."""
 
 import json
 
@@ -32,6 +32,7 @@ def counting(events=1, limit=1, note=""):
     return Network({"a": Counter()}, [], moves, always=[small], sometimes=[two])
 """
 NOTE = "it's {jobs} $\\x$ é\x1b[0m"  # special in SQL, Matplotlib and terminals
+FIRST_SEED, SEEDS = 100, 12
 
 
 def sweep_counting(folder):
@@ -50,6 +51,16 @@ def sweep_counting(folder):
     )
     assert (folder / "out" / "jobs").is_dir(), result.stderr
     return folder / "out"
+
+
+def small_hunt(folder, *options):
+    bounds = ("--brokers=3-4", "--subscribers=1", "--moves=6", "--kinds=migrate")
+    seeds = (f"--seed={FIRST_SEED}", f"--seeds={SEEDS}", "--strategy=random")
+    result = roamcheck(
+        "sweep", *bounds, *seeds, *options, "--master=none", "--out", folder, cwd=folder.parent
+    )
+    assert result.returncode == 1, result.stderr
+    return folder
 
 
 def report_json(location, *options, master="none"):

@@ -27,20 +27,24 @@ class Table(NamedTuple):
     note: str = ""
 
 
+class Curve(NamedTuple):
+    found: list[int]  # how many seeds it took to find each thing, in ascending order
+    seeds: int
+
+    def corners(self) -> list[tuple[int, int]]:
+        """Return the corners of a staircase, as (seeds, number found)."""
+        corners = [(1, 0)]
+        for earlier, seeds in enumerate(self.found):
+            corners += [(seeds, earlier), (seeds, earlier + 1)]
+        return [*corners, (self.seeds, len(self.found))]
+
+
 class Discoveries(NamedTuple):
-    """For one configuration, how many seeds it took to find each thing, in ascending order."""
+    """When one configuration showed each cause, and each kind of failure."""
 
     label: str
-    seeds: int
-    causes: list[int]  # among the shrunk seeds
-    kinds: list[int]  # among all seeds
-
-    def steps(self, found: list[int]) -> list[tuple[int, int]]:
-        """Return the corners of the curve of `causes` or `kinds`, as (seeds, number found)."""
-        corners = [(1, 0)]
-        for earlier, seeds in enumerate(found):
-            corners += [(seeds, earlier), (seeds, earlier + 1)]
-        return [*corners, (self.seeds, len(found))]
+    causes: Curve  # it ends at the last shrunk seed, since later ones could not have raised it
+    kinds: Curve
 
 
 def causes_of(summary: Row, hunt: Row) -> list[Row]:
@@ -92,7 +96,10 @@ def outcome_sentence(hunt: Row, causes: list[Row]) -> str:
 def comparison_sentence(hunt: Row, causes: list[Row]) -> str:
     scenarios = plural(hunt["shrunk"], "shrunk scenario")
     if broken := sum(cause["base_holds"] for cause in causes):
-        return f"{hunt['label']} fails where {hunt['base']} holds, in {broken:,} of {scenarios}."
+        return (
+            f"Compared with {hunt['base']}, {hunt['label']} breaks a property in {broken:,} of"
+            f" {scenarios}."
+        )
     return (
         f"{hunt['label']} is not shown to break anything: {hunt['base']} also fails, or is"
         f" undecided, in its {scenarios}."
@@ -118,11 +125,18 @@ def bounds(summary: Row) -> list[str]:
 # ---- causes --------------------------------------------------------------------------------------
 
 
+def split_inherited(causes: list[Row]) -> tuple[list[Row], list[Row]]:
+    """Return the causes that may be a variant's own, and those in which its base fails too."""
+    own = [cause for cause in causes if cause["base_fails"] != cause["shrunk"]]
+    inherited = [cause for cause in causes if cause["base_fails"] == cause["shrunk"]]
+    return own, inherited
+
+
 def cause_title(cause: Row) -> str:
     if cause["suspected"]:
         return f"suspected: {cause['text']}"
     if cause["base_holds"]:
-        return f"{cause['text']}, where {cause['base']} holds"
+        return f"{cause['text']}, unlike {cause['base']}"
     return str(cause["text"])
 
 
@@ -132,7 +146,7 @@ def cause_extent(cause: Row) -> str:
     if cause["readings"]:  # any other cause is named after its property
         seen += f", violating {', '.join(cause['properties'])}"
     if cause["base_holds"]:
-        seen += f"; {cause['base']} holds in {cause['base_holds']:,}"
+        seen += f"; {cause['base']} satisfies this property in {cause['base_holds']:,}"
     nouns = ("broker", "subscriber", "move", "step")
     size = ", ".join(plural(cause[f"{noun}s"], noun) for noun in nouns)
     return f"{seen}. Seed {cause['seed']} shrinks to {size}."
@@ -150,28 +164,31 @@ def cause_command(cause: Row) -> str:
 
 def discoveries(summary: Row) -> list[Discoveries]:
     """Return the curves of the configurations that have failures."""
+    before = summary["asked"]["seed"] - 1
 
-    def positions(rows: list[Row]) -> list[int]:
-        return sorted(row["first_seed"] - summary["asked"]["seed"] + 1 for row in rows)
+    def curve(rows: list[Row], seeds: int) -> Curve:
+        found = sorted(row["first_seed"] - before for row in rows)
+        return Curve(found, max([seeds, *found]))  # an interrupted hunt has gaps
 
     curves = []
     for hunt in summary["hunts"]:
-        if kinds := positions(hunt["failures"]):
-            causes = positions(causes_of(summary, hunt))
-            seeds = max(hunt["seeds"], *kinds, *causes)  # an interrupted hunt has gaps
-            curves.append(Discoveries(hunt["label"], seeds, causes, kinds))
+        if hunt["failures"]:
+            shrunk = hunt["last_shrunk_seed"] - before if hunt["shrunk"] else 1
+            causes = curve(causes_of(summary, hunt), shrunk)
+            kinds = curve(hunt["failures"], max(hunt["seeds"], shrunk))
+            curves.append(Discoveries(hunt["label"], causes, kinds))
     return curves
 
 
 def stopping_sentences(summary: Row) -> Iterator[str]:
     """Yield the evidence on whether more seeds would find more."""
-    for label, seeds, causes, kinds in discoveries(summary):
+    for label, causes, kinds in discoveries(summary):
         sentence = (
-            f"{label}: the last new kind of failure came after {kinds[-1]:,} of"
-            f" {plural(seeds, 'seed')}"
+            f"{label}: the last new kind of failure came after {kinds.found[-1]:,} of"
+            f" {plural(kinds.seeds, 'seed')}"
         )
-        if causes:
-            sentence += f", and the last new cause after {causes[-1]:,}"
+        if causes.found:
+            sentence += f", and the last new cause after {causes.found[-1]:,}"
         # As Good and Turing observed, what was seen once estimates what was never seen.
         if once := sum(c["label"] == label and c["shrunk"] == 1 for c in summary["causes"]):
             sentence += f". With {plural(once, 'cause')} seen only once, others are likely"
@@ -194,26 +211,25 @@ def tables(summary: Row) -> list[Table]:
 
 
 def failure_table(summary: Row) -> Table:
-    counts: dict[tuple[str, str], Counter[int]] = {}
+    counts: dict[tuple[str, bool], Counter[int]] = {}
     for hunt in summary["hunts"]:
         for kind in hunt["failures"]:
-            condition = "does not come to rest" if kind["suspected"] else kind["conjunct"]
-            seeds = counts.setdefault((kind["property"], condition), Counter())
+            seeds = counts.setdefault((kind["property"], kind["suspected"]), Counter())
             seeds[hunt["number"]] += kind["seeds"]
     entries = summary["asked"]["configurations"]
     checked = {name for entry in entries for name in entry["properties"]}
     failing = [hunt for hunt in summary["hunts"] if hunt["failures"]]
     rows = []
-    for (name, condition), seeds in sorted(counts.items(), key=lambda item: -item[1].total()):
+    for (name, is_suspected), seeds in sorted(counts.items(), key=lambda item: -item[1].total()):
         cells = []
         for number in (hunt["number"] for hunt in failing):
             # No configuration lists no_exception, yet all check it.
             is_skipped = name in checked and name not in entries[number]["properties"]
             cells.append("not checked" if is_skipped else f"{seeds[number]:,}")
-        rows.append([name, *cells, condition])
+        rows.append([f"{name} (suspected)" if is_suspected else name, *cells])
     return Table(
-        "failing seeds by kind",
-        ["property", *(hunt["label"] for hunt in failing), "condition"],
+        "failing seeds by property",
+        ["property", *(hunt["label"] for hunt in failing)],
         rows,
         "A run ends at its first violation, which hides any later one.",
     )
@@ -240,7 +256,8 @@ def failing_share(hunt: Row, brokers: list[int]) -> str:
     failed = sum(row["violated"] + row["suspected"] for row in rows)
     if not failed:
         return f"0 of {seeds:,}"
-    return f"{failed:,} of {seeds:,} ({100 * failed / seeds:.3g}%)"
+    share = f"{failed / seeds:.0%}" if failed / seeds >= 0.01 else "<1%"
+    return f"{failed:,} of {seeds:,} ({share})"
 
 
 def coverage_table(summary: Row) -> Table:

@@ -7,10 +7,13 @@ shrunk. A report must keep the two apart, since a cause can hide among the seeds
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
+from contextlib import suppress
 from operator import itemgetter
+from typing import Literal
 
 from roamcheck.checker.core.verdicts.verdict import Holds
 from roamcheck.checker.explorer.hunts.confirmation import explore, with_property
+from roamcheck.checker.pubsub import trace_format
 from roamcheck.checker.pubsub.config import make_config
 from roamcheck.checker.pubsub.coverage.line_coverage import printed_lines
 from roamcheck.checker.pubsub.presenter.scenario import describe_scenario
@@ -44,14 +47,16 @@ def summarize_hunt(
     for number, entry in enumerate(asked["configurations"]):
         hunt = {"number": number, **{name: entry[name] for name in NAMES}}
         own = rows_of(findings, number)
+        hunt["variant"] = recorded_variant_file(own)
         if not is_brief and (entry["mutant"] or entry["protocol"] != entry["base"]):
             for done, finding in enumerate(own):
                 on_progress(f"checking {entry['base']} in scenario {done + 1} of {len(own)}")
-                finding["base_holds"] = base_holds(finding)
+                finding["base"] = base_outcome(finding)
         causes += [hunt | cause for cause in group_by_cause(own)]
         hunt |= seed_counts(rows_of(sizes, number))
         hunt["failures"] = rows_of(failures, number)
         hunt["shrunk"] = len(own)
+        hunt["last_shrunk_seed"] = own[-1]["shrunk_seed"] if own else None
         hunt["coverage"] = coverage(entry["base"], rows_of(lines, number))
         hunts.append(hunt)
     summary = {"asked": asked, "hunts": hunts, "causes": causes, "errors": errors}
@@ -62,6 +67,16 @@ def rows_of(rows: Sequence[Row], number: int) -> list[Row]:
     """Return the rows of one configuration, without its number."""
     own = (row for row in rows if row["number"] == number)
     return [{name: value for name, value in row.items() if name != "number"} for row in own]
+
+
+def recorded_variant_file(findings: Sequence[Row]) -> str | None:
+    """Return the file of a configuration's variant, which only its traces record."""
+    texts = (violation["trace"] for row in findings for violation in row["traces"])
+    if text := next(texts, None):
+        with suppress(RoamcheckError):  # the page says that the trace is damaged
+            variant = trace_format.loads(text, "the trace").header.variant
+            return None if variant is None else variant.file
+    return None
 
 
 def seed_counts(sizes: Sequence[Row]) -> Row:
@@ -83,22 +98,24 @@ def coverage(protocol: str, reached: Sequence[Row]) -> Row | None:
     return {"lines": len(printed), "passed": len(printed) - len(never), "never": never}
 
 
-def base_holds(finding: Row) -> bool:
-    """Return whether the unchanged protocol is proved to pass where a variant or mutant fails.
+def base_outcome(finding: Row) -> Literal["holds", "fails", "undecided"]:
+    """Check the property that a variant or mutant violates, with the unchanged protocol.
 
     Comparing seeds would not tell: one changed message gives a seed another schedule. The scenario
     names the base protocol, so this runs none of the user's code.
     """
     if not finding["traces"]:
-        return False
+        return "undecided"
     try:
         config = make_config(parse_scenario(finding["scenario_text"], where=finding["scenario"]))
         exploration = explore(with_property(config.model(), finding["failed_property"]))
     except RoamcheckError:
-        return False
-    if exploration.failed is not None or not exploration.complete:
-        return False
-    return all(isinstance(verdict, Holds) for verdict in exploration.verdicts.values())
+        return "undecided"
+    if exploration.failed is not None or exploration.paths:
+        return "fails"
+    if exploration.complete and all(isinstance(v, Holds) for v in exploration.verdicts.values()):
+        return "holds"
+    return "undecided"
 
 
 def group_by_cause(findings: Sequence[Row]) -> list[Row]:
@@ -114,7 +131,8 @@ def group_by_cause(findings: Sequence[Row]) -> list[Row]:
 
 def cause_row(findings: Sequence[Row]) -> Row:
     """Return a cause with its smallest finding, if possible one in which the base holds."""
-    broken = [row for row in findings if row.get("base_holds")]
+    broken = [row for row in findings if row.get("base") == "holds"]
+    inherited = [row for row in findings if row.get("base") == "fails"]
     example = min(broken or findings, key=itemgetter("steps", "brokers", "shrunk_seed"))
     violation = next(iter(example["traces"]), {})  # a suspect has none
     return {
@@ -125,7 +143,8 @@ def cause_row(findings: Sequence[Row]) -> Row:
         "properties": sorted({row["failed_property"] for row in findings}),
         "shrunk": len(findings),
         "first_seed": min(row["shrunk_seed"] for row in findings),
-        "base_holds": len(broken) if "base_holds" in example else None,
+        "base_holds": len(broken) if "base" in example else None,
+        "base_fails": len(inherited) if "base" in example else None,
         "seed": example["shrunk_seed"],
         "property": example["failed_property"],
         "conjunct": violation.get("conjunct", example["failed_conjunct"]),

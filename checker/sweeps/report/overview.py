@@ -440,7 +440,7 @@ def replay_command(cause: Row) -> str:
 def variant_options(cause: Row) -> list[str]:
     """Return the option that loads a cause's variant, which by default is named after its file."""
     _, _, name = cause["protocol"].partition("+")
-    return ["--protocol", cause.get("variant") or f"{name}.py"] if name else []
+    return ["--protocol", cause["variant"] or f"{name}.py"] if name else []
 
 
 def search_command(row: Row, params: Mapping[str, str], asked: Row) -> str:

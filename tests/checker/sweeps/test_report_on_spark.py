@@ -6,7 +6,7 @@ import pytest
 
 from roamcheck.checker.sweeps.pipeline import sweep_session
 from support.commands import roamcheck
-from support.reports import report_json, sweep_counting
+from support.reports import report_json, small_hunt, sweep_counting
 from support.spark_cluster import CLUSTER_MARKS
 from support.stored import copy_sample
 from support.sweeps import small_plan, sweep_into
@@ -41,6 +41,11 @@ def session(request, root):
 @pytest.fixture(autouse=True)
 def borrow_session(session, monkeypatch):
     monkeypatch.setattr("roamcheck.checker.cluster.session.active_session", lambda: session)
+
+
+def test_hunt_report_from_a_uri_matches_sqlite(root):
+    folder = small_hunt(root / "hunt", "--protocol=mft-pubsub")
+    assert report_json(f"{MOUNT}/hunt", master=None) == report_json(folder)
 
 
 def test_network_report_from_a_uri_matches_sqlite(root, tmp_path):

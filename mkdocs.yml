@@ -28,6 +28,7 @@ nav:
       - Findings: FINDINGS.md
       - Scenarios: docs/guides/scenarios.md
       - Vary, compare, prove: docs/guides/variants.md
+      - Hunts: docs/guides/hunts.md
       - What is transcribed: docs/reference/papers.md
       - Scenario semantics: docs/semantics.md
       - The published bugs: docs/findings/protocols.md

@@ -146,6 +146,7 @@ FORMS = [
         warned="database no-targets compare",
         reaches={f"{COMMAND}.papers.hunt.HuntSearch": "seconds first"},
         needs={**LOSSY, "--examples 500 --first": "traces tell"},
+        values="--client-links instant",
         slow=True,
     ),
     Form(

@@ -242,6 +242,7 @@ def test_documented_scenarios_are_valid(tmp_path):
         ("docs/guides/scenarios.md", 1),
         ("docs/guides/recipes.md", 1),
         ("docs/guides/large.md", 1),
+        ("docs/guides/hunts.md", 1),
         ("docs/reference/nodes.md", 1),
     ],
 )

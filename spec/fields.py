@@ -7,15 +7,14 @@ from dataclasses import is_dataclass
 from functools import cache
 from typing import Any, NewType, get_args, get_origin, get_type_hints
 
-IdType = NewType  # BrokerId, FilterId, …
 Test = Callable[[Any], bool]
 
 
 class IdentifierCheck:
     """Tells whether each identifier in a record is among the `names` of its field's type."""
 
-    def __init__(self, names: Mapping[IdType, frozenset[str]]) -> None:
-        self.names = names
+    def __init__(self, names: Mapping[Any, frozenset[str]]) -> None:
+        self.names = names  # by BrokerId, FilterId, …
         self.tests: dict[type, list[tuple[str, Test]]] = {}  # by class, for its fields
 
     def accepts(self, value: Any) -> bool:

@@ -97,17 +97,6 @@ def recompile_edited(
     )
 
 
-def edited_copies(
-    edit: Callable[[str, str], str], algorithms: Mapping[str, ModuleType] | None
-) -> dict[str, ModuleType]:
-    """As `recompile(edit)`, with the transformation that `algorithms` carry applied on top."""
-    if not isinstance(algorithms, Recompiled):
-        return recompile(edit)
-    return recompile(
-        lambda module, text: algorithms.transform(module, edit(module, text)), algorithms.builtins
-    )
-
-
 def _compile(transformed: str | ast.Module, file: str) -> CodeType:
     return (
         _compile_text(transformed, file)

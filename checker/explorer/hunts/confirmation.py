@@ -1,0 +1,111 @@
+"""Ask the compiled model of a shrunk run's scenario whether it fails as the run does."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from dataclasses import replace
+from random import Random
+
+from roamcheck.checker.core.engines.memoized.engine import MemoizedSearch
+from roamcheck.checker.core.verdicts.verdict import (
+    Counterexample,
+    Exploration,
+    Suspected,
+    Verdict,
+    Violated,
+)
+from roamcheck.checker.explorer.sampling import sampler
+from roamcheck.checker.explorer.sampling.lazy_graph import LazyGraph
+from roamcheck.model.interface import Model
+
+from .runs import Run
+from .scenarios import model_steps
+from .shrinking import KEPT_CALM_STEPS, calm_start
+
+PROPERTY = 0  # the index of the one that `with_property` keeps
+MAX_STATES = 5_000  # of a search; most shrunk scenarios have a few hundred
+CONTINUATIONS = 8  # random schedules after the last move
+MAX_CALM_STEPS = 500  # in each of them
+
+
+def verdict_of(model: Model, run: Run) -> Verdict:
+    """Return the run's failure as a path of the model, yet to be replayed. Raises ReplayMismatch.
+
+    A run that did not come to rest is a violation only if the model has a fair cycle.
+    """
+    failure = run.failure
+    assert failure is not None
+    steps = tuple(model_steps(model, run.steps))
+    if not failure.is_suspected:
+        return Violated(Counterexample(0, steps, None, failure.violation))
+    model = with_property(model, failure.property)
+    verdict = explore(model).verdicts[failure.property]
+    if isinstance(verdict, Violated):
+        return verdict
+    # The search looks for cycles only in a complete graph, and a flood makes that infinite.
+    paths = continuations(model, run)
+    if lassos := [path.counterexample(PROPERTY) for path in paths if PROPERTY in path.violations]:
+        return Violated(min(lassos, key=lambda lasso: lasso.length))
+    start = calm_start(run)
+    calm_steps = len(steps) - start
+    return Suspected(
+        f"still busy {calm_steps:,} steps after the last move, but no fair cycle was found",
+        initial=0,
+        steps=steps[: start + KEPT_CALM_STEPS],
+        calm_start=start,
+        calm_steps=calm_steps,
+        calm_seconds=0.0,  # a scenario has no clock
+    )
+
+
+def may_fail(model: Model, run: Run) -> bool:
+    """Return whether a bounded search of a changed model finds the run's failure, or a worse one.
+
+    An exception or an endless run is worse: it only hides the state in which the property failed.
+    """
+    assert run.failure is not None
+    model = with_property(model, run.failure.property)
+    if any(path.violations or not path.node.quiescent for path in continuations(model, run)):
+        return True
+    exploration = explore(model)
+    return exploration.failed is not None or bool(exploration.paths)
+
+
+def with_property(model: Model, name: str) -> Model:
+    return replace(model, properties=tuple(p for p in model.properties if p.name == name))
+
+
+def explore(model: Model) -> Exploration:
+    exploration = MemoizedSearch(model, MAX_STATES, max_depth=None, first=True).explore(None)
+    if exploration.interrupted:  # a partial answer would depend on timing
+        raise KeyboardInterrupt
+    return exploration
+
+
+def continuations(model: Model, run: Run) -> Iterator[sampler.Run]:
+    """Yield paths that follow the run where they can, and then take random protocol steps.
+
+    The first follows all of it, and the others up to its last move. The model has one property.
+    """
+    graph = LazyGraph(model)
+    random = Random(0)
+    steps = [*model_steps(model, run.steps)]
+    for length in (len(steps), *[calm_start(run)] * CONTINUATIONS):
+        path = sampler.Run(graph, (PROPERTY, sampler.EXCEPTION))
+        for step in steps[:length]:
+            if model.steps[step].only_when_quiescent:
+                settle(path, random)
+            path.follow(step)
+        settle(path, random)
+        yield path
+
+
+def settle(path: sampler.Run, random: Random) -> None:
+    """Take protocol steps. Nothing forces a node to notice a failed link, so that comes last."""
+    fairness = path.graph.fairness
+    for _ in range(MAX_CALM_STEPS):
+        choices = [choice for choice in path.choices() if fairness.is_internal[choice[0]]]
+        if not choices:
+            return
+        fair = [choice for choice in choices if fairness.is_fair[choice[0]]]
+        path.take(*random.choice(fair or choices))

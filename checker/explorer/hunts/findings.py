@@ -1,0 +1,76 @@
+"""Turn a failing run of a hunt into a small scenario, a confirmed trace and a cause."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, replace
+from functools import partial
+
+from roamcheck.checker.core.results.assembly import make_result
+from roamcheck.checker.core.results.result import Result
+from roamcheck.checker.core.system.system import ModelBuilder
+from roamcheck.checker.core.verdicts.stats import Stats
+from roamcheck.checker.core.verdicts.verdict import Unknown, Violated
+from roamcheck.checker.pubsub.system import ScenarioSystem
+from roamcheck.model.interface import Model
+from roamcheck.model.scenario import Scenario
+from roamcheck.nodes.errors import ReplayMismatch
+
+from .causes import Cause, cause_by_moves, cause_of
+from .confirmation import verdict_of
+from .hunter import Hunter
+from .runs import Run
+from .scenarios import config_of
+from .shrinking import shrink
+
+# How many seeds of each `Failure.kind()` a sweep examines, from the lowest. It counts the rest.
+SHRUNK_PER_KIND = 8
+
+
+@dataclass(frozen=True, slots=True)
+class Finding:
+    """A shrunk failure.
+
+    `result` has a verdict for `property` alone. That is a violation if `fire` has confirmed it, and
+    suspected for an endless run without a fair cycle. Otherwise `result.disagreements` says why.
+    """
+
+    run: Run
+    scenario: Scenario
+    property: str
+    result: Result
+    cause: Cause
+
+
+def examine(hunter: Hunter, run: Run) -> Finding:
+    """Shrink, confirm and explain a failing run. Call it within `hunter.guarded()`."""
+    assert run.failure is not None
+    hunt = hunter.hunt
+    name = run.failure.property
+    run, at_rest = shrink(hunter, run)
+    config = config_of(hunt.config, run, f"hunt-{name.replace('_', '-')}", at_rest)
+    system = ScenarioSystem(config, mutant=hunt.mutant, selected=hunt.selected)
+    builder = system.builder()
+    result = builder.with_model(partial(confirmed, builder, run, hunt.strategy))
+    cause = cause_by_moves(run) if result.disagreements else cause_of(system, run)
+    return Finding(run, config.scenario, name, result, cause)
+
+
+def confirmed(builder: ModelBuilder, run: Run, strategy: str, model: Model) -> Result:
+    """Return the result of replaying the run with `fire`."""
+    assert run.failure is not None
+    name = run.failure.property
+    stats = Stats(transitions=len(run.steps), depth=len(run.steps), complete=False, examples=1)
+    unchecked = {prop.name: Unknown("not checked") for prop in model.properties}
+    try:
+        verdicts = {**unchecked, name: verdict_of(model, run)}
+        result = make_result(builder, strategy, model, verdicts, stats)
+    except ReplayMismatch as mismatch:
+        why = f"the hunt's run does not replay: {mismatch}"
+        result = make_result(builder, strategy, model, {**unchecked, name: Unknown(why)}, stats)
+        result = replace(result, disagreements=(f"{name}: {why}",))
+    found = result[name]
+    if isinstance(found.verdict, Violated) and found.trace and found.trace.violation:
+        # A run records only the type of an exception, and the trace has its message.
+        path = replace(found.verdict.counterexample, violation=found.trace.violation)
+        found = replace(found, verdict=Violated(path))
+    return replace(result, properties={name: found})

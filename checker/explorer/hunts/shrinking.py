@@ -1,0 +1,430 @@
+"""Shrink a failing run: its network, its moves and its schedule.
+
+The problem is the schedule. A run says "deliver from b1 to b2", but once a subscriber or a move is
+gone, that link carries other messages, and the race that caused the failure comes out differently.
+So a script remembers which message each step took, and waits for that one. If the failure is lost
+all the same, other schedules of the same moves get a chance.
+
+Every candidate is executed, so an edit need not be valid: steps that are not enabled are skipped.
+The budget counts steps, not seconds, so the result is the same on every machine.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
+from dataclasses import replace
+from itertools import combinations, pairwise
+from random import Random
+from typing import NamedTuple, TypeVar
+
+from roamcheck.checker.core.support.interrupts import check_interrupt
+from roamcheck.spec.messages import Frame
+
+from .hunter import Hunter
+from .network import RunningNetwork
+from .runs import Placement, Run, RunStep, Setup, is_move
+from .universe import PUBLISHERS
+
+STEP_BUDGET = 300_000  # per run; only a failure that needs a large network uses it up
+RANDOM_SCHEDULES = 4  # per candidate, once nothing else makes progress
+RANDOM_STEP_BUDGET = 6_000
+DELAYS = (0, 0, 1, 2, 4, 30, 30)  # steps before a move: it comes at once, soon, or at rest
+# Of an endless run. Every candidate is run to the limit of patience again, so more would pile up.
+KEPT_CALM_STEPS = 40
+T = TypeVar("T")
+
+
+class ScriptStep(NamedTuple):
+    """A step, with what is needed to take it at the same point of a slightly different run."""
+
+    step: RunStep
+    message: tuple[str, ...] = ()  # see `message_label`; empty if it takes none from a channel
+    at_rest: bool = False  # a move that waits until the network is at rest
+
+
+class Script(NamedTuple):
+    setup: Setup
+    steps: Sequence[ScriptStep]
+
+    def choices(self) -> list[int]:
+        """Return the positions of the environment's steps."""
+        return [k for k, each in enumerate(self.steps) if is_choice(each.step)]
+
+    def without(self, positions: Iterable[int]) -> Script:
+        dropped = set(positions)
+        return self._replace(steps=[each for k, each in enumerate(self.steps) if k not in dropped])
+
+    def size(self) -> tuple[int, ...]:
+        """Return what shrinking minimizes, the most important first."""
+        setup = self.setup
+        choices = [self.steps[k] for k in self.choices()]
+        return (
+            len(choices),
+            len(setup.parents),
+            len(setup.subscribers),
+            len(setup.publishers),
+            sum(len(placement.filters) for placement in setup.subscribers.values()),
+            sum(each.step[0] == "crash" for each in choices),
+            sum(not each.at_rest for each in choices),
+            len(self.steps),
+        )
+
+
+def shrink(hunter: Hunter, run: Run) -> tuple[Run, list[int]]:
+    """Return a small run that fails alike, and the positions of the moves that it makes at rest."""
+    shrinker = Shrinker(hunter, run)
+    shrinker.minimize()
+    shrinker.compact_names()
+    return shrinker.run, [k for k, each in enumerate(shrinker.best.steps) if each.at_rest]
+
+
+def is_choice(step: RunStep) -> bool:
+    """Return whether the environment takes the step: a move, a loss or an early retransmission."""
+    return is_move(step) or step[0] in ("lose", "repeat")
+
+
+def calm_start(run: Run) -> int:
+    """Return the number of steps up to the environment's last."""
+    return max((k for k, step in enumerate(run.steps, 1) if is_choice(step)), default=0)
+
+
+def message_label(message: object) -> tuple[str, ...]:
+    """Return a message's type, subscriber and event. Its other fields change with the network."""
+    if isinstance(message, Frame):
+        message = message.message
+    names = (str(getattr(message, field, "")) for field in ("subscriber", "event"))
+    return type(message).__name__, *names
+
+
+# ---- schedules -----------------------------------------------------------------------------------
+
+
+def follow_messages(network: RunningNetwork, script: Script) -> None:
+    """Take the script's steps, each for the same message as before."""
+    for step, message, at_rest in script.steps:
+        if at_rest:
+            network.settle()
+        if message:
+            delivery = ("deliver", *step[1:])
+            labels = [*map(message_label, network.value(step[1:]))]
+            if message not in labels:
+                continue
+            for _ in range(labels.index(message)):
+                if not network.is_over:
+                    network.take(delivery)
+        if not network.is_over:
+            network.take(step)
+        if network.is_over:
+            return
+
+
+def follow_moves(network: RunningNetwork, script: Script, random: Random) -> None:
+    """Take the environment's steps, with random steps of the protocol between them."""
+    for k in script.choices():
+        step = script.steps[k].step
+        delay = random.choice(DELAYS)
+        for waited in range(2 * max(DELAYS)):
+            is_due = waited >= delay or not network.enabled
+            if network.is_over or (is_due and network.take(step)) or not network.enabled:
+                break
+            network.take(random.choice(network.enabled))
+        if network.is_over:
+            return
+    network.settle(random.randrange)
+
+
+class Shrinker:
+    """Holds the smallest failing `run` so far, and its script `best`."""
+
+    def __init__(self, hunter: Hunter, run: Run) -> None:
+        assert run.failure is not None
+        self.hunter = hunter
+        self.kind = run.failure.kind()
+        self.budget = STEP_BUDGET
+        self.random = Random(0)
+        self.random_schedules = 0
+        self.run = run
+        self.best = self.script_of(run)
+
+    def minimize(self) -> None:
+        assert self.run.failure is not None
+        # Most failures concern one subscriber, and every later candidate is cheaper without others.
+        culprit = dict(self.run.failure.violation.values).get("subscriber")
+        self.improve(without_subscribers(self.best, self.best.setup.subscribers.keys() - {culprit}))
+        self.apply(SCENARIO_EDITS)
+        remaining = self.budget
+        self.budget = min(remaining, RANDOM_STEP_BUDGET)
+        self.random_schedules = RANDOM_SCHEDULES
+        self.apply(SCENARIO_EDITS)
+        self.random_schedules = 0
+        self.budget = remaining
+        self.apply((fewer_races, fewer_steps, *SCENARIO_EDITS))
+
+    def apply(self, edits: Sequence[Edit]) -> None:
+        """Repeat the edits until none helps, or the budget is spent."""
+        previous = None
+        while previous is not self.best:
+            previous = self.best
+            for edit in edits:
+                for candidate in edit(self):
+                    if self.budget <= 0:
+                        return
+                    self.improve(candidate)
+
+    def improve(self, candidate: Script) -> None:
+        """Adopt the candidate if it still fails, and is smaller."""
+        for random in (None, *[self.random] * self.random_schedules):
+            if run := self.failing_run(candidate, random):
+                script = self.script_of(run)
+                if script.size() < self.best.size():
+                    self.run, self.best = run, script
+                    return
+
+    def failing_run(self, script: Script, random: Random | None = None) -> Run | None:
+        check_interrupt()
+        network = self.hunter.start(script.setup)
+        if random is None:
+            follow_messages(network, script)
+        else:
+            follow_moves(network, script, random)
+        network.settle()
+        self.budget -= len(network.steps) + len(script.setup.parents)
+        if network.failure is None or network.failure.kind() != self.kind:
+            return None
+        return network.run()
+
+    def script_of(self, run: Run) -> Script:
+        """Repeat a run to see its messages. Most candidates pass, so they do not record theirs."""
+        network = self.hunter.start(run.setup)
+        steps = []
+        end = len(run.steps)
+        if run.failure is not None and run.failure.is_suspected:
+            end = calm_start(run) + KEPT_CALM_STEPS
+        for step in run.steps[:end]:
+            channel = network.value(step[1:]) if step[0] in ("deliver", "lose") else ()
+            message = message_label(channel[0]) if channel else ()
+            steps.append(ScriptStep(step, message, is_move(step) and not network.enabled))
+            network.take(step)
+        self.budget -= len(steps)
+        return Script(run.setup, steps)
+
+    def compact_names(self) -> None:
+        """Number each kind of name from 1, unless the failure depends on the names."""
+        setup = self.best.setup
+        events = [event for action, _, event in self.run.steps if action == "publish"]
+        for names in (setup.parents, setup.subscribers, setup.publishers, events):
+            # Tables are sorted by name, so this keeps their order even where "b10" precedes "b2".
+            compact = sorted(f"{name[0]}{number}" for number, name in enumerate(names, 1))
+            renaming = dict(zip(sorted(names), compact, strict=True))
+            if run := self.failing_run(renamed(self.best, renaming)):
+                self.run, self.best = run, self.script_of(run)
+
+
+# ---- edits ---------------------------------------------------------------------------------------
+
+# An edit yields candidates. It reads `best` anew for each, since the last may have been adopted.
+Edit = Callable[[Shrinker], Iterator[Script]]
+
+
+def blocks(current: Callable[[], Sequence[T]]) -> Iterator[Sequence[T]]:
+    """Yield the halves of a list that shrinks meanwhile, then its quarters, down to its items."""
+    size = len(current())
+    while size:
+        size = (min(size, len(current())) + 1) // 2
+        for end in range(len(current()), 0, -max(size, 1)):
+            if block := current()[max(end - size, 0) : end]:
+                yield block
+        if size == 1:
+            return
+
+
+def fewer_subscribers(shrinker: Shrinker) -> Iterator[Script]:
+    for block in blocks(lambda: [*shrinker.best.setup.subscribers]):
+        yield without_subscribers(shrinker.best, block)
+
+
+def fewer_choices(shrinker: Shrinker) -> Iterator[Script]:
+    for block in blocks(lambda: shrinker.best.choices()):
+        yield shrinker.best.without(block)
+
+
+def fewer_pairs(shrinker: Shrinker) -> Iterator[Script]:
+    """Drop two moves of one node, of which the second may undo the first."""
+    script = shrinker.best
+    for pair in combinations(script.choices(), 2):
+        first, second = (script.steps[k].step for k in pair)
+        if shrinker.best is script and first[0] != second[0] and second[1] in first:
+            yield script.without(pair)
+
+
+def fewer_brokers(shrinker: Shrinker) -> Iterator[Script]:
+    """Merge the brokers that no move names into their parents, then any into any neighbour."""
+
+    def bystanders() -> list[str]:
+        script = shrinker.best
+        named = {name for k in script.choices() for name in script.steps[k].step}
+        return [b for b, parent in script.setup.parents.items() if parent and b not in named]
+
+    for block in blocks(bystanders):
+        script = shrinker.best
+        for b in block:
+            script = renamed(script, {b: str(script.setup.parents[b])})
+        yield script
+    for b in [*shrinker.best.setup.parents]:
+        script = shrinker.best
+        parents = script.setup.parents
+        if parent := parents[b]:
+            others = [parent]
+        else:  # a leader's tree can be grafted onto another one
+            others = [other for other in parents if b not in path_to_leader(parents, other)]
+        for other in others:
+            if shrinker.best is script:
+                yield renamed(script, {b: other})
+
+
+def later_starts(shrinker: Shrinker) -> Iterator[Script]:
+    """Start where some moves would lead, instead of making them."""
+    for block in blocks(lambda: shrinker.best.choices()):
+        script = shrinker.best
+        setup = script.setup
+        dropped = [*block]
+        for k in block:
+            action, subject, _ = step = script.steps[k].step
+            setup = after_move(setup, step)
+            if action == "attach":
+                journey = (("detach", subject), ("attach", subject))
+                dropped += [j for j in range(k) if script.steps[j].step[:2] in journey]
+        if setup != script.setup:
+            yield script.without(dropped)._replace(setup=setup)
+
+
+def simpler_clients(shrinker: Shrinker) -> Iterator[Script]:
+    """Drop a publisher or a filter, or let a publisher stand in for a subscriber."""
+    for s, (home, _) in shrinker.best.setup.subscribers.items():
+        script = shrinker.best
+        unused = [p for p in PUBLISHERS if p not in script.setup.publishers]
+        actions = {each.step[0] for each in script.steps if each.step[1] == s}
+        if home and unused and "publish" in actions and not actions & {"subscribe", "unsubscribe"}:
+            setup = replace(script.setup, publishers={**script.setup.publishers, s: home})
+            yield renamed(without_subscribers(Script(setup, script.steps), [s]), {s: unused[0]})
+    for p in [*shrinker.best.setup.publishers]:
+        setup = shrinker.best.setup
+        others = {other: b for other, b in setup.publishers.items() if other != p}
+        yield shrinker.best._replace(setup=replace(setup, publishers=others))
+        for other in others:
+            yield renamed(shrinker.best, {p: other})
+    for s, placement in shrinker.best.setup.subscribers.items():
+        for f in placement.filters:
+            setup = after_move(shrinker.best.setup, ("unsubscribe", s, f))
+            yield shrinker.best._replace(setup=setup)
+
+
+def milder_faults(shrinker: Shrinker) -> Iterator[Script]:
+    """Replace a crash by the failure of one link, if the hunt has such moves."""
+    kinds = shrinker.hunter.hunt.kinds
+    script = shrinker.best
+    for k in script.choices():
+        action, b, _ = script.steps[k].step
+        if action == "crash" and "link-down" in kinds:
+            for other in script.setup.parents:
+                if other != b and shrinker.best is script:
+                    steps = [*script.steps]
+                    steps[k] = steps[k]._replace(step=("link-down", b, other))
+                    yield script._replace(steps=steps)
+
+
+def fewer_races(shrinker: Shrinker) -> Iterator[Script]:
+    """Let moves wait until the network is at rest, which leaves `check` fewer states."""
+
+    def racing() -> list[int]:
+        steps = shrinker.best.steps
+        return [k for k, each in enumerate(steps) if is_move(each.step) and not each.at_rest]
+
+    for block in blocks(racing):
+        steps = [*shrinker.best.steps]
+        for k in block:
+            steps[k] = steps[k]._replace(at_rest=True)
+        yield shrinker.best._replace(steps=steps)
+
+
+def fewer_steps(shrinker: Shrinker) -> Iterator[Script]:
+    """Postpone all that happens on one link, which an invariant's violation may not need."""
+    for link in dict.fromkeys(each.step for each in shrinker.best.steps):
+        if not is_choice(link):
+            script = shrinker.best
+            yield script.without(k for k, each in enumerate(script.steps) if each.step == link)
+
+
+SCENARIO_EDITS: tuple[Edit, ...] = (
+    fewer_subscribers,
+    fewer_choices,
+    fewer_brokers,
+    later_starts,
+    fewer_pairs,
+    simpler_clients,
+    milder_faults,
+)
+
+
+def without_subscribers(script: Script, names: Collection[str]) -> Script:
+    kept = {s: at for s, at in script.setup.subscribers.items() if s not in names}
+    return script._replace(setup=replace(script.setup, subscribers=kept))
+
+
+def renamed(script: Script, names: Mapping[str, str]) -> Script:
+    """Return the script with these names replaced. A node merges into one that has its new name."""
+
+    def new(name: str) -> str:
+        return names.get(name, name)
+
+    def kept(nodes: Mapping[str, T]) -> list[tuple[str, T]]:
+        unchanged = {name: value for name, value in nodes.items() if name not in names}
+        merged = {new(name): value for name, value in nodes.items()} | unchanged
+        return sorted(merged.items(), key=lambda item: int(item[0][1:]))
+
+    old = script.setup
+    setup = Setup(
+        parents={b: parent and new(parent) for b, parent in kept(old.parents)},
+        subscribers={s: Placement(b and new(b), f) for s, (b, f) in kept(old.subscribers)},
+        publishers={p: new(b) for p, b in kept(old.publishers)},
+    )
+    steps = [
+        ScriptStep((action, new(u), new(v)), tuple(map(new, message)), at_rest)
+        for (action, u, v), message, at_rest in script.steps
+        if new(u) != new(v)
+    ]
+    return Script(setup, steps)
+
+
+def path_to_leader(parents: Mapping[str, str | None], b: str) -> list[str]:
+    path = [b]
+    while parent := parents[path[-1]]:
+        path.append(parent)
+    return path
+
+
+def after_move(setup: Setup, step: RunStep) -> Setup:
+    """Return a network at rest with about the shape that the move leaves. It is only a guess."""
+    action, u, v = step
+    parents = dict(setup.parents)
+    subscribers = dict(setup.subscribers)
+    publishers = dict(setup.publishers)
+    match action:
+        case "attach" if u in publishers:
+            publishers[u] = v
+        case "attach" | "detach" if u in subscribers:
+            subscribers[u] = subscribers[u]._replace(broker=v or None)
+        case "subscribe" | "unsubscribe":
+            filters = set(subscribers[u].filters)
+            filters = filters | {v} if action == "subscribe" else filters - {v}
+            subscribers[u] = subscribers[u]._replace(filters=tuple(sorted(filters)))
+        case "link-down":
+            parents |= {b: None for b in (u, v) if parents[b] in (u, v)}
+        case "crash":
+            parents |= {b: None for b, parent in parents.items() if u in (b, parent)}
+        case "migrate" | "merge" if u not in path_to_leader(parents, v):
+            path = path_to_leader(parents, u)
+            if action == "merge" and path[-1] not in path_to_leader(parents, v):
+                parents |= {parent: child for child, parent in pairwise(path)}
+            parents[u] = v
+    return Setup(parents, subscribers, publishers)

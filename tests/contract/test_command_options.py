@@ -219,11 +219,11 @@ FORMS = [
         },
     ),
     Form(
-        "sweep --brokers 3 --seeds 1 --master none --out out",
+        "sweep --brokers 2-4 --seeds 1 --master none --out out",
         refused="set loss examples overlay components publishers filters events leaders where",
         warned="max-states unordered yes at-most",
         needs={"--master local[2]": "master conf"},
-        values="--radio silent:1 --property no-stranded-event",
+        values="--radio silent:1 --property no-stranded-event --client-links instant",
         reaches={
             SESSION: "master conf",
             f"{CHECKER}.sweeps.sweep.run_phases": (

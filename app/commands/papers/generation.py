@@ -107,14 +107,12 @@ def can_afford_pool(bounds: EnumerationBounds, draws: int) -> bool:
     scenarios again, unless they took minutes to draw them.
     """
     work = fmean(work_per_draw(size, bounds) for size in bounds.sizes)
-    if draws * work <= QUICK_WORK:
-        return True
-    if not given_options(["seed"]) or work > MAX_WORK_PER_DRAW:
+    if work > MAX_WORK_PER_DRAW:
         return False
     if {MIGRATE, MERGE} & {*bounds.kinds}:
         # For each move, those releases built an overlay for every pair of brokers.
         work += fmean(size.moves * size.brokers**3 / 60 for size in bounds.sizes)
-    return draws * work <= BEARABLE_WORK
+    return draws * work <= (BEARABLE_WORK if given_options(["seed"]) else QUICK_WORK)
 
 
 def work_per_draw(size: ScenarioSize, bounds: EnumerationBounds) -> float:
@@ -124,9 +122,8 @@ def work_per_draw(size: ScenarioSize, bounds: EnumerationBounds) -> float:
         choices += size.units**2 // 2
     if bounds.heartbeats:
         choices += size.brokers**2 // 2
-    listing_moves = size.moves * size.brokers**2 / 200
     starting_an_example = 10
-    return starting_an_example + choices + listing_moves
+    return starting_an_example + choices
 
 
 def pick_from_pool(

@@ -15,6 +15,7 @@ from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, ExitStack, contextmanager, nullcontext
 from functools import partial
 from os.path import basename
+from threading import get_ident
 from types import FrameType
 from typing import Any
 
@@ -31,8 +32,6 @@ COLLECTION = Exception("stop")
 
 def is_called_by_model(frame: FrameType | None) -> bool:
     """Return whether the model's code is the nearest caller, apart from the standard library."""
-    if COLLECTION.args[0] == "start":  # a finalizer runs below whatever started the collection
-        return True
     while frame is not None:
         module = str(frame.f_globals.get("__name__"))
         if module in ("bdb", "pdb"):  # a breakpoint needs its prompt
@@ -50,7 +49,12 @@ def is_called_by_model(frame: FrameType | None) -> bool:
 def receiver() -> HandlerOutput | None:
     """Return what takes the output that is being written; None if it is not to be hidden."""
     output = next(reversed(ACTIVE), None)
-    return output if output is not None and is_called_by_model(sys._getframe()) else None
+    if output is None:
+        return None
+    # A finalizer runs below whatever started the collection. Meanwhile, another thread may draw
+    # the progress line.
+    is_finalizer = COLLECTION.args[0] == "start" and get_ident() == output.thread
+    return output if is_finalizer or is_called_by_model(sys._getframe()) else None
 
 
 def write_text(original: Callable[[str], int], text: str) -> int:
@@ -117,6 +121,7 @@ class HandlerOutput:
 
     def __init__(self, keeps_text: bool = False) -> None:
         self.keeps_text = keeps_text
+        self.thread = get_ident()
         self.has_output = False
         self.texts: list[str] = []
         self.last_record: logging.LogRecord | None = None  # each logging handler sees it

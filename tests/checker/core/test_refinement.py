@@ -311,3 +311,11 @@ def test_logs_that_stop_an_hour_before_a_timer_are_matched_without_waiting(tmp_p
 def test_the_fixture_widens(roamcheck):
     roamcheck(lease(3_600, 7_200, latency=0.001)).holds(holder_first, both_ring)
     roamcheck(lease(7_200, 3_600, latency=0.001)).violated(holder_first)
+
+
+@pytest.mark.slow
+def test_first_does_not_stop_a_search_at_a_path_without_real_times(monkeypatch):
+    monkeypatch.setattr(refinement.Refinement, "next_scale", lambda *_: None)
+    network = replace(lease(3_550, 3_600, 0.001), rests=True)
+    result = search(network, strategy="swarm", examples=100, first=True)
+    assert (result["holder_first"].status, result.stats.examples) == ("unknown", 100)

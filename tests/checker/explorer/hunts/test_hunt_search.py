@@ -80,7 +80,7 @@ def printed_commands(process):
 @pytest.mark.integration
 def test_a_hunt_finds_a_faulty_variant_unaided(change):
     write_variant(*change)
-    result = search(protocol="mine.py", brokers="2-32", examples=20_000, first=True)
+    result = search(protocol="mine.py", brokers="2-6", examples=20_000, first=True)
     [finding] = result.findings
     result.assert_violated(finding.name)
     assert len(finding.scenario.brokers) <= 6

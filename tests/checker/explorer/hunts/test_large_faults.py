@@ -59,6 +59,7 @@ def first_failure(options, brokers, seeds):
 @pytest.mark.parametrize("fault", FAULTS)
 def test_only_a_hunt_of_large_networks_finds_the_fault(fault):
     options, violated = FAULTS[fault]
+    options = {**options, "properties": [violated]}  # another one may fail first
     assert first_failure(options, brokers=range(2, 7), seeds=30) is None
     failure = first_failure(options, brokers=range(32, 33), seeds=1_000)
     assert failure is not None

@@ -21,6 +21,9 @@ FIXED_COST = 2  # a run's time is about proportional to its brokers plus this
 LARGEST_SHARE = 0.25  # of the runs on larger networks, for the bugs that need the full size
 INITIAL_FILTERS = (*[("f1",)] * 4, ("f2",), ("f2",), ("f1", "f2"), ("f1", "f2"), FILTER_NAMES, ())
 SLOW_SPEED = 0.03  # the probability that a slow step is taken when it is drawn
+HANDSHAKE_PROGRESS = (
+    0.8  # the probability that a flapping link lasts for another attempt to deliver
+)
 MOVE_ATTEMPTS = 12  # a drawn move may not be enabled
 # Without more merges than cuts, a network falls apart, and its messages travel nowhere.
 # Most drawn migrations are not enabled.
@@ -52,11 +55,12 @@ def draw_setup(hunt: Hunt, plan: Plan, rng: Random) -> Setup:
     (size,) = rng.choices(hunt.brokers, cum_weights=size_weights(hunt.brokers))
     # Tables are sorted by name, so the names must not follow the shape of the tree.
     brokers = rng.sample(numbered("b", size), size)
-    split = plan.split if "merge" in hunt.kinds else 0
+    trees = min(size, int(plan.trees)) if "merge" in hunt.kinds else 1
+    leaders = rng.sample(range(1, size), trees - 1)
     parents: dict[str, str | None] = dict.fromkeys(numbered("b", size))
     hub = rng.randrange(2)  # a hub that is not the leader can migrate
     for k in range(1, size):
-        if rng.random() < split:
+        if k in leaders:
             continue
         if rng.random() >= abs(plan.shape):
             parent = rng.randrange(k)
@@ -103,17 +107,18 @@ class Driver:
         self.kinds = ["publish", *hunt.kinds, *faults]
         weights = (plan.weights[kind] * BASE_WEIGHTS.get(kind, 1) for kind in self.kinds)
         self.weights = list(accumulate(weights))
-        self.return_rate = rng.choice((0.05, 0.2, 0.5))
 
     def run(self) -> None:
         """Make the moves between the protocol's steps, and let the network come to rest."""
         network = self.network
         # Nothing is promised to a client that stays away, so all come back in the end.
         while (self.moves_left or network.away) and not network.is_over:
-            if network.away and (not self.moves_left or self.random() < self.return_rate):
+            if network.away and (not self.moves_left or self.random() < self.plan.returning):
                 self.take(("attach", self.pick(network.away), self.broker()))
             else:
                 self.move()
+            if self.moves_left and network.steps and self.random() < self.plan.flapping:
+                self.flap(*network.steps[-1])
             self.advance()
         network.settle(lambda count: int(self.random() * count))
 
@@ -132,6 +137,20 @@ class Driver:
                 speed = self.speeds[step] = SLOW_SPEED if random() < self.plan.slow else 1
             if speed == 1 or random() < speed:
                 network.take(step)
+
+    def flap(self, action: str, u: str, v: str) -> None:
+        """If this step has opened a link, take it down again after a few of its messages."""
+        network = self.network
+        if action in ("migrate", "merge") and "link-down" in self.kinds:
+            undo = "link-down", u, v
+        elif action == "attach" and u not in PUBLISHERS and "client-move" in self.kinds:
+            undo = "detach", u, ""
+        else:
+            return
+        while not network.is_over and self.random() < HANDSHAKE_PROGRESS:
+            network.take(("deliver", u, v) if self.random() < 0.6 else ("deliver", v, u))
+        if not network.is_over and self.take(undo):
+            self.moves_left -= 1
 
     def move(self) -> None:
         """Make a move, or inject a fault."""
@@ -155,6 +174,8 @@ class Driver:
         self.recent += [name for name in step[1:] if name in self.network.setup.parents]
         if action == "publish":
             self.events += 1
+        elif action == "detach":  # its events will wait at the broker that it has left
+            self.recent.append(self.network.value(subject).broker)
         elif action == "attach" and subject in self.late:
             self.late.remove(subject)
         return True
@@ -173,7 +194,9 @@ class Driver:
             case "join":
                 return ("attach", self.pick(self.late), self.broker()) if self.late else None
             case "subscribe" | "unsubscribe":
-                s = self.subscriber()
+                # A change that a subscriber makes while it is away must be reconciled later.
+                away = [c for c in network.away if c not in PUBLISHERS]
+                s = self.pick(away) if away and self.random() < 0.5 else self.subscriber()
                 filters = network.value(s).wants
                 if kind == "subscribe":
                     filters = [f for f in FILTER_NAMES if f not in filters]

@@ -20,11 +20,13 @@ ACTIONS = ("publish", "lose", "repeat", *KINDS)
 WEIGHTS = (1e-3, 1e-3, 0.25, 0.5, 1, 1, 2, 6)
 TABLES = {
     "shape": (0, 0, 0, 0.5, 0.9, 1, -0.5, -0.9),
-    "split": (0, 0, 0, 0, 0, 0.05, 0.15, 0.3),
+    "trees": (1, 1, 1, 1, 2, 2, 2, 4),
     "crowding": (0, 0, 0, 0, 0, 0.3, 0.7, 0.95),
     "late": (0, 0, 0, 0, 0.1, 0.1, 0.3, 0.5),
     "pace": (0.01, 0.06, 0.12, 0.25, 0.5, 1, 2, 4),
     "slow": (0, 0, 0, 0.1, 0.1, 0.3, 0.3, 0.5),
+    "flapping": (0, 0, 0, 0.2, 0.2, 0.5, 0.5, 0.9),
+    "returning": (0, 0, 0.05, 0.1, 0.2, 0.2, 0.5, 0.8),
     "aim": (0, 0.5, 0.5, 0.8, 0.8, 0.8, 0.95, 0.95),
 }
 PLAN_LENGTH = len(TABLES) + len(ACTIONS)
@@ -34,15 +36,17 @@ ROUND_BATCHES = 16  # the examples of one Hypothesis test
 
 @dataclass(frozen=True, slots=True)
 class Plan:
-    """The probabilities with which one run is drawn."""
+    """How one run is drawn."""
 
     weights: Mapping[str, float]  # of each of ACTIONS
+    trees: float = 1  # how many there are at the start; the other fields are probabilities
     shape: float = 0  # that a broker extends a chain or, if negative, joins a hub
-    split: float = 0  # that a broker starts a tree of its own
     crowding: float = 0  # that a subscriber starts at one popular broker
     late: float = 0.1  # that a subscriber starts without a broker
     pace: float = 0.5  # the weight of making a move, against 1 for each enabled step
     slow: float = 0  # that a step, such as the delivery on one link, is held back throughout
+    flapping: float = 0  # that a new link goes down again during its handshake
+    returning: float = 0.2  # that a client that is away comes back before the next move
     aim: float = 0  # that a move takes a node with pending work, and not any node
 
 

@@ -29,7 +29,7 @@ from large import FirstViolationSampler
 from roamcheck import check, load
 from roamcheck.checker.core.support.options import SamplingOptions
 from roamcheck.checker.core.system.system import System, Uses
-from roamcheck.checker.explorer.sampling.live_runs import Memory, live_runs
+from roamcheck.checker.explorer.sampling.live_runs import Memory, live_runs, sampling_of
 from roamcheck.checker.explorer.sampling.search import import_hypothesis_guide, run_strategy
 from roamcheck.model.interface import Model
 
@@ -117,7 +117,7 @@ def search(system: System, options: SamplingOptions) -> Search:
     start = process_time()
     builder = system.builder()
     builder.prepare(Uses(widening=True))
-    memory = Memory()
+    memory = Memory(sampling_of(builder.system.runtime))
 
     def sample(model: Model) -> FirstViolationSampler:
         sampler = FirstViolationSampler(model, measures=builder.measures(), examples=MAX_RUNS)

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Container, Iterator
 from contextlib import AbstractContextManager, contextmanager
 from functools import cache
-from typing import Any, TypeVar
+from typing import TYPE_CHECKING, Any, TypeVar
 
 from roamcheck.nodes.runtime import Runtime
 
@@ -24,6 +24,10 @@ from .runtime.refusals import REFUSED_FUNCTIONS
 from .runtime.time_functions import TIME_STUBS
 from .sqlite_threads import AIOSQLITE_STUBS
 from .wording.outline import outline
+
+if TYPE_CHECKING:
+    from .checking.lockstep import ProgramLockstep
+    from .sampling.runs import ProgramSampling
 
 T = TypeVar("T")
 # A program's state names the classes of its loop and sockets, with their modules. So these names
@@ -59,6 +63,18 @@ class ProgramRuntime(Runtime):
     }
     readers = READERS | DISK_READERS | CONTEXT_READERS
     hashes = ConstantHashes
+
+    def sampling(self) -> ProgramSampling:
+        """Return what draws, shrinks and confirms the random runs of one `search`."""
+        from .sampling.runs import ProgramSampling
+
+        return ProgramSampling()
+
+    def lockstep(self) -> type[ProgramLockstep]:
+        """Return the class with which the audit compares real programs with the search's states."""
+        from .checking.lockstep import ProgramLockstep
+
+        return ProgramLockstep
 
     def uncollected(self) -> AbstractContextManager[None]:
         return COPIES.uncollected()
@@ -102,7 +118,6 @@ def subclasses() -> dict[type, type[Any]]:
     """Return the classes for programs by their base. To define a program needs none of them."""
     from .checking.diagnosis import ProgramDiagnosis
     from .checking.facts import ProgramFacts
-    from .checking.lockstep import ProgramLockstep
     from .checking.nodes import ProgramNodes
     from .checking.overlaps_last import OverlapsLast
     from .checking.streams import StreamExecution
@@ -113,7 +128,6 @@ def subclasses() -> dict[type, type[Any]]:
         StreamExecution,
         ProgramFacts,
         ProgramPresenter,
-        ProgramLockstep,
         ProgramDiagnosis,
         OverlapsLast,
     )

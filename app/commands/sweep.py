@@ -247,12 +247,9 @@ def grid_plan(targets: tuple[str, ...], parameters: tuple[str, ...], options: Sw
             properties=options["properties"],
         )
     # A lower default would leave a model undecided that the present one proves.
-    has_programs = isinstance(plan.execute, NetworkChecker) and plan.execute.has_programs
-    if has_programs and options["seeds"] and not given_options(["max_states"]):
-        report.warn(
-            f"note: sampling begins only after {options['max_states']:,} states, which can take"
-            " hours for large programs; pass --max-states 100 to sample at once"
-        )
+    note = plan.execute.late_start_note if isinstance(plan.execute, NetworkChecker) else ""
+    if note and options["seeds"] and not given_options(["max_states"]):
+        report.warn(note.format(max_states=options["max_states"]))
     return plan
 
 

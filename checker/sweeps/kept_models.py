@@ -12,7 +12,6 @@ from roamcheck.model.compiler.layout import NodeLayout
 from roamcheck.model.compiler.network_compiler import NetworkCompiler
 from roamcheck.model.compiler.steps import StepFactory
 from roamcheck.model.interface import Model
-from roamcheck.model.network import network_runtime
 
 if TYPE_CHECKING:
     from roamcheck.model.classes.lowering import Lowering
@@ -28,14 +27,8 @@ class Build(NamedTuple):
     lowering: Lowering | None
 
 
-def can_keep_models(system: BuildableNetwork) -> bool:
-    """Return whether each rebuild is asked for by one step, whatever has run before it."""
-    # A program's clock and merged dict orders are refined by comparing all the calls so far.
-    return not (network_runtime(system.network).has_event_loop or system.merges_dicts)
-
-
 class KeepingBuilder(NetworkBuilder):
-    """Starts each use on the first model. Only for a system that `can_keep_models`.
+    """Starts each use on the first model. Only where `Sampling.can_keep_models`.
 
     The tables store no step that asks for a rebuild, so each search asks for the same models as it
     would of a new builder.

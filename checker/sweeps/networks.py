@@ -18,15 +18,15 @@ from roamcheck.checker.core.results.result import Result
 from roamcheck.checker.core.storage.resume import SOURCES
 from roamcheck.checker.core.support.options import SamplingOptions
 from roamcheck.checker.core.system.system import System
+from roamcheck.checker.explorer.sampling.live_runs import sampling_of
 from roamcheck.checker.loader import Target
 from roamcheck.checker.spark.shipping import ShippedTarget, ship
-from roamcheck.model.network import network_runtime
 from roamcheck.nodes.errors import ModelError
 
 from .grid import Point
 from .isolation import CAN_FORK, ForkedFunction, ProcessDiedError
 from .jobs import Job, JobList, signature
-from .kept_models import KeepingBuilder, can_keep_models
+from .kept_models import KeepingBuilder
 from .rows import JobChecker, JobLimits
 from .schema import Row
 from .sweep import NETWORK, Plan
@@ -60,7 +60,7 @@ class NetworkChecker(JobChecker):
     place: str
     properties: tuple[str, ...]
     libraries: dict[str, str] = field(default_factory=dict)
-    has_programs: bool = False
+    late_start_note: str = ""  # as in `Sampling`
     reduce: ClassVar[bool] = False  # so that the state counts of a grid are comparable
 
     def identify(self, job: Job) -> Row:
@@ -82,7 +82,8 @@ class NetworkChecker(JobChecker):
 
     def warm_search(self, system: System) -> WarmSearch | None:
         assert isinstance(system, NetworkSystem)
-        return NetworkSearch(KeepingBuilder(system)) if can_keep_models(system) else None
+        can_keep = sampling_of(system.runtime).can_keep_models(system)
+        return NetworkSearch(KeepingBuilder(system)) if can_keep else None
 
     def columns(self, result: Result) -> Row:
         return super().columns(result) | {"world": result.system.world}
@@ -132,8 +133,7 @@ def plan_network(
         place=place,
         properties=system.selected,
         libraries=builder.library_hashes(),
-        has_programs=isinstance(system, NetworkSystem)
-        and network_runtime(system.network).is_opaque,
+        late_start_note=sampling_of(system.runtime).late_start_note,
     )
     jobs = JobList(grid_jobs(signature(asked), points, worlds))
     return Plan(kind=NETWORK, asked=asked, jobs=jobs, limits=limits, execute=checker)

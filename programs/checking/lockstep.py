@@ -17,6 +17,7 @@ from roamcheck.model.classes.table import call_key
 from roamcheck.programs.runtime.clock import Clock
 from roamcheck.programs.runtime.discarded import COPIES
 
+from .live import ProgramExecutor, is_program
 from .real_floats import entries_of, tells_readings_apart
 from .structure import are_redefined, program_shape
 
@@ -25,6 +26,7 @@ STEPS_PER_FLOAT_STEP = 4  # of the audit, for each input that is run again with 
 
 
 class ProgramLockstep(NetworkLockstep):
+    executor_class = ProgramExecutor
     shapes = staticmethod(program_shape)
     base_steps = 60  # each costs about ten times as much as that of a class node
 
@@ -90,7 +92,7 @@ class ProgramLockstep(NetworkLockstep):
         return are_redefined(live, searched)
 
     def compare_object(self, name: str, live: Any, snapshot: Any) -> Difference | None:
-        if not live.kind.__runtime__.is_opaque:
+        if not is_program(live):
             return super().compare_object(name, live, snapshot)
         definition = live.live.definition
         inputs = inputs_of(live.history)

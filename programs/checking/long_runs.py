@@ -23,6 +23,7 @@ from roamcheck.checker.core.traces.elapsed import is_tick
 from roamcheck.model.classes.table import LocalState
 from roamcheck.model.compiler.layout import slot_runtime
 from roamcheck.model.interface import Disabled, Model, Step, fire
+from roamcheck.nodes.runtime import PLAIN_RUNTIME
 from roamcheck.nodes.timing import CLOCK, PATIENT_CLOCK
 from roamcheck.programs.runtime.clock import Clock, Timer
 from roamcheck.programs.runtime.discarded import COPIES
@@ -46,7 +47,7 @@ class LongRun:
         self.slots = {
             spec.name: slot
             for slot, spec in enumerate(model.layout.slots)
-            if slot_runtime(self.state[slot]).has_event_loop
+            if slot_runtime(self.state[slot]) is not PLAIN_RUNTIME
         }
         self.steps = [step for step in model.steps if not fault_of(step)]
         self.visited = {self.state}

@@ -6,12 +6,12 @@ import pytest
 
 from roamcheck import Network, Program, replay, search
 from roamcheck.checker.core.results import recorded
-from roamcheck.checker.explorer.sampling import following, live_replays, live_runs, program_findings
 from roamcheck.checker.explorer.sampling.lazy_graph import LazyGraph
 from roamcheck.checker.explorer.sampling.sampler import Sampler
 from roamcheck.model.classes import choices
 from roamcheck.model.classes.calls import ScriptedCall
 from roamcheck.nodes.errors import ModelError
+from roamcheck.programs.sampling import findings, following, replays, runs
 from support.commands import press_ctrl_c
 
 pytestmark = pytest.mark.integration
@@ -20,10 +20,10 @@ STARTS = []
 
 @pytest.fixture(autouse=True)
 def short_phases(monkeypatch):
-    monkeypatch.setattr(program_findings, "MAX_CALM_STEPS", 400)
-    monkeypatch.setattr(program_findings, "MANY_CALM_STEPS", 400)
-    monkeypatch.setattr(live_replays, "PATIENCE", 600)
-    monkeypatch.setattr(program_findings, "CYCLE_STEPS", 25)
+    monkeypatch.setattr(findings, "MAX_CALM_STEPS", 400)
+    monkeypatch.setattr(findings, "MANY_CALM_STEPS", 400)
+    monkeypatch.setattr(replays, "PATIENCE", 600)
+    monkeypatch.setattr(findings, "CYCLE_STEPS", 25)
 
 
 def sampled(network, **options):
@@ -161,7 +161,7 @@ def test_a_finding_that_the_guarded_model_lacks_is_an_error(monkeypatch):
 
 def test_ctrl_c_while_shrinking_keeps_the_finding(monkeypatch):
     monkeypatch.setattr(
-        live_replays.LiveShrinker,
+        replays.LiveShrinker,
         "shrink",
         lambda self: (press_ctrl_c(), self.adopts([])),
     )
@@ -178,7 +178,7 @@ def test_ctrl_c_counts_the_run_that_it_cuts_short(monkeypatch):
         if len(steps) == 4:
             raise KeyboardInterrupt
 
-    monkeypatch.setattr(live_runs, "check_interrupt", interrupt)
+    monkeypatch.setattr(runs, "check_interrupt", interrupt)
     stats = sampled(beats()).stats
     assert (stats.interrupted, stats.examples, stats.depth) == (True, 1, 4)
 
@@ -241,7 +241,7 @@ def test_the_time_limit_ends_the_shrinking_and_keeps_the_finding(monkeypatch):
         self.adopts([])
         raise AssertionError
 
-    monkeypatch.setattr(live_replays.LiveShrinker, "shrink", shrink)
+    monkeypatch.setattr(replays.LiveShrinker, "shrink", shrink)
     monkeypatch.setattr(Sampler, "elapsed", 0)
     assert sampled(beats(always=[few]), steps=200, seconds=10)["few"].failed
 
@@ -323,12 +323,12 @@ def test_the_phase_outlasts_the_rounds_of_a_slow_timer(monkeypatch):
 
     network = Network({"c": Polling()}, eventually_always=[gives_up])
     assert not sampled(network, examples=1, steps=2).traces
-    monkeypatch.setattr(program_findings, "MAX_WAITING_STEPS", 400)
+    monkeypatch.setattr(findings, "MAX_WAITING_STEPS", 400)
     assert "too short to outlast" in sampled(network, examples=1, steps=2)["gives_up"].reason
 
 
 def test_a_property_that_returns_a_number_is_refused_early(monkeypatch):
-    monkeypatch.setattr(program_findings, "lengthen", None)
+    monkeypatch.setattr(findings, "lengthen", None)
     with pytest.raises(ModelError, match="returned 1"):
         sampled(Network({"c": Counting()}, eventually_always=[lambda c: 1]))
 

@@ -118,26 +118,6 @@ class Lockstep:
         while position is not None:
             position = self.visit(position, may_go_on=len(self.execution) <= max_length)
 
-    def model_path(self, start: State, taken: Iterable[tuple[int, State]]) -> tuple[int, list[int]]:
-        """Return the initial state and the steps of the search's model that give an execution.
-
-        `taken` has the results of `Executor.advance`. Raises Disagrees, Inconclusive, RebuildModel.
-        """
-        position = self.follow(None, start, self.initial_rows)
-        initial = self.initial_rows.index(position.row)
-        path: list[int] = []
-        for index, state in taken:
-            steps: dict[Row, int] = {}
-            is_idle = self.tables.is_quiescent(position.row)
-            for step, after in self.tables.transitions(position.row, is_idle):
-                if after is not None and self.counterparts[step] == index:
-                    steps.setdefault(after, step)
-            if not steps:
-                self.disagree(f"whether step {len(path) + 1} is enabled", "enabled", "disabled")
-            position = self.follow(position, state, steps)
-            path.append(steps[position.row])
-        return initial, path
-
     # ---- steps -----------------------------------------------------------------------------------
 
     def visit(self, position: Position, may_go_on: bool) -> Position | None:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Protocol, runtime_checkable
 
 from roamcheck.checker.core.engines.memoized.memo_tables import MemoTables, Row
 from roamcheck.checker.core.engines.memoized.predicate_memo import PredicateMemos
@@ -26,6 +26,7 @@ class NetworkLockstep(Lockstep):
     """`compiler` is the one that built the search's model."""
 
     executor: NetworkExecutor
+    executor_class = NetworkExecutor
     shapes = staticmethod(shape_of)
 
     def __init__(
@@ -135,6 +136,16 @@ class NetworkLockstep(Lockstep):
         if live in self.current and self.compare_object(live.name, live, self.current[live]):
             live.spoil()
             raise Unrepeatable
+
+
+@runtime_checkable
+class HasLockstep(Protocol):
+    def lockstep(self) -> type[NetworkLockstep]: ...
+
+
+def lockstep_of(runtime: object) -> type[NetworkLockstep]:
+    """Return the class that compares the live nodes of a `Runtime` with those of a search."""
+    return runtime.lockstep() if isinstance(runtime, HasLockstep) else NetworkLockstep
 
 
 def is_same_channel(live: Any, searched: Any) -> bool:

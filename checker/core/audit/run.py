@@ -20,10 +20,9 @@ from roamcheck.checker.core.verdicts.audit_report import Audit, Disagreement
 from roamcheck.checker.core.verdicts.stats import Stats
 from roamcheck.checker.core.verdicts.verdict import Holds, Unreachable
 from roamcheck.model.interface import Model
-from roamcheck.model.network import network_runtime
 
 from .lockstep import MAX_LENGTH, SEED, Claims, Lockstep
-from .network_lockstep import NetworkLockstep
+from .network_lockstep import lockstep_of
 
 PREDICATES_PER_STEP = 50  # evaluating that many costs as much as the rest of a step
 MIN_STEPS = 40  # a search that has wrongly merged states has small counts
@@ -113,5 +112,7 @@ def lockstep_for(
     # New tables are still filled from the search's frozen nodes and memoized handler calls.
     tables = MemoTables(model) if search is None else search
     memos = PredicateMemos(tables.values) if search is None else search.predicates
-    kind = network_runtime(builder.system.network).subclass(NetworkLockstep)
-    return kind(builder.executor(Random(SEED)), tables, memos, claims, builder.compiler)
+    kind = lockstep_of(builder.system.runtime)
+    trusts_properties = builder.lowering is None or builder.lowering.views.shares_copies
+    executor = builder.make_executor(kind.executor_class, Random(SEED), trusts_properties)
+    return kind(executor, tables, memos, claims, builder.compiler)

@@ -7,15 +7,13 @@ step. These shortcuts only propose executions: `search` reports none that `fire`
 
 from __future__ import annotations
 
-from collections.abc import Callable, Hashable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Hashable, Mapping, Sequence
 from functools import partial
 from types import MethodType
 from typing import TYPE_CHECKING, Any
 
-from roamcheck.model.classes.calls import Script
 from roamcheck.model.classes.live import Chooser, InputLog, LiveCall, reporting_failures
 from roamcheck.model.compiler.channels import Removal, sort_key
-from roamcheck.model.compiler.durations import model_tick
 from roamcheck.model.compiler.faults.capacity import Capacity
 from roamcheck.model.compiler.faults.crashes import Crashes
 from roamcheck.model.compiler.faults.disconnects import Disconnects
@@ -30,8 +28,7 @@ from roamcheck.nodes.interface import NodeState
 from roamcheck.nodes.outcomes import LATER, HandlerCall, Outcome
 from roamcheck.nodes.sends import ResetTimer
 from roamcheck.nodes.snapshot import is_snapshot
-from roamcheck.nodes.timing import PATIENT_CLOCK
-from roamcheck.nodes.values.identity import ExactTuple, is_atomic
+from roamcheck.nodes.values.identity import is_atomic
 
 from .known_states import KnownObjects
 from .live_nodes import LiveState
@@ -80,7 +77,6 @@ class DirectExecutor(NetworkExecutor):
         # For the shortcuts whose argument is simple to find: the node, the FIFO channel from
         # another node if the step is a delivery, and that channel's flags.
         self.sources: dict[int, tuple[int, int | None, Sequence[int]]] = {}
-        self.tick = None if model_tick(self.model) is None else len(self.model.steps) - 1
         self.is_bounded = bool(self.model.constraints or self.within)
         # By node and then by event, the step that calls `timeout` or `act`.
         self.triggered: list[dict[str, int]] = [{} for _ in self.names]
@@ -94,12 +90,9 @@ class DirectExecutor(NetworkExecutor):
         self.deferred: dict[Hashable, Reaction] = {}
         self.has_deferred = False
         self.has_chosen = False  # in the latest call
-        # How often a choice of a handler is random, and not its first option: for those of the
-        # runtime, such as an overlap, and for the others.
-        self.rates: tuple[float, float] | None = None
 
     def make_objects(self, classes: ClassNodes) -> KnownObjects:
-        return KnownObjects(classes, self.choose_by_script)
+        return KnownObjects(classes, self.scripts.choose)
 
     def routes_from(self, name: str) -> dict[str, int]:
         """Return, by receiver, the slot to which a message is simply appended."""
@@ -160,26 +153,11 @@ class DirectExecutor(NetworkExecutor):
         return found
 
     def take(self, state: State, index: int) -> State | None:
-        """Take a step. For programs, `scripts.taken` is then a script that repeats it."""
         shortcut = self.shortcuts.get(index)
-        self.scripts.taken = []
         return self.fire(state, index) if shortcut is None else shortcut(state)
 
     def fire(self, state: State, index: int) -> State | None:
         return super().take(state, index)
-
-    def successors(self, state: State, index: int, script: Script = ()) -> Iterator[State]:
-        if index == self.tick and self.is_timeless(state, index):
-            return iter(())
-        return super().successors(state, index, script)
-
-    def is_timeless(self, state: Any, tick: int) -> bool:
-        """Return whether a tick would change nothing, although it gives each program an input."""
-        nodes = (value.node for value in state[: len(self.names)] if is_snapshot(value.node))
-        if not all(node.restore()._ignores_ticks() for node in nodes):
-            return False
-        with self.probing():
-            return ExactTuple(state) == next(super().successors(state, tick), None)
 
     def deliver(
         self,
@@ -208,14 +186,16 @@ class DirectExecutor(NetworkExecutor):
         """Fire one of a node's timers, or do one of its actions."""
         node = state[slot].node
         options = [*(node.timers() if event == "timeout" else node.actions())]
-        if event == "timeout" and PATIENT_CLOCK in options:
-            return self.fire(state, index)
         if event == "timeout" and not self.layout.slot.keys().isdisjoint(options):
             options = [name for name in options if not self.is_busy(state, slot, name)]
         elif len(options) == 1 and node.number is not None:
             node.sole_options[index] = options[0]
-        if len(options) > 1 and self.rates is not None:  # the compiled step records its choice
-            return self.fire(state, index)
+        return self.try_options(index, slot, event, state, options)
+
+    def try_options(
+        self, index: int, slot: int, event: str, state: State, options: list[Any]
+    ) -> State | None:
+        """Try the timers or actions in random order, until the node accepts one."""
         if len(options) > 1:
             options.sort(key=sort_key)  # so that a seed means the same under every hash seed
             self.rng.shuffle(options)
@@ -302,28 +282,14 @@ class DirectExecutor(NetworkExecutor):
     def finish(self, state: State, index: int, call: HandlerCall, outcomes: Any) -> State | None:
         """Let the compiled step route what a handler has sent, without calling it again."""
         self.layout.answered = call, outcomes
-        chosen = self.scripts.taken
         try:
             return self.fire(state, index)
         finally:
             self.layout.answered = None
-            self.scripts.taken = chosen + self.scripts.taken
 
     def choose(self, options: Sequence[Any]) -> int:
         self.has_chosen = True
-        drawn = self.drawn(options)
-        self.scripts.taken.append(self.rng.randrange(len(options)) if drawn is None else drawn)
-        return self.scripts.taken[-1]
-
-    def choose_by_script(self, options: Sequence[Any]) -> int:
-        return self.scripts.choose(options, self.drawn(options))
-
-    def drawn(self, options: Sequence[Any]) -> int | None:
-        """Return the index of an option by `rates`, if there are any."""
-        if self.rates is None:
-            return None
-        fraction = self.rng.random() / self.rates[type(options) is not range]
-        return int(fraction * len(options)) if fraction < 1 else 0
+        return self.rng.randrange(len(options))
 
 
 def offers(event: str, state: LiveState) -> bool:

@@ -11,12 +11,10 @@ is needed again is another one thawed. Where states hardly ever repeat, the free
 from __future__ import annotations
 
 from collections.abc import Hashable
-from copy import copy
 from typing import Any
 
 from roamcheck.model.classes.live import Chooser, InputLog, LiveNode
 from roamcheck.model.classes.lowering import ClassNodes
-from roamcheck.model.network import network_runtime
 from roamcheck.nodes.objects.freezing import Form, UnsupportedState, freeze
 from roamcheck.nodes.objects.thawing import thaw
 from roamcheck.nodes.values.identity import is_atomic
@@ -34,7 +32,6 @@ class SampledState(LiveState):
     It is *known* if it has a `number`. Then all executions share it, and it has the tables below.
     """
 
-    objects: KnownObjects
     offered: list[int] | None = None  # the steps that its timers and actions may enable
     number: int | None = None
     reactions: dict[Hashable, Any] | None = None
@@ -48,12 +45,8 @@ class SampledState(LiveState):
         self.sole_options = {}
 
     def rebuild(self, handled: InputLog | None = None) -> None:
-        if not self.objects.may_freeze:
-            self.live = self.objects.trailing_object(self)
-            super().rebuild(self.live.history)
-            return
         if self.number is None:
-            super().rebuild()
+            super().rebuild(handled)
             return
         # Another state may own the previous `LiveNode` by now.
         live = object.__new__(LiveNode)
@@ -72,13 +65,11 @@ class KnownObjects(LiveObjects):
         super().__init__(classes, choose, compares_copies=False)
         self.states: dict[Hashable, SampledState] = {}
         self.messages: dict[str, Any] = {}  # the atomic ones, by their `repr`
-        self.may_freeze = not network_runtime(classes.network).is_opaque
-        self.trailing: dict[str, LiveNode] = {}  # by node, the object that was last rebuilt
         self.hits = 0  # handler calls that a known reaction has saved
 
     def state_of(self, live: LiveNode) -> SampledState:
         count = len(self.states)
-        if not self.may_freeze or count >= min(MAX_KNOWN_STATES, GRACE_STATES + self.hits):
+        if count >= min(MAX_KNOWN_STATES, GRACE_STATES + self.hits):
             return SampledState(self, live)
         definition = live.definition
         try:
@@ -97,28 +88,9 @@ class KnownObjects(LiveObjects):
             state.live = live
         return state
 
-    def trailing_object(self, state: LiveState) -> LiveNode:
-        """Return the object to bring to an earlier state: if possible, one that is just behind it.
-
-        A step property needs each state once more, which thus takes one input instead of all.
-        """
-        live = self.trailing.get(state.name)
-        if live is None or not continues(state.history, live.history):
-            live = self.trailing[state.name] = copy(state.live)
-            live.history = None
-        return live
-
     def shared(self, message: Any) -> Any:
         """Return one object for equal messages, since reactions are looked up by its address.
 
         The packer does that for all but atomic ones.
         """
         return self.messages.setdefault(repr(message), message) if is_atomic(message) else message
-
-
-def continues(history: InputLog, start: InputLog | None) -> bool:
-    """Return whether `history` has all the inputs of `start`, and more."""
-    earlier = history.earlier
-    while earlier is not None and start is not None and earlier.length > start.length:
-        earlier = earlier.earlier
-    return start is not None and earlier is start

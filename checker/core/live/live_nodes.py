@@ -138,8 +138,6 @@ class LiveState(Snapshot):
         self.history: InputLog = live.history
         self.kind = type(live.node)
         self.name = live.definition.name
-        if self.kind.__runtime__.has_event_loop:  # it has no `timers` method that could list more
-            self.running_timers = live.timers
 
     @cached_property
     def digest(self) -> str:  # type: ignore[override]

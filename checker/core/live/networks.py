@@ -8,7 +8,7 @@ step normally calls a handler once, and no object has to go back.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from contextlib import contextmanager
+from contextlib import AbstractContextManager, contextmanager, nullcontext
 from dataclasses import replace
 from functools import partial
 from itertools import accumulate
@@ -47,9 +47,8 @@ from roamcheck.nodes.interface import NodeState, method_of
 from roamcheck.nodes.learned import Learned
 from roamcheck.nodes.outcomes import HandlerCall
 from roamcheck.nodes.records import record
-from roamcheck.nodes.runtime import runtime_of
 from roamcheck.nodes.sends import FIFO, SendOrder
-from roamcheck.nodes.snapshot import NO_OBJECTS, ObjectLayer, is_snapshot, node_class, unpack
+from roamcheck.nodes.snapshot import NO_OBJECTS, ObjectLayer, is_snapshot, unpack
 from roamcheck.nodes.values.identity import ExactTuple, is_same
 
 from .executor import Executor, Unrepeatable
@@ -117,7 +116,6 @@ class LiveCompiler(NetworkCompiler):
         self.calls: list[HandlerCall] = []  # of the current step
         # The first call of the next step and its outcomes, if it has been made already.
         self.answered: tuple[HandlerCall, Sequence[Any]] | None = None
-        self.is_probing = False  # see `NetworkExecutor.probing`
         one_outcome = Learned(distinct_messages=learned.distinct_messages)
         self.factory = OneOutcomeFactory(self, one_outcome, keeps_delivered=self.keeps_delivered)
 
@@ -138,10 +136,10 @@ class LiveCompiler(NetworkCompiler):
         # The step tries each timer or action in turn. All but the chosen one count as deferred.
         if event in ("timeout", "act") and not is_same(arguments[0], self.trigger[0]):
             return ()
-        if self.is_probing and runtime_of(node_class(state.node)).has_event_loop:
-            return ((state.with_clocks(), ()),)
-        call = HandlerCall(node_name, event, arguments, connection)
-        known = self.possible_peers[node_name]
+        return self.respond(state, HandlerCall(node_name, event, arguments, connection))
+
+    def respond(self, state: NodeState, call: HandlerCall) -> tuple[tuple[NodeState, Any], ...]:
+        known = self.possible_peers[call.name]
         return state.with_clocks().respond(call, known, FIFO, self.call_directly)
 
     def call_directly(self, call: HandlerCall, node: Any, order: SendOrder) -> Sequence[Any]:
@@ -181,6 +179,8 @@ class NetworkExecutor(Executor):
     """
 
     has_live_objects = True
+    compiler_class = LiveCompiler
+    step_property_class = DirectStepProperty
 
     def __init__(
         self,
@@ -196,12 +196,12 @@ class NetworkExecutor(Executor):
         if classes is not None:
             self.objects = self.make_objects(classes)
             network = self.objects.launch_all()
-        layout = self.layout = LiveCompiler(
+        layout = self.layout = self.compiler_class(
             network, learned, self.objects or NO_OBJECTS, self.scripts
         )
         declared = {name: entry for name, entry in declared_properties(network) if entry[1]}
         self.of_steps = {
-            name: DirectStepProperty(layout, *funcs)
+            name: self.step_property_class(layout, *funcs)
             for name, (kind, funcs) in declared.items()
             if kind is PropertyKind.EVERY_STEP
         }
@@ -303,18 +303,9 @@ class NetworkExecutor(Executor):
                 for constraint in step.constraints
             )
 
-    @contextmanager
-    def probing(self) -> Iterator[None]:
-        """Enclose steps that are taken only to see whether they are enabled.
-
-        A program accepts every input, so it is not called, and need not be brought back.
-        """
-        was_probing = self.layout.is_probing
-        self.layout.is_probing = True
-        try:
-            yield
-        finally:
-            self.layout.is_probing = was_probing
+    def probing(self) -> AbstractContextManager[None]:
+        """Enclose steps that are taken only to see whether they are enabled."""
+        return nullcontext()
 
     def is_quiescent(self, state: State) -> bool:
         """Return whether no node can do anything. Any call of a class node counts as activity."""

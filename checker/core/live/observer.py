@@ -7,17 +7,14 @@ from inspect import Parameter, signature
 from operator import itemgetter
 from typing import Any, NamedTuple
 
-from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
 from roamcheck.model.interface import Property, PropertyKind, State
 from roamcheck.nodes.errors import RebuildModel
-from roamcheck.nodes.snapshot import is_snapshot
 
 from .direct import DirectExecutor
 
 STATE_KINDS = (PropertyKind.EVERY_STATE, PropertyKind.REACHABILITY)
 FINAL_KINDS = (PropertyKind.EVENTUALLY_ALWAYS, PropertyKind.LEADS_TO)
 CYCLE_KINDS = (*FINAL_KINDS, PropertyKind.TERMINATION)
-STATES_PER_FULL_EVALUATION = 32  # of a run of programs; see `ProgramObserver.screen`
 MAX_PASSED = 100_000  # per group; bounds the memory
 
 
@@ -57,14 +54,12 @@ class Observer:
         }
         names = [name for kind in STATE_KINDS for name in self.by_kind[kind]]
         # The model has a step property as an invariant.
-        self.of_steps = [name for name in names if name in executor.of_steps]
         self.of_states = [name for name in names if name not in executor.of_steps]
         self.quiescent = [n for n in self.by_kind[PropertyKind.QUIESCENT] if n in executor.direct]
         self.leads_to = self.by_kind[PropertyKind.LEADS_TO]
         self.awaits_rest = bool(self.quiescent) or any(map(self.by_kind.get, FINAL_KINDS))
         self.seeks_cycles = any(map(self.by_kind.get, CYCLE_KINDS))
         self.plans: dict[tuple[type, ...], tuple[list[list[Group]], list[str]]] = {}
-        self.seeks_errors = True  # whether `no_exception` has no trace yet
         self.asserting: set[str] = set()  # the properties that pass by returning None
         self.reset()
 
@@ -246,63 +241,6 @@ class Observer:
     def has_enabled(self, state: State, steps: Sequence[int]) -> bool:
         with self.executor.probing():
             return any(self.executor.fire(state, index) is not None for index in steps)
-
-
-class ProgramObserver(Observer):
-    """An observer that never compares two states, which for programs costs many steps."""
-
-    def __init__(self, executor: DirectExecutor, properties: Sequence[Property]) -> None:
-        super().__init__(executor, properties)
-        self.awaits_rest = True  # a task's exception that nobody has retrieved counts only then
-        nodes = [node for nodes in executor.layout.initial_nodes for node in nodes.values()]
-        self.of_steps = [prop.name for prop in properties if prop.name in executor.of_steps]
-        self.of_states = [name for name in self.of_states if name not in self.of_steps]
-        self.has_groups = all(map(is_snapshot, nodes))
-        self.readers = executor.objects.classes.references.property_globals.readers
-
-    def reset(self) -> None:
-        super().reset()
-        self.visits = 0
-
-    def visit(self, state: Any, is_node_step: bool = False) -> list[str]:
-        executor = self.executor
-        before = self.state
-        self.state = state
-        for name in self.leads_to:
-            self.update_awaiting(name, state)
-        is_full = not self.has_groups or not self.visits % STATES_PER_FULL_EVALUATION
-        self.visits += 1
-        suspects = self.of_states if is_full else self.screen(before, state)
-        failures = [name for name in suspects if executor.is_flagged(name, state)]
-        if not is_full:
-            self.asserting.update(name for name in suspects if name not in failures)
-        of_steps = () if before is None else self.of_steps
-        return failures + [n for n in of_steps if executor.step_violates(n, before, state)]
-
-    def screen(self, before: Any, state: Any) -> list[str]:
-        """Return the properties that need a proper evaluation, with the programs' own globals.
-
-        To find out whose globals a property of several programs reads takes many times its call.
-        So one that has never been seen to read any is first called as it is.
-        """
-        if self.kinds != tuple([state[slot].node.kind for slot in self.slots]):
-            self.begin(state)
-        suspects = {*self.general}
-        for slot in self.slots:
-            for group in self.groups[slot] if state[slot] is not before[slot] else ():
-                plain = []
-                for each in group.instances:
-                    if len(group.slots) == 1 or id(each.function) in self.readers:
-                        suspects.add(each.name)
-                    else:
-                        plain.append(each)
-                suspects.update(self.suspects(state, group, plain))
-        return [name for name in self.of_states if name in suspects]
-
-    def suspects_at_rest(self, state: Any) -> list[str]:
-        nodes = (state[slot].node for slot in self.slots if state[slot].up)
-        has_error = any(is_snapshot(n) and n.restore()._unretrieved_error() for n in nodes)
-        return super().suspects_at_rest(state) + [NO_EXCEPTION] * (has_error and self.seeks_errors)
 
 
 def form_of(state: Any) -> Hashable:

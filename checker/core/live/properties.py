@@ -19,13 +19,14 @@ from roamcheck.model.compiler.properties import (
     required_parameters,
 )
 from roamcheck.model.interface import PropertyKind
-from roamcheck.nodes.runtime import runtime_of
 from roamcheck.nodes.snapshot import PropertyCall, is_snapshot, node_class
 
 from .structure import Comparison
 
 if TYPE_CHECKING:
     from roamcheck.model.compiler.node_copies import NodeIdentity
+
+Test = Callable[[], bool]
 
 
 class Function(NamedTuple):
@@ -190,10 +191,14 @@ class DirectStepProperty:
                 return objects.has_changed(before, after)
             return Comparison(before.kind.ignore).difference(name, old, new) is not None
 
-        is_large = runtime_of(node_class(before)).is_opaque  # then it is compared only if need be
-        if not is_large and not has_changed():
-            return False
-        call = objects.with_globals(function.func, self.caller)
-        if function.reads.identity is not None:
-            call = partial(function.reads.identity.call_on_copies, call, function.bindings(name))
-        return call(function.arguments(old, new)) is not True and (not is_large or has_changed())
+        def is_false() -> bool:
+            call = objects.with_globals(function.func, self.caller)
+            if (identity := function.reads.identity) is not None:
+                call = partial(identity.call_on_copies, call, function.bindings(name))
+            return call(function.arguments(old, new)) is not True
+
+        return self.both(before, has_changed, is_false)
+
+    def both(self, node: object, has_changed: Test, is_false: Test) -> bool:
+        """Return whether both tests pass for a node. A subclass may know a cheaper order."""
+        return has_changed() and is_false()

@@ -54,7 +54,6 @@ from .buildable import BuildableNetwork
 from .review import NetworkReview
 
 if TYPE_CHECKING:
-    from roamcheck.checker.core.live.networks import NetworkExecutor
     from roamcheck.model.classes.lowering import ClassNodes, Lowering
     from roamcheck.model.compiler.step_properties import StepChecks
 
@@ -280,15 +279,8 @@ class NetworkBuilder(ModelBuilder):
             verify=self.verify,
         )
 
-    def executor(self, rng: Random) -> NetworkExecutor:
-        """Return an executor on live objects, whose states have the slots of the latest model."""
-        from roamcheck.checker.core.live.networks import NetworkExecutor
-
-        lowering = self.lowering
-        trusts_properties = lowering is None or lowering.views.shares_copies
-        return self.make_executor(NetworkExecutor, rng, trusts_properties)
-
     def make_executor(self, kind: Callable[..., T], rng: Random, trusts_properties: bool) -> T:
+        """Return an executor on live objects, whose states have the slots of the latest model."""
         from roamcheck.checker.core.live.networks import NetworkExecutor
 
         assert self.compiler is not None

@@ -24,7 +24,6 @@ from hypothesis import strategies as st
 from .hypothesis_calls import draw_item, quiet_settings, without_cache_folder
 from .old_examples import retry_old_examples
 from .plans import DIGIT_BITS, PLAN_LENGTH, Planner, varied
-from .program_weights import ProgramPlanner
 from .sampler import Run, Sampler
 from .stored_runs import StoredRuns
 
@@ -97,9 +96,7 @@ class Guide:
         self.runs = live or sampler
         self.stored = stored
         self.rng = rng
-        self.planner: Planner | ProgramPlanner = Planner(self.runs.model)
-        if live is not None and live.runtime.is_opaque:
-            self.planner = ProgramPlanner(live.model, sampler.max_steps)
+        self.planner = Planner(sampler.model) if live is None else live.planner()
         self.is_targeted = targets and bool(sampler.measures)  # live objects have no measures
         self.batch_sizes = count(BATCH_GROWTH, BATCH_GROWTH)
 

@@ -1,41 +1,38 @@
-"""Sample the runs of a network with class nodes or programs on live objects.
+"""Sample the runs of a network with class nodes on live objects.
 
 A step on the state graph costs a snapshot of its node. A step here costs one handler
 call, or a lookup if that call has been made before. But a live run only raises a suspicion: it is
 then followed through the graph, under the guards, and what `Run` finds there is reported. A few
 runs without suspicion are followed too.
 
-Programs are never compared, so their runs only go forward. `program_findings.py` judges those.
-
-The graph samples the models that live objects would serve badly; see `live_runs` and `NeedsGraph`.
+The graph samples the models that live objects would serve badly; see `Sampling` and `NeedsGraph`.
 """
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import cached_property, partial
 from random import Random
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, NamedTuple, Protocol, runtime_checkable
 
 from roamcheck.checker.core.audit.network_lockstep import NetworkLockstep
 from roamcheck.checker.core.live.direct import DirectExecutor, has_direct_steps
 from roamcheck.checker.core.live.executor import Unrepeatable
-from roamcheck.checker.core.live.observer import Observer, ProgramObserver, Unobservable
+from roamcheck.checker.core.live.observer import Observer, Unobservable
+from roamcheck.checker.core.networks.buildable import BuildableNetwork
 from roamcheck.checker.core.networks.builder import NetworkBuilder
-from roamcheck.checker.core.support.interrupts import check_interrupt
+from roamcheck.checker.core.support.options import COMPARED_STATES
 from roamcheck.checker.core.system.system import ModelBuilder
 from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
+from roamcheck.checker.core.verdicts.verdict import Unknown
 from roamcheck.model.compiler.set_warnings import set_warnings
-from roamcheck.model.interface import State
-from roamcheck.model.network import network_runtime
+from roamcheck.model.interface import Property, State
 from roamcheck.nodes.errors import HandlerError, RebuildModel
 
 from .following import follow, make_lockstep
 from .known_steps import Taken, take_known_steps
-from .live_replays import LiveRun, Turn
-from .program_findings import Leads, ProgramFindings
-from .program_weights import choice_rates
+from .plans import Planner
 from .sampler import EXCEPTION, NeedsGraph, Sampler
 from .weights import Periods, Weigh, Weights, draw
 
@@ -53,22 +50,64 @@ GRACE_RUNS = 10
 MAX_REMEMBERED_RUNS = 100_000  # bounds `Memory.lengths`
 
 
-class OwnRandom(Random):
-    """Keeps the methods that a program's step replaces with ones that must inspect the stack."""
+class Sampling:
+    """How one search samples a network of plain nodes. A `Runtime` may supply a subclass."""
 
-    random = Random.random
-    getrandbits = Random.getrandbits
+    # For a sweep, which samples only after an exhaustive search has reached `{max_states}`.
+    late_start_note = ""
+
+    def live_runs(
+        self, builder: NetworkBuilder, sampler: Sampler, memory: Memory
+    ) -> LiveRuns | None:
+        """Return what samples a model with class nodes; None if the graph must."""
+        assert builder.compiler is not None
+        assert builder.lowering is not None
+        # A step property compares two states of one node.
+        if builder.system.network.every_step or not has_direct_steps(builder.compiler):
+            return None
+        if memory.is_suitable is None:
+            memory.is_suitable = has_predictable_code(builder.lowering.nodes)
+        if memory.layout is not sampler.model.layout:
+            memory.layout = sampler.model.layout
+            memory.lengths.clear()
+        return LiveRuns(builder, sampler, memory) if memory.is_suitable else None
+
+    def compared_states(self, is_late: bool) -> int:
+        """Return how many states to search for a shorter trace. `is_late`: the time is up."""
+        return COMPARED_STATES
+
+    def can_keep_models(self, system: BuildableNetwork) -> bool:
+        """Return whether each rebuild is asked for by one step, whatever has run before it."""
+        return not system.merges_dicts  # merged orders are refined by comparing all calls so far
+
+
+@runtime_checkable
+class HasSampling(Protocol):
+    def sampling(self) -> Sampling: ...
+
+
+def sampling_of(runtime: object) -> Sampling:
+    """Return a new `Sampling` for the nodes of a `Runtime`."""
+    return runtime.sampling() if isinstance(runtime, HasSampling) else Sampling()
+
+
+class Ending(NamedTuple):
+    """What live runs add to the sampler's findings, once the budget is spent."""
+
+    is_interrupted: bool = False
+    shrunk: Collection[str] = ()  # the properties whose traces need no more shrinking
+    unconfirmed: Mapping[str, Unknown] = {}  # by property, a failure that has no trace
 
 
 @dataclass
 class Memory:
     """What the attempts of one search share, so that a rebuild of the model repeats little."""
 
+    sampling: Sampling = field(default_factory=Sampling)
     is_suitable: bool | None = None  # see `has_predictable_code`
     layout: object = None  # of the model to which `lengths` applies
     lengths: dict[int, int] = field(default_factory=dict)  # of the runs without a finding, by seed
     executors: dict[int, DirectExecutor] | None = None  # if they are kept: by address of the model
-    leads: Leads = field(default_factory=Leads)
 
 
 @dataclass
@@ -78,11 +117,6 @@ class Walk:
     start: State | None = None  # None if starting has failed
     taken: Taken = field(default_factory=list)
     failures: Sequence[str] = ()  # the properties that it violates, or whose goal it reaches
-    origin: Any = None  # as in `LiveRun`
-    turns: list[Turn] = field(default_factory=list)  # likewise; only for programs
-    last_tried: int | None = None  # the step that was being taken when an exception ended it
-    # The steps that raise, once that is no news. As on the graph, the run goes on without them.
-    raising: set[int] = field(default_factory=set)
     is_doubtful: bool = False  # only the graph can judge it, for example because it has a cycle
 
 
@@ -90,17 +124,9 @@ def live_runs(builder: ModelBuilder, sampler: Sampler, memory: Memory) -> LiveRu
     """Return what samples the builder's latest model on live objects; None if the graph must."""
     if not isinstance(builder, NetworkBuilder) or not builder.lowering or not builder.compiler:
         return None
-    network = builder.system.network
     if [step.action for step in sampler.model.steps] == ["start"]:  # that step raises
         return None
-    if network_runtime(network).is_opaque:  # the graph repeats a program's inputs for each step
-        return LiveRuns(builder, sampler, memory)
-    # A step property compares two states of one node.
-    if network.every_step or not has_direct_steps(builder.compiler):
-        return None
-    if memory.is_suitable is None:
-        memory.is_suitable = has_predictable_code(builder.lowering.nodes)
-    return LiveRuns(builder, sampler, memory) if memory.is_suitable else None
+    return memory.sampling.live_runs(builder, sampler, memory)
 
 
 def has_predictable_code(classes: ClassNodes) -> bool:
@@ -124,32 +150,33 @@ class LiveRuns:
     def __init__(self, builder: NetworkBuilder, sampler: Sampler, memory: Memory) -> None:
         self.builder = builder
         self.sampler = sampler
-        self.runtime = network_runtime(builder.system.network)
-        # A run of programs that has asked for no rebuild is a run of all later models too.
-        if memory.layout is not sampler.model.layout and not self.runtime.is_opaque:
-            memory.layout = sampler.model.layout
-            memory.lengths.clear()
         self.lengths = memory.lengths
         executors = {} if memory.executors is None else memory.executors
         if id(sampler.model) not in executors:
-            executors[id(sampler.model)] = builder.make_executor(DirectExecutor, OwnRandom(0), True)
+            executors[id(sampler.model)] = self.make_executor()
         self.executor = executors[id(sampler.model)]
         self.rng = self.executor.rng  # each run sets its own seed
         self.model = self.executor.model
         self.is_node_step = [step.kind.is_node_step for step in self.model.steps]
         self.observer = self.make_observer()
         self.followed = 0  # runs
-        self.programs = None
-        if self.runtime.is_opaque:
-            self.programs = ProgramFindings(builder, sampler, self.executor, memory.leads)
+
+    def make_executor(self) -> DirectExecutor:
+        return self.builder.make_executor(DirectExecutor, Random(0), trusts_properties=True)
 
     def make_observer(self) -> Observer:
-        sampler = self.sampler
-        properties = enumerate(sampler.model.properties)
-        kind = ProgramObserver if self.runtime.is_opaque else Observer
-        observer = kind(self.executor, [prop for n, prop in properties if n in sampler.pending])
-        observer.seeks_errors = EXCEPTION in sampler.pending
-        return observer
+        return Observer(self.executor, self.pending_properties())
+
+    def pending_properties(self) -> list[Property]:
+        properties = enumerate(self.sampler.model.properties)
+        return [prop for index, prop in properties if index in self.sampler.pending]
+
+    def planner(self) -> Planner:
+        return Planner(self.model)
+
+    def finish(self) -> Ending:
+        """Deal with what is left when the sampling stops. Here, each run has been judged."""
+        return Ending()
 
     def sample(self, seed: int, weigh: Weigh) -> bool:
         """Execute, count and record one run, and return whether it has found anything.
@@ -162,10 +189,6 @@ class LiveRuns:
         if seed in self.lengths:
             self.count(self.lengths[seed])
             return False
-        if self.is_wasteful():
-            raise NeedsGraph
-        if self.programs is not None:
-            return sampler.catching(self.judge_programs, self.programs, seed, weigh)
         return sampler.catching(self.judge, seed, weigh)
 
     def count(self, length: int) -> None:
@@ -175,7 +198,7 @@ class LiveRuns:
     def is_wasteful(self) -> bool:
         sampler = self.sampler
         repeats = self.executor.objects.repeated_inputs
-        return not self.runtime.is_opaque and (
+        return (
             repeats > MAX_REPEATS_PER_STEP * (sampler.steps + GRACE_STEPS)
             or self.followed > MAX_FOLLOWED_SHARE * sampler.run_count + GRACE_RUNS
             # A live run ends at an exception, whereas one on the graph takes another step.
@@ -183,6 +206,8 @@ class LiveRuns:
         )
 
     def judge(self, seed: int, weigh: Weigh) -> bool:
+        if self.is_wasteful():
+            raise NeedsGraph
         sampler = self.sampler
         walk = self.walk(seed, weigh)
         is_spot_check = sampler.run_count + 1 in SPOT_CHECKS
@@ -204,35 +229,6 @@ class LiveRuns:
             return False
         self.count(len(run.steps))
         sampler.record(run)
-        self.observer = self.make_observer()
-        return True
-
-    def judge_programs(self, programs: ProgramFindings, seed: int, weigh: Weigh) -> bool:
-        if programs.leads.is_interrupted:
-            raise KeyboardInterrupt
-        if leads := programs.leads.by_seed.get(seed):
-            self.count(leads[0].sampled_length)
-        else:
-            walk = self.walk(seed, weigh)
-            if walk.start is None:
-                raise NeedsGraph
-            run = LiveRun(
-                self.observer, walk.origin, walk.start, walk.taken, walk.turns, walk.failures
-            )
-            length = len(walk.taken)
-            if walk.last_tried is not None:
-                run.turns.append(Turn(walk.last_tried, (*self.executor.scripts.taken,)))
-            if walk.is_doubtful:  # the graph gives the usual report of a mistake in the model
-                programs.spot_check(run, length)
-                raise NeedsGraph
-            self.count(length)
-            if not programs.judge(run, seed):
-                if self.sampler.run_count in SPOT_CHECKS:
-                    programs.spot_check(run)
-                if len(self.lengths) < MAX_REMEMBERED_RUNS:
-                    self.lengths[seed] = length
-                return False
-        programs.confirm_leads(seed, self.observer)
         self.observer = self.make_observer()
         return True
 
@@ -264,8 +260,7 @@ class LiveRuns:
         periods = weigh(self.rng)
         walk = Walk()
         try:
-            with self.runtime.stepping():
-                self.extend(walk, periods)
+            self.extend(walk, periods)
         except (RebuildModel, MemoryError):
             raise
         except (Unobservable, Unrepeatable):
@@ -281,10 +276,6 @@ class LiveRuns:
         executor = self.executor
         observer = self.observer
         observer.reset()
-        if self.runtime.is_opaque:
-            executor.rates = choice_rates(self.rng, self.sampler.max_steps)
-        repeats = executor.objects.repeated_inputs
-        walk.origin = self.programs and self.rng.getstate()
         walk.start = executor.start()
         if executor.is_bounded and not executor.is_within_bounds(walk.start):
             return
@@ -297,20 +288,9 @@ class LiveRuns:
                 end, weights = next(periods)
             elif not self.advance(walk, untried, index, weights):
                 return
-            if self.runtime.is_opaque and not walk.failures:
-                try:
-                    check_interrupt()  # one run of programs may take a minute
-                except KeyboardInterrupt:
-                    self.count(len(walk.taken))
-                    raise
-                # To go back from a step that raises or leaves the bounds takes all earlier inputs.
-                allowed = MAX_REPEATS_PER_STEP * (len(walk.taken) + GRACE_STEPS)
-                if executor.objects.repeated_inputs - repeats > allowed:
-                    return
 
     def advance(self, walk: Walk, untried: list[int], index: int | None, weights: Weights) -> bool:
         """Try step `index`, and then others, and return whether one was enabled and was taken."""
-        executor = self.executor
         observer = self.observer
         state = observer.state
         awaits_rest = observer.awaits_rest
@@ -322,34 +302,22 @@ class LiveRuns:
                 walk.failures = observer.failures_at_rest(state, untried, cut_off)
                 if walk.failures:
                     return False
-            after = None if index in walk.raising else self.take(walk, state, index)
-            if index in walk.raising:
-                cut_off.append(index)
+            after = self.take(state, index, cut_off)
             if after is not None:
-                script = executor.scripts.taken
-                if not executor.is_bounded or executor.is_within_bounds(after):
-                    walk.taken.append((index, after))
-                    if self.programs is not None:
-                        walk.turns.append(Turn(index, (*script,)))
-                    if not self.is_node_step[index]:  # a fault may have removed the cause
-                        walk.raising.clear()
-                    walk.failures = observer.visit(after, self.is_node_step[index])
-                    return True
-                cut_off.append(index)
+                walk.taken.append((index, after))
+                walk.failures = observer.visit(after, self.is_node_step[index])
+                return True
             untried.remove(index)
             index = draw(untried, weights, self.rng.random()) if untried else None
         if awaits_rest:
             walk.failures = observer.failures_at_rest(state, untried, cut_off)
         return False
 
-    def take(self, walk: Walk, state: State, index: int) -> State | None:
-        walk.last_tried = index
-        try:
-            after = self.executor.take(state, index)
-        except HandlerError:
-            if self.observer.seeks_errors:
-                raise
-            walk.raising.add(index)
-            after = None
-        walk.last_tried = None
-        return after
+    def take(self, state: State, index: int, cut_off: list[int]) -> State | None:
+        """Return the state after a step, if any. Add one that leaves the bounds to `cut_off`."""
+        executor = self.executor
+        after = executor.take(state, index)
+        if after is None or not executor.is_bounded or executor.is_within_bounds(after):
+            return after
+        cut_off.append(index)
+        return None

@@ -18,7 +18,7 @@ from typing import TypeVar
 
 from roamcheck.model.interface import Model
 
-from .weights import NEVER, LazyWeights, Periods, Weights
+from .weights import NEVER, LazyWeights, Periods, Weights, constant
 
 T = TypeVar("T")
 DIGIT_BITS = 3
@@ -58,6 +58,10 @@ class Planner:
             "action": [step.action for step in model.steps],
             "step": range(len(model.steps)),
         }
+
+    def swarm_periods(self, weights: LazyWeights, rng: Random) -> Periods:
+        """Return the periods of a run for which swarm testing has drawn these weights."""
+        return constant(weights)
 
     def periods(self, plan: Sequence[int], rng: Random) -> Periods:
         """Yield the periods of the run that has this plan."""

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 
 from roamcheck.model.interface import Model
 
-from .program_weights import ProgramPlanner
+from .plans import Planner
 from .sampler import Sampler
 from .weights import LazyWeights, Periods, Weigh, constant
 
@@ -28,16 +28,12 @@ def swarm(runs: Sampler | LiveRuns, seed: int) -> None:
     A step of weight 0 is taken only when nothing else is enabled, because some bugs need an event
     to be late or absent (Groce et al., "Swarm Testing", ISSTA 2012).
     """
+    planner = Planner(runs.model) if isinstance(runs, Sampler) else runs.planner()
 
     def weigh(rng: Random) -> Periods:
         groups = weight_groups(runs.model, rng.choice)
         weights = LazyWeights(groups, partial(swarm_weight, rng))
-        if isinstance(runs, Sampler) or not runs.runtime.is_opaque:
-            return constant(weights)
-        planner = ProgramPlanner(runs.model, runs.sampler.max_steps)
-        return constant(
-            dict(enumerate(planner.paced([*map(weights.__getitem__, range(len(groups)))], rng)))
-        )
+        return planner.swarm_periods(weights, rng)
 
     sample_forever(runs, seed, weigh)
 

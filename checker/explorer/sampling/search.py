@@ -20,11 +20,7 @@ from roamcheck.checker.core.storage.files import require_writable_folder
 from roamcheck.checker.core.storage.manifests import read_manifest, write_manifest
 from roamcheck.checker.core.support.extras import install_hint
 from roamcheck.checker.core.support.interrupts import defer_interrupts
-from roamcheck.checker.core.support.options import (
-    COMPARED_PROGRAM_STATES,
-    COMPARED_STATES,
-    SamplingOptions,
-)
+from roamcheck.checker.core.support.options import SamplingOptions
 from roamcheck.checker.core.system.system import ModelBuilder, System, Uses
 from roamcheck.checker.core.traces.trace import Trace
 from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
@@ -44,8 +40,7 @@ from roamcheck.nodes.guards.barrier import as_callback
 
 from . import random_walks
 from .lazy_graph import LazyGraph
-from .live_runs import LiveRuns, Memory, live_runs
-from .program_findings import Leads
+from .live_runs import Ending, LiveRuns, Memory, live_runs, sampling_of
 from .sampler import NeedsGraph, Sampler, SamplingProgress, StopSampling
 from .shrinking import shrink
 
@@ -71,7 +66,8 @@ def search_system(
     if options.database is not None:
         prepare_database(options.database)
     builder.prepare(Uses(widening=True))
-    return search_with(builder, options, Memory(), progress=progress, on_violation=on_violation)
+    memory = Memory(sampling_of(system.runtime))
+    return search_with(builder, options, memory, progress=progress, on_violation=on_violation)
 
 
 def search_with(
@@ -83,7 +79,6 @@ def search_with(
     on_violation: ViolationListener | None = None,
 ) -> Result:
     """As `search_system`, with a prepared builder. `graph_of` supplies graphs without states."""
-    memory.leads = Leads()
     refinement = Refinement(builder)
     announcer = None
     if on_violation is not None:
@@ -112,10 +107,8 @@ def search_with(
     traces = {name: trace for name, trace in result.traces.items() if not result[name].suspected}
     max_states = options.compare
     if max_states is None:
-        has_programs = any(trace.has_tasks for trace in traces.values())
-        max_states = COMPARED_PROGRAM_STATES if has_programs else COMPARED_STATES
-        if has_programs and options.seconds is not None:  # that search can take as long again
-            max_states = max_states if monotonic() < start_time + options.seconds else 0
+        is_late = options.seconds is not None and monotonic() >= start_time + options.seconds
+        max_states = memory.sampling.compared_states(is_late)
     if result.stats.interrupted or not traces or not max_states:
         return result
     lengths = builder.with_model(partial(shortest_lengths, builder, traces, max_states))
@@ -173,10 +166,7 @@ def search_model(
         options.database and options.database / safe_stem(builder.system.trace_files.database_name),
         live,
     )
-    programs = None if live is None else live.programs
-    if live is not None and programs is not None:
-        programs.confirm_remaining(live.make_observer())
-        interrupted |= memory.leads.is_interrupted
+    ending = Ending() if live is None else live.finish()
     # Without measures there was nothing to maximize, so the report must not claim targets.
     options = options if sampler.measures else replace(options, targets=False)
     seconds = sampler.elapsed  # without shrinking
@@ -185,19 +175,18 @@ def search_model(
         if name in sampler.counterexamples:
             found = sampler.counterexamples[name].counterexample
             is_real = partial(has_real_times, builder.system, model, name)
-            # A program's run is shrunk already, on live objects or before it was stored.
-            if programs is None or sampler.counterexamples[name].example > sampler.graph_from:
+            if name not in ending.shrunk:
                 found = shrink(sampler.graph, index, found, is_real=is_real)
             verdicts[name] = Violated(found)
     undecided = {p.name: sampler.verdict(i, str(options)) for i, p in enumerate(model.properties)}
     undecided |= {name: Unknown(why) for name, why in sampler.disagreements.items()}
-    undecided |= programs.unconfirmed if programs else {}
+    undecided |= ending.unconfirmed
     stats = Stats(
         states=len(sampler.graph.nodes),
         transitions=sampler.steps,
         depth=sampler.max_depth,
         complete=False,
-        interrupted=interrupted,
+        interrupted=interrupted or ending.is_interrupted,
         seconds=seconds,
         examples=sampler.run_count,
         live_examples=sampler.live_runs,

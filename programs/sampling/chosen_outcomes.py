@@ -13,7 +13,7 @@ from roamcheck.model.classes.calls import Script
 from roamcheck.model.classes.merging import Merger
 from roamcheck.model.classes.table import LocalState, call_key
 from roamcheck.nodes.outcomes import HandlerCall
-from roamcheck.nodes.snapshot import is_snapshot
+from roamcheck.programs.checking.live import is_program
 
 
 class ChosenOutcomes:
@@ -36,7 +36,7 @@ class ChosenOutcomes:
     def expect(self, before: Any, after: Any) -> None:
         """Take the choices from the calls that lie between two states of live nodes."""
         for old, new in zip(before, after, strict=True):
-            if is_snapshot(new.node) and new.node.kind.__runtime__.is_opaque:
+            if is_program(new.node):
                 entry = getattr(new.node, "history", None)
                 end = getattr(old.node, "history", None)
                 while entry and end and entry.length > end.length:

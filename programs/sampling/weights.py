@@ -14,9 +14,9 @@ from collections import Counter
 from collections.abc import Sequence
 from random import Random
 
+from roamcheck.checker.explorer.sampling.plans import Planner
+from roamcheck.checker.explorer.sampling.weights import LazyWeights, Periods, constant
 from roamcheck.model.interface import Model
-
-from .weights import NEVER, Periods
 
 # By the first digit of a plan.
 STRATEGIES = ("uniform", "uniform", "uniform", "stalls", "stalls", "stalls", "swarm", "swarm")
@@ -25,10 +25,11 @@ STALLED = 1e-4  # a factor that leaves a step until little else is enabled
 LONGEST_STALL = 64  # steps; likewise for a node that is down, and for a partition
 
 
-class ProgramPlanner:
+class ProgramPlanner(Planner):
     """Turns plans into the weights of runs of at most `length` steps."""
 
     def __init__(self, model: Model, length: int) -> None:
+        super().__init__(model)
         self.steps = model.steps
         self.length = length
         self.sizes = Counter(step.action for step in model.steps)
@@ -41,7 +42,12 @@ class ProgramPlanner:
         if strategy == "stalls":
             return self.stalls(rng)
         factors = [1.0 if strategy == "uniform" else log_uniform(rng, 1 / 8, 8) for _ in self.steps]
-        return iter([(NEVER, dict(enumerate(self.paced(factors, rng))))])
+        return constant(dict(enumerate(self.paced(factors, rng))))
+
+    def swarm_periods(self, weights: LazyWeights, rng: Random) -> Periods:
+        """Keep the weights that swarm testing has drawn for the nodes, but pace the faults."""
+        drawn = [weights[index] for index in range(len(self.steps))]
+        return constant(dict(enumerate(self.paced(drawn, rng))))
 
     def paced(self, weights: Sequence[float], rng: Random) -> list[float]:
         """Return the weights with new ones for faults and moves. A fair one ends a fault."""
@@ -82,7 +88,7 @@ class ProgramPlanner:
 
 
 def choice_rates(rng: Random, length: int) -> tuple[float, float]:
-    """Return a run's `DirectExecutor.rates`.
+    """Return a run's `SamplingExecutor.rates`.
 
     A run in which every dial or write meets its rare case would not get far either.
     """

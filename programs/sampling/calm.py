@@ -19,8 +19,9 @@ from roamcheck.model.interface import Property, PropertyKind, StepKind
 from roamcheck.nodes.runtime import runtime_of
 from roamcheck.nodes.snapshot import node_class
 from roamcheck.nodes.timing import CLOCK, PATIENT_CLOCK
+from roamcheck.programs.checking.live import is_program
 
-from .live_replays import LiveRun
+from .replays import LiveRun
 
 MIN_STEPS = 100
 # A property counts as settled once it has been true for twice as long as it took to become so.
@@ -176,7 +177,7 @@ class CalmPhase:
         seen, known = self.timers.get(name, (None, {}))
         if seen is not state.node:
             waits: Mapping[Any, float]
-            if runtime.has_event_loop:
+            if is_program(state.node):
                 waits = runtime.waits(state.node.restore())
             else:
                 waits = {timer: timer_range(timer, timers[timer])[0] for timer in timers}
@@ -189,7 +190,7 @@ class CalmPhase:
             self.timers[name] = state.node, known
         for position, timer in enumerate(timers):
             script = (position,) if len(timers) > 1 else ()
-            if not runtime.has_event_loop:
+            if not is_program(state.node):
                 yield script, known[timer].due
             elif timer in (CLOCK, PATIENT_CLOCK):
                 yield script, min(known.values()).due if known else self.seconds

@@ -17,30 +17,29 @@ from time import monotonic
 from typing import Any, NamedTuple, TypeVar
 
 from roamcheck.checker.core.audit.network_lockstep import NetworkLockstep
-from roamcheck.checker.core.live.direct import DirectExecutor
 from roamcheck.checker.core.live.executor import Unrepeatable
-from roamcheck.checker.core.live.observer import Observer
+from roamcheck.checker.core.live.observer import CYCLE_KINDS, STATE_KINDS
 from roamcheck.checker.core.networks.builder import NetworkBuilder
 from roamcheck.checker.core.support.interrupts import check_interrupt
 from roamcheck.checker.core.traces.lassos import has_unmet_premise
 from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
 from roamcheck.checker.core.verdicts.verdict import Suspected, Unknown
+from roamcheck.checker.explorer.sampling.following import make_lockstep
+from roamcheck.checker.explorer.sampling.sampler import EXCEPTION, NeedsGraph, Run, Sampler
 from roamcheck.model.classes.live import MAX_RECORDED_INPUTS
 from roamcheck.model.interface import Property, PropertyKind, Step
-from roamcheck.model.network import network_runtime
 from roamcheck.nodes.analysis.none_results import TruthyResult
 from roamcheck.nodes.errors import HandlerError, ModelError, RebuildModel
 from roamcheck.nodes.learned import NOTHING_LEARNED, RebuildWith
 
 from .calm import MIN_STEPS, CalmPhase
 from .chosen_outcomes import ChosenOutcomes
-from .following import Diverges, StepFollower, make_lockstep
-from .live_replays import Attempt, LiveRun, LiveShrinker, Turn
-from .sampler import EXCEPTION, NeedsGraph, Run, Sampler
+from .executor import SamplingExecutor
+from .following import Diverges, StepFollower
+from .observer import ProgramObserver
+from .replays import Attempt, LiveRun, LiveShrinker, Turn
 
 T = TypeVar("T")
-CALM_KINDS = (PropertyKind.EVENTUALLY_ALWAYS, PropertyKind.LEADS_TO, PropertyKind.TERMINATION)
-STATE_KINDS = (PropertyKind.EVERY_STATE, PropertyKind.REACHABILITY)
 # A property is suspected if it is still false in the last quarter of a calm phase that has
 # MAX_CALM_STEPS steps, or else MANY_CALM_STEPS and MANY_CALM_SECONDS.
 LAST_QUARTER = 0.75
@@ -127,13 +126,13 @@ class ProgramFindings:
     """Judges the runs of `executor`, and passes what is confirmed to `sampler`."""
 
     def __init__(
-        self, builder: NetworkBuilder, sampler: Sampler, executor: DirectExecutor, leads: Leads
+        self, builder: NetworkBuilder, sampler: Sampler, executor: SamplingExecutor, leads: Leads
     ) -> None:
         self.builder = builder
         self.sampler = sampler
         self.executor = executor
         self.leads = leads
-        self.runtime = network_runtime(builder.system.network)
+        self.runtime = builder.system.runtime
         self.properties = {prop.name: prop for prop in sampler.model.properties}
         self.examined: set[int] = set()  # the seeds whose leads this attempt has dealt with
         self.unconfirmed: dict[str, Unknown] = {}  # by property, a lead that has no trace
@@ -184,7 +183,7 @@ class ProgramFindings:
 
     def watched(self) -> list[Property]:
         properties = self.properties.values()
-        return [prop for prop in properties if prop.kind in CALM_KINDS and self.indices(prop.name)]
+        return [prop for prop in properties if prop.kind in CYCLE_KINDS and self.indices(prop.name)]
 
     def run_calmly(self, run: LiveRun, watched: list[Property]) -> tuple[CalmPhase, list[str]]:
         phase = CalmPhase(run, watched, self.on_calm_step)
@@ -235,7 +234,7 @@ class ProgramFindings:
             self.leads.note_interrupt()
         return lead
 
-    def shrink_failure(self, observer: Observer, lead: Lead) -> None:
+    def shrink_failure(self, observer: ProgramObserver, lead: Lead) -> None:
         attempt = partial(self.guarded, self.failing, observer, lead)
         shrinker = LiveShrinker(lead.turns, attempt, self.nodes_of)
         try:
@@ -243,7 +242,7 @@ class ProgramFindings:
         finally:
             lead.turns = shrinker.best
 
-    def failing(self, observer: Observer, lead: Lead, turns: Sequence[Turn]) -> Attempt:
+    def failing(self, observer: ProgramObserver, lead: Lead, turns: Sequence[Turn]) -> Attempt:
         self.heed(f"shrinking, trying {len(turns):,} steps")
         prop = self.properties.get(lead.name)
         with suppress(Unrepeatable, HandlerError):
@@ -254,7 +253,7 @@ class ProgramFindings:
             return len(run.turns), run.turns if lead.name in run.failures else None
         return len(turns), None
 
-    def shrink_suspicion(self, observer: Observer, lead: Lead) -> None:
+    def shrink_suspicion(self, observer: ProgramObserver, lead: Lead) -> None:
         """Shrink with short calm phases, and with longer ones if the result is merely slow."""
         length = MIN_STEPS
         while length <= MANY_CALM_STEPS:
@@ -271,23 +270,23 @@ class ProgramFindings:
             length = max(2 * length, phase.length // 2)
 
     def long_phase(
-        self, observer: Observer, lead: Lead, turns: Sequence[Turn]
+        self, observer: ProgramObserver, lead: Lead, turns: Sequence[Turn]
     ) -> tuple[CalmPhase, list[str]]:
         run = LiveRun.replay(observer, lead.origin, turns, lead.name)
         phase = CalmPhase(run, [self.properties[lead.name]], self.on_calm_step)
         return phase, lengthen(phase)
 
     def unsettling(
-        self, observer: Observer, lead: Lead, length: int, turns: Sequence[Turn]
+        self, observer: ProgramObserver, lead: Lead, length: int, turns: Sequence[Turn]
     ) -> Attempt:
         self.heed(f"shrinking, trying {len(turns):,} steps")
         with suppress(Unrepeatable, HandlerError):
             run = LiveRun.replay(observer, lead.origin, turns, lead.name)
             phase = CalmPhase(run, [self.properties[lead.name]])
             phase.extend(length)
-            return len(run.turns), run.turns[: phase.start] if phase.unsettled(
-                LAST_QUARTER
-            ) else None
+            if phase.unsettled(LAST_QUARTER):
+                return len(run.turns), run.turns[: phase.start]
+            return len(run.turns), None
         return len(turns), None
 
     def nodes_of(self, step: int) -> set[str]:
@@ -318,7 +317,7 @@ class ProgramFindings:
         except Diverges:
             raise NeedsGraph from None
 
-    def confirm_leads(self, seed: int, observer: Observer) -> None:
+    def confirm_leads(self, seed: int, observer: ProgramObserver) -> None:
         self.examined.add(seed)
         leads = self.leads.by_seed.get(seed, ())
         for lead in leads:
@@ -347,7 +346,7 @@ class ProgramFindings:
         if since is not None and total > GRACE_STEPS and monotonic() > since + GRACE_SECONDS:
             raise KeyboardInterrupt
 
-    def confirm_remaining(self, observer: Observer) -> None:
+    def confirm_remaining(self, observer: ProgramObserver) -> None:
         """Confirm the leads of runs that this attempt was stopped before it could repeat."""
         sampler = self.sampler
         for seed, leads in self.leads.by_seed.items():
@@ -360,7 +359,7 @@ class ProgramFindings:
                 except KeyboardInterrupt:
                     self.leads.note_interrupt()
 
-    def confirm(self, lead: Lead, observer: Observer) -> str | None:
+    def confirm(self, lead: Lead, observer: ProgramObserver) -> str | None:
         """Record a lead as a trace or an error, or else return what prevents that."""
         sampler = self.sampler
         name = lead.name
@@ -414,7 +413,7 @@ class ProgramFindings:
         prop = self.properties.get(name)
         return live.raising_step is not None or (prop is not None and prop.kind in STATE_KINDS)
 
-    def replayed(self, lead: Lead, observer: Observer) -> tuple[LiveRun, int]:
+    def replayed(self, lead: Lead, observer: ProgramObserver) -> tuple[LiveRun, int]:
         """Return the run of a lead, and its length before the calm phase."""
         indices = {(s.action, s.arguments): n for n, s in enumerate(self.executor.model.steps)}
         keys = [(step.action, step.arguments) for step in lead.steps]

@@ -11,12 +11,12 @@ from dataclasses import dataclass, field
 from itertools import combinations
 from typing import Any, NamedTuple
 
-from roamcheck.checker.core.live.observer import Observer
 from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
+from roamcheck.checker.explorer.sampling.known_steps import Taken
 from roamcheck.model.interface import State
 from roamcheck.nodes.errors import HandlerError
 
-from .known_steps import Taken
+from .observer import ProgramObserver
 
 # The steps that may be executed without success: a fixed number, and more for each of the run's.
 PATIENCE = 6_000
@@ -41,7 +41,7 @@ Attempt = tuple[int, Sequence[Turn] | None]
 class LiveRun:
     """A run on live objects that can go on, for as long as `observer` sees no other."""
 
-    observer: Observer
+    observer: ProgramObserver
     origin: Any  # the state of the executor's random numbers before the start
     start: State
     taken: Taken = field(default_factory=list)
@@ -50,7 +50,9 @@ class LiveRun:
     is_cut_off: bool = False  # whether an enabled step has raised, or left the bounds
 
     @classmethod
-    def replay(cls, observer: Observer, origin: Any, turns: Sequence[Turn], name: str) -> LiveRun:
+    def replay(
+        cls, observer: ProgramObserver, origin: Any, turns: Sequence[Turn], name: str
+    ) -> LiveRun:
         """Take those of the turns that are enabled, until the property `name` fails."""
         observer.reset()
         observer.executor.rng.setstate(origin)

@@ -1,0 +1,89 @@
+"""Execute a network with programs on live objects, for the audit and for `search`.
+
+A *live* node is one real object that gets its inputs in turn. To bring it back to an earlier state,
+a new object must get all those inputs again, which for a program takes milliseconds each. To
+compare two of its states is as slow. These classes give the answers of their bases, but avoid both.
+The network may have plain nodes too, for which they change nothing.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from contextlib import contextmanager
+from typing import Any
+
+from roamcheck.checker.core.live.live_nodes import LiveObjects, LiveState
+from roamcheck.checker.core.live.networks import LiveCompiler, NetworkExecutor
+from roamcheck.checker.core.live.properties import DirectStepProperty, Test
+from roamcheck.model.classes.live import LiveNode
+from roamcheck.model.classes.lowering import ClassNodes
+from roamcheck.nodes.interface import NodeState
+from roamcheck.nodes.outcomes import HandlerCall
+from roamcheck.nodes.runtime import PLAIN_RUNTIME, runtime_of
+from roamcheck.nodes.snapshot import node_class
+
+
+def is_program(node: object) -> bool:
+    """Tell a program, or a state of one, from the plain nodes of its network."""
+    return runtime_of(node_class(node)) is not PLAIN_RUNTIME
+
+
+class ProgramState(LiveState):
+    def __init__(self, objects: LiveObjects, live: LiveNode) -> None:
+        """Note a program's timers now, since to ask for them later might mean going back.
+
+        A plain node must be asked, because its `timers` method may list more than it has set.
+        """
+        super().__init__(objects, live)
+        if is_program(self):
+            self.running_timers = live.timers
+
+
+class ProgramObjects(LiveObjects):
+    def state_of(self, live: LiveNode) -> LiveState:
+        """Return the state that an object has just reached."""
+        return ProgramState(self, live)
+
+
+class ProgramCompiler(LiveCompiler):
+    is_probing = False  # whether a step is taken only to see if it is enabled
+
+    def respond(self, state: NodeState, call: HandlerCall) -> tuple[tuple[NodeState, Any], ...]:
+        """Return the node's next state and its sends, or nothing if it defers the call.
+
+        A program never defers. So a probe leaves it as it is, and it need not be brought back.
+        """
+        if self.is_probing and is_program(state.node):
+            return ((state.with_clocks(), ()),)
+        return super().respond(state, call)
+
+
+class ProgramStepProperty(DirectStepProperty):
+    def both(self, node: object, has_changed: Test, is_false: Test) -> bool:
+        """A step property fails if it is false for a step that has changed the node.
+
+        A program has thousands of parts to compare, so the property is asked first.
+        """
+        if is_program(node):
+            return is_false() and has_changed()
+        return super().both(node, has_changed, is_false)
+
+
+class ProgramExecutor(NetworkExecutor):
+    layout: ProgramCompiler
+    compiler_class = ProgramCompiler
+    step_property_class = ProgramStepProperty
+
+    def make_objects(self, classes: ClassNodes) -> LiveObjects:
+        """Return what creates the live nodes. For the audit, it checks each copy of a message."""
+        return ProgramObjects(classes, self.scripts.choose, compares_copies=True)
+
+    @contextmanager
+    def probing(self) -> Iterator[None]:
+        """Enclose steps that are taken only to see whether they are enabled. No program runs."""
+        was_probing = self.layout.is_probing
+        self.layout.is_probing = True
+        try:
+            yield
+        finally:
+            self.layout.is_probing = was_probing

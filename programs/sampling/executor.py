@@ -1,0 +1,139 @@
+"""Take the steps of sampled runs, in such a way that each can be taken again.
+
+A step may make choices: which timer fires, whether a write is cut, what `random` returns. Its
+*script* is the index of the option that it took at each, and option 0 is the usual case.
+
+The model has a compiled step for everything, which `fire` takes. The base class has faster
+*shortcuts* for the common ones, but a run is replayed without them. Hence the invariant: after
+`take`, `scripts.taken` is the script with which the compiled step does the same.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from copy import copy
+from typing import Any
+
+from roamcheck.checker.core.live.direct import DirectExecutor
+from roamcheck.checker.core.live.known_states import KnownObjects, SampledState
+from roamcheck.model.classes.calls import Script
+from roamcheck.model.classes.live import Chooser, InputLog, LiveNode
+from roamcheck.model.classes.lowering import ClassNodes
+from roamcheck.model.compiler.durations import model_tick
+from roamcheck.model.interface import State
+from roamcheck.nodes.outcomes import HandlerCall
+from roamcheck.nodes.snapshot import is_snapshot
+from roamcheck.nodes.timing import PATIENT_CLOCK
+from roamcheck.nodes.values.identity import ExactTuple
+from roamcheck.programs.checking.live import ProgramExecutor, ProgramState
+
+
+class UnfrozenState(ProgramState, SampledState):
+    objects: UnfrozenObjects
+
+    def rebuild(self, handled: InputLog | None = None) -> None:
+        """Bring an object to this earlier state, by giving it the inputs that it lacks.
+
+        A step property needs each state once more, after the node has left it. So a second object
+        trails the node, and needs one input for each step instead of all.
+        """
+        trailing = self.objects.trailing
+        live = trailing.get(self.name)
+        if live is None or not continues(self.history, live.history):
+            live = trailing[self.name] = copy(self.live)
+            live.history = None
+        self.live = live
+        super().rebuild(live.history)
+
+
+class UnfrozenObjects(KnownObjects):
+    def __init__(self, classes: ClassNodes, choose: Chooser) -> None:
+        super().__init__(classes, choose)
+        self.trailing: dict[str, LiveNode] = {}  # by node, the object that was last rebuilt
+
+    def state_of(self, live: LiveNode) -> SampledState:
+        """Treat each state as new. To recognize one of a program costs more than many steps."""
+        return UnfrozenState(self, live)
+
+
+class SamplingExecutor(DirectExecutor, ProgramExecutor):
+    def __init__(self, *arguments: Any, **keywords: Any) -> None:
+        super().__init__(*arguments, **keywords)
+        # The index of the step that lets time pass, if the model has one.
+        self.tick = None if model_tick(self.model) is None else len(self.model.steps) - 1
+        # How often a choice is random, and not its first option: for those of the runtime, such as
+        # cutting a write, and for the user's. Each run sets them.
+        self.rates: tuple[float, float] | None = None
+
+    def make_objects(self, classes: ClassNodes) -> KnownObjects:
+        """Return what creates the live nodes, and resolves their choices in compiled steps."""
+        return UnfrozenObjects(classes, self.choose_by_script)
+
+    def take(self, state: State, index: int) -> State | None:
+        """Take step `index` with a new script. Return None if it is disabled."""
+        self.scripts.taken = []
+        return super().take(state, index)
+
+    def successors(self, state: State, index: int, script: Script = ()) -> Iterator[State]:
+        """Yield the outcomes of a step. An idle tick has none, so that a run can come to rest."""
+        if index == self.tick and self.is_timeless(state, index):
+            return iter(())
+        return super().successors(state, index, script)
+
+    def is_timeless(self, state: Any, tick: int) -> bool:
+        """Return whether a tick would change nothing, although it gives each program an input."""
+        nodes = (value.node for value in state[: len(self.names)] if is_snapshot(value.node))
+        if not all(node.restore()._ignores_ticks() for node in nodes):
+            return False
+        with self.probing():
+            return ExactTuple(state) == next(super().successors(state, tick), None)
+
+    def try_options(
+        self, index: int, slot: int, event: str, state: State, options: list[Any]
+    ) -> State | None:
+        """Fire one of a node's timers, or do one of its actions.
+
+        Only the compiled step records which one it picks, and knows whether a *patient* timer,
+        which waits for messages in flight, may fire.
+        """
+        if len(options) > 1 or (event == "timeout" and PATIENT_CLOCK in options):
+            return self.fire(state, index)
+        return super().try_options(index, slot, event, state, options)
+
+    def finish(self, state: State, index: int, call: HandlerCall, outcomes: Any) -> State | None:
+        """Let the compiled step route what a shortcut's handler has sent, and join both scripts."""
+        chosen = self.scripts.taken
+        try:
+            return super().finish(state, index, call, outcomes)
+        finally:
+            self.scripts.taken = chosen + self.scripts.taken
+
+    def choose(self, options: Sequence[Any]) -> int:
+        """Return the index of an option for a choice in a shortcut, and add it to the script."""
+        self.has_chosen = True
+        drawn = self.drawn(options)
+        self.scripts.taken.append(super().choose(options) if drawn is None else drawn)
+        return self.scripts.taken[-1]
+
+    def choose_by_script(self, options: Sequence[Any]) -> int:
+        """As `choose`, in a compiled step. A script that is being replayed overrides the draw."""
+        return self.scripts.choose(options, self.drawn(options))
+
+    def drawn(self, options: Sequence[Any]) -> int | None:
+        """Return the index of an option by `rates`, if there are any.
+
+        At a rate of 1/4, a quarter of the choices are uniform, and the others take option 0. The
+        runtime's own choices are those that offer a `range`.
+        """
+        if self.rates is None:
+            return None
+        fraction = self.rng.random() / self.rates[type(options) is not range]
+        return int(fraction * len(options)) if fraction < 1 else 0
+
+
+def continues(history: InputLog, start: InputLog | None) -> bool:
+    """Return whether `history` has all the inputs of `start`, and more."""
+    earlier = history.earlier
+    while earlier is not None and start is not None and earlier.length > start.length:
+        earlier = earlier.earlier
+    return start is not None and earlier is start

@@ -1,0 +1,79 @@
+"""Evaluate the properties along a run of programs on live objects.
+
+The base class recognizes states, to skip those that have passed and to notice cycles. To compare
+two states of a program costs many steps, so this one never does.
+
+Each program has its own values of the globals. A *proper* evaluation shows a property those values,
+which is slow. So most states are only *screened*, by plain calls. That may miss a failure, but
+cannot invent one: whatever it suspects is evaluated properly.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import Any
+
+from roamcheck.checker.core.live.direct import DirectExecutor
+from roamcheck.checker.core.live.observer import Observer
+from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
+from roamcheck.model.interface import Property
+from roamcheck.nodes.snapshot import is_snapshot
+
+STATES_PER_FULL_EVALUATION = 32  # the others are screened
+
+
+class ProgramObserver(Observer):
+    seeks_errors = True  # whether an exception is news, since `no_exception` has no trace yet
+
+    def __init__(self, executor: DirectExecutor, properties: Sequence[Property]) -> None:
+        super().__init__(executor, properties)
+        self.awaits_rest = True  # a task's exception that nobody has retrieved counts only then
+        nodes = [node for nodes in executor.layout.initial_nodes for node in nodes.values()]
+        self.of_steps = [prop.name for prop in properties if prop.name in executor.of_steps]
+        self.has_groups = all(map(is_snapshot, nodes))  # frozen nodes cannot be screened
+        # The addresses of the property functions that have been seen to read a global.
+        self.readers = executor.objects.classes.references.property_globals.readers
+
+    def reset(self) -> None:
+        super().reset()
+        self.visits = 0
+
+    def visit(self, state: Any, is_node_step: bool = False) -> list[str]:
+        executor = self.executor
+        before = self.state
+        self.state = state
+        for name in self.leads_to:
+            self.update_awaiting(name, state)
+        is_full = not self.has_groups or not self.visits % STATES_PER_FULL_EVALUATION
+        self.visits += 1
+        suspects = self.of_states if is_full else self.screen(before, state)
+        failures = [name for name in suspects if executor.is_flagged(name, state)]
+        if not is_full:
+            self.asserting.update(name for name in suspects if name not in failures)
+        of_steps = () if before is None else self.of_steps
+        return failures + [n for n in of_steps if executor.step_violates(n, before, state)]
+
+    def screen(self, before: Any, state: Any) -> list[str]:
+        """Return the properties that need a proper evaluation, with the programs' own globals.
+
+        To find out whose globals a property of several programs reads takes many times its call.
+        So one that has never been seen to read any is first called as it is.
+        """
+        if self.kinds != tuple([state[slot].node.kind for slot in self.slots]):
+            self.begin(state)
+        suspects = {*self.general}
+        for slot in self.slots:
+            for group in self.groups[slot] if state[slot] is not before[slot] else ():
+                plain = []
+                for each in group.instances:
+                    if len(group.slots) == 1 or id(each.function) in self.readers:
+                        suspects.add(each.name)
+                    else:
+                        plain.append(each)
+                suspects.update(self.suspects(state, group, plain))
+        return [name for name in self.of_states if name in suspects]
+
+    def suspects_at_rest(self, state: Any) -> list[str]:
+        nodes = (state[slot].node for slot in self.slots if state[slot].up)
+        has_error = any(is_snapshot(n) and n.restore()._unretrieved_error() for n in nodes)
+        return super().suspects_at_rest(state) + [NO_EXCEPTION] * (has_error and self.seeks_errors)

@@ -9,9 +9,14 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Container, Iterable, Mapping, Sequence
 from contextlib import AbstractContextManager, nullcontext
-from typing import Any, NamedTuple, Protocol, TypeVar
+from typing import TYPE_CHECKING, Any, NamedTuple, Protocol, TypeVar
 
 from .records import record
+
+if TYPE_CHECKING:
+    from .objects.forms import Form
+    from .objects.portable import Summarizer
+    from .objects.references import References
 
 T = TypeVar("T")
 
@@ -54,11 +59,11 @@ class Runtime:
     # It runs libraries that were not written to be checked, with their caches, sets and I/O.
     runs_libraries = False
 
+    own_handlers: Collection[str] = ()  # those that it implements, and the user does not
+    cut_refusal = ""  # if set, it ends "atomic_handlers=False cannot be combined with"
     entry_points: Sequence[str] = ()  # the user's methods that it calls
     unrepeatable_advice = ""  # for a step that does something else when it runs again
     stubs: Mapping[str, Callable[..., Any]] = {}  # as `Node.stubs`, but part of the semantics
-    # More of them, by the library that needs them. They apply once the model has imported it.
-    library_stubs: Mapping[str, Mapping[str, Callable[..., Any]]] = {}
     served: Collection[str] = ()  # other clock, random and file functions that it answers itself
     readers: Mapping[type, Reader] = {}  # they apply to all nodes of the network
     hashes: Callable[[Any], Hashes] | None = None  # takes the network's `References`
@@ -83,12 +88,26 @@ class Runtime:
         return {}
 
     def outline(self, node: object) -> object:
-        """Return what traces show of an opaque node."""
+        """Return what traces show of a node."""
         return node
 
-    def stored_name(self, name: str) -> str:
-        """Return the name that states have for a definition, given its "module:qualname"."""
-        return name
+    def outside_state(self, shared: Sequence[object]) -> Sequence[object]:
+        """Return those of these shared objects whose changes no state would record."""
+        return shared
+
+    def atomic_nodes(self, kinds: Mapping[str, type]) -> set[str]:
+        """Return the nodes of which a verdict says that each handler is one indivisible step."""
+        return {*kinds}
+
+    def summarizer(self, form: Form, references: References) -> Summarizer:
+        """Return what computes the portable digest of a node's state."""
+        from .objects.portable import Summarizer  # only traces need it
+
+        return Summarizer(form, references)
+
+    def stored_digest(self, form: Form, references: References) -> str | None:
+        """Return what replaces a state's exact digest in files, if its form has private names."""
+        return None
 
     def subclass(self, base: type[T]) -> type[T]:
         """Return the class that does the job of `base` in a network with such nodes.

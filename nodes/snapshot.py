@@ -29,6 +29,14 @@ class Digested:
         """Return a coarser digest that is the same in every version of Python."""
         return self.digest
 
+    def stored_digest(self) -> str:
+        """Return the digest for files and for numbering outcomes: one without private names."""
+        return self.digest
+
+    def has_released_digest(self) -> bool:
+        """Return whether releases up to 0.4 computed the same `portable_digest`."""
+        return True
+
     def former_digest(self) -> str:
         """Return the digest as release 0.2 computed it, for stored traces."""
         return self.digest

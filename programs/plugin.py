@@ -2,44 +2,45 @@
 
 from __future__ import annotations
 
-from collections.abc import Container, Iterator
+from collections.abc import Container, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, contextmanager
 from functools import cache
 from typing import TYPE_CHECKING, Any, TypeVar
 
+from roamcheck.nodes.guards import barrier, watches
 from roamcheck.nodes.runtime import Runtime
 
 from .certificates import CERTIFICATE_STUBS, CONTEXT_READERS
 from .disk.libraries import DISK_STUBS
 from .disk.mounting import DISK_READERS, FILE_FUNCTIONS, REDIRECTIONS
 from .entropy.serving import BOUND_METHODS, SERVED
-from .runtime.clock import Clock
-from .runtime.clock_readings import SECOND
+from .kinds import is_program_class
 from .runtime.discarded import COPIES
 from .runtime.environment import ENVIRONMENT
 from .runtime.hashes import ORDERED_FUNCTIONS, ConstantHashes
-from .runtime.jobs import ANYIO_3_STUBS, ANYIO_STUBS, EXECUTOR_STUBS
+from .runtime.jobs import EXECUTOR_STUBS
 from .runtime.readers import READERS
 from .runtime.refusals import REFUSED_FUNCTIONS
-from .runtime.time_functions import TIME_STUBS
-from .sqlite_threads import AIOSQLITE_STUBS
+from .runtime.time.clock import Clock
+from .runtime.time.functions import TIME_STUBS
+from .runtime.time.timeline import SECOND
 from .wording.outline import outline
 
 if TYPE_CHECKING:
+    from roamcheck.model.network import Network
+    from roamcheck.nodes.objects.forms import Form
+    from roamcheck.nodes.objects.portable import Summarizer
+    from roamcheck.nodes.objects.references import References
+
     from .checking.lockstep import ProgramLockstep
+    from .checking.nodes import ProgramNodes
+    from .checking.streams import Sockets
     from .sampling.runs import ProgramSampling
 
 T = TypeVar("T")
-# A program's state names the classes of its loop and sockets, with their modules. So these names
-# enter the digests in stored traces, and decide the order of a step's outcomes. They must stay as
-# release 0.3 had them. The first prefix that matches applies.
-STORED_MODULES = (
-    ("roamcheck.programs.runtime.clock_readings:", "roamcheck.nodes.programs.readings:"),
-    ("roamcheck.programs.runtime.sockets.endpoint:", "roamcheck.nodes.programs.sockets:"),
-    ("roamcheck.programs.runtime.sockets.kernel:", "roamcheck.nodes.programs.sockets:"),
-    ("roamcheck.programs.runtime.", "roamcheck.nodes.programs."),
-    ("roamcheck.programs.", "roamcheck.nodes.programs."),
-)
+
+barrier.MODEL_PACKAGES += (f"{__package__}.",)  # whatever this package calls is under test
+watches.STAND_IN_MODULES.add(ConstantHashes.__module__)  # its patches are no change of state
 
 
 class ProgramRuntime(Runtime):
@@ -49,6 +50,8 @@ class ProgramRuntime(Runtime):
     has_event_loop = True
     runs_libraries = True
 
+    own_handlers = ("start", "receive", "timeout")
+    cut_refusal = "a Program, which crashes at an await"
     entry_points = ("main",)
     unrepeatable_advice = (
         "if it iterates over a set of functions or other objects, use a list or a dict"
@@ -56,11 +59,6 @@ class ProgramRuntime(Runtime):
     served = (*SERVED, *FILE_FUNCTIONS)
     stubs = ENVIRONMENT | TIME_STUBS | REFUSED_FUNCTIONS | ORDERED_FUNCTIONS | DISK_STUBS
     stubs |= EXECUTOR_STUBS | CERTIFICATE_STUBS
-    library_stubs = {  # noqa: RUF012
-        "anyio": ANYIO_STUBS,
-        "anyio.to_thread": ANYIO_3_STUBS,
-        "aiosqlite": AIOSQLITE_STUBS,
-    }
     readers = READERS | DISK_READERS | CONTEXT_READERS
     hashes = ConstantHashes
 
@@ -93,21 +91,46 @@ class ProgramRuntime(Runtime):
         clock: Clock = node._loop.clock
         # A timeout that is renewed while the clock stands still differs only in its era.
         waits: dict[object, float] = {
-            (timer.deadline, timer.era): (timer.deadline - clock.now) / SECOND
-            for timer in clock.pending
+            (timer.deadline, timer.era): (timer.deadline - clock.time.now) / SECOND
+            for timer in clock.timers.pending
         }
         if clock.tick is not None and clock.is_ticking():
-            waits[clock.now] = clock.tick / SECOND
+            waits[clock.time.now] = clock.tick / SECOND
         return waits
 
     def outline(self, node: object) -> object:
+        """Return a copy with the user's attributes, and without the loop, for traces to show."""
         return outline(node)
 
-    def stored_name(self, name: str) -> str:
-        for current, stored in STORED_MODULES:
-            if name.startswith(current):
-                return stored + name.removeprefix(current)
-        return name
+    def outside_state(self, shared: Sequence[object]) -> Sequence[object]:
+        """No global can change unseen: each that a program changes becomes part of its state."""
+        return ()
+
+    def atomic_nodes(self, kinds: Mapping[str, type]) -> set[str]:
+        """Keep "a crash falls only between handlers" and the like from being said of programs."""
+        return {name for name, kind in kinds.items() if not is_program_class(kind)}
+
+    def class_nodes(self, network: Network, merges_dicts: bool) -> ProgramNodes:
+        """Return what builds the network's class nodes, restores them, and runs their steps."""
+        from .checking.nodes import ProgramNodes
+
+        return ProgramNodes(network, merges_dicts)
+
+    def tcp(self) -> type[Sockets]:
+        """Return what `transport="tcp"` adds to the model: a connection for each socket."""
+        from .checking.streams import Sockets
+
+        return Sockets
+
+    def summarizer(self, form: Form, references: References) -> Summarizer:
+        from .checking.digests import ProgramSummarizer
+
+        return ProgramSummarizer(form, references)
+
+    def stored_digest(self, form: Form, references: References) -> str:
+        from .checking.digests import DetailedSummarizer
+
+        return DetailedSummarizer(form, references).summary()
 
     def subclass(self, base: type[T]) -> type[T]:
         return subclasses().get(base, base)
@@ -118,14 +141,10 @@ def subclasses() -> dict[type, type[Any]]:
     """Return the classes for programs by their base. To define a program needs none of them."""
     from .checking.diagnosis import ProgramDiagnosis
     from .checking.facts import ProgramFacts
-    from .checking.nodes import ProgramNodes
     from .checking.overlaps_last import OverlapsLast
-    from .checking.streams import StreamExecution
     from .wording.presenter import ProgramPresenter
 
     kinds = (
-        ProgramNodes,
-        StreamExecution,
         ProgramFacts,
         ProgramPresenter,
         ProgramDiagnosis,

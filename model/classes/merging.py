@@ -16,7 +16,6 @@ from roamcheck.nodes.errors import HandlerError
 from roamcheck.nodes.handlers import MAY_BRANCH, METHODS, QUERIES
 from roamcheck.nodes.learned import Learned, RebuildWith
 from roamcheck.nodes.objects.forms import digest, former_form
-from roamcheck.nodes.objects.freezing import Form, freeze
 from roamcheck.nodes.outcomes import HandlerCall, Outcome
 from roamcheck.nodes.sends import Raised, as_pair
 from roamcheck.nodes.snapshot import Snapshot, unpack
@@ -47,6 +46,7 @@ class MergedSnapshot(Snapshot):
     def __init__(self, merger: Merger, digest: str, state: LocalState) -> None:
         self.merger = merger
         self.digest = digest  # identifies the snapshot within a global state
+        self._stored_digest = ""  # computed on demand
         self.variants = [state]
         self.name = state.definition.name
         self.kind = state.kind
@@ -63,31 +63,35 @@ class MergedSnapshot(Snapshot):
         return node_paths(state.definition, state.form, state.timers)
 
     def displayed_paths(self) -> Mapping[str, str]:
-        if not self.kind.__runtime__.is_opaque:
-            return self.paths()
-        return node_paths(self.variants[0].definition, self.outline, timers=())
+        state = self.variants[0]
+        return node_paths(state.definition, *state.displayed())
 
     def may_have_chosen(self) -> bool:
         return self.merger.table.has_branched
 
     def frozen(self) -> tuple[Any, Any]:
         state = self.variants[0]
-        form = self.outline if self.kind.__runtime__.is_opaque else state.form
+        form, _ = state.displayed()
         return form, state.definition.references
 
-    @cached_property
-    def outline(self) -> Form:
-        """The form of what traces show of an opaque node."""
-        references = self.variants[0].definition.references
-        copy = self.kind.__runtime__.outline(self.variants[0].peek())
-        return freeze(copy, references, ignore=self.kind.ignore, lenient=True).form
-
     def portable_digest(self) -> str:
-        from roamcheck.nodes.objects.portable import portable_digest  # only traces need it
+        return repr((self.portable_summary[0], self.variants[0].timers, self.has_failed))
 
+    def has_released_digest(self) -> bool:
+        return self.portable_summary[1]
+
+    @cached_property
+    def portable_summary(self) -> tuple[str, bool]:
         state = self.variants[0]
-        attributes = portable_digest(state.form, state.definition.references)
-        return repr((attributes, state.timers, self.has_failed))
+        summarizer = self.kind.__runtime__.summarizer(state.form, state.definition.references)
+        return summarizer.summary(), summarizer.is_as_released
+
+    def stored_digest(self) -> str:
+        if not self._stored_digest:
+            state = self.variants[0]
+            own = self.kind.__runtime__.stored_digest(state.form, state.definition.references)
+            self._stored_digest = repr((own, state.timers, self.has_failed)) if own else self.digest
+        return self._stored_digest
 
     def former_digest(self) -> str:
         state = self.variants[0]
@@ -251,7 +255,7 @@ class Merger:
         if hides_step:
             keep_order(state)
         if len(outcomes) > 1:
-            outcomes = [*distinct(sorted(outcomes, key=canonical))]
+            outcomes = [*distinct(sorted(outcomes, key=outcome_rank))]
         return (*outcomes, *map(failures.get, sorted(failures))) if failures else tuple(outcomes)
 
     def allow_change(self, old: type[Node], new: type[Node]) -> None:
@@ -272,6 +276,12 @@ class Merger:
         expected = self.results(snapshot.variants[0], call, key)
         if result_keys(self.results(state, call, key)) != result_keys(expected):
             keep_order(state)
+
+
+def outcome_rank(outcome: Outcome) -> tuple[str, bytes]:
+    """Return the key that numbers outcomes. Ties stay in the order of the handler's choices."""
+    snapshot, sends = outcome
+    return snapshot.stored_digest(), canonical(sends)
 
 
 def hides_fair_step(state: LocalState, call: HandlerCall, sends: tuple[Any, ...]) -> bool:

@@ -17,6 +17,7 @@ from abc import ABC
 from collections import Counter, OrderedDict, defaultdict, deque
 from datetime import date, datetime, time, timedelta
 from decimal import Decimal
+from enum import Enum
 from fractions import Fraction
 from functools import partial
 from types import CellType, GeneratorType, MethodType, SimpleNamespace
@@ -59,10 +60,27 @@ WITHOUT_ATTRIBUTES = frozenset(
 )
 # Namesakes are numbered by a walk over code objects, and Python 3.12 has none for comprehensions.
 NUMBER = re.compile(r"#\w+")
+# What the file format calls a program's event loop, its settings and its remaining overlaps.
+PROGRAM_FIELDS = ("_loop", "_settings", "_overlaps")
+
+
+class Label(Enum):
+    """The file format's words for objects of a runtime. They stay if a class is renamed."""
+
+    LOOP = "Loop"
+    SETTINGS = "Settings"
+    JOB = "Job"
+    FILE = "FileIO"
+    INSTANT = "Instant"
+    ELAPSED = "Elapsed"
+    FLOAT_DURATION = "FloatDuration"
+    INT_DURATION = "IntDuration"
+    TIMESTAMP = "Timestamp"
+    INT_TIMESTAMP = "IntTimestamp"
 
 
 def portable_digest(form: Form, references: References) -> str:
-    return digest(Summarizer(form, references).term(form[0], MAX_DEPTH))
+    return Summarizer(form, references).summary()
 
 
 def portable_value_digest(value: object) -> str:
@@ -78,6 +96,13 @@ class Summarizer:
         self.form = form
         self.references = references
         self.linked: dict[tuple[int, int], Term] = {}  # by record number and remaining depth
+        self.is_as_released = True  # false once it has omitted what releases up to 0.4 included
+
+    def summary(self) -> str:
+        return digest(self.term(self.form[0], MAX_DEPTH))
+
+    def label(self, name: str) -> str:
+        return stable_name(name)
 
     def term(self, term: Term, depth: int) -> Term:
         """Return the stable parts of a term, down to `depth` further levels."""
@@ -102,12 +127,12 @@ class Summarizer:
         value = self.references.resolve(name)
         layout = self.references.describe(type(value))[0]
         if layout.is_program or not layout.is_frozen:
-            return stable_name(name)
+            return self.label(name)
         # A state that holds a frozen constant is merged with one that holds its copy.
         form = freeze(value, self.references, unordered=True, lenient=True).form
         if form[0] == (REFERENCE, name):
-            return stable_name(name)
-        return Summarizer(form, self.references).term(form[0], depth)
+            return self.label(name)
+        return type(self)(form, self.references).term(form[0], depth)
 
     def record(self, record: Record, depth: int) -> Term:
         style, name, content, names, values = record
@@ -128,8 +153,8 @@ class Summarizer:
                 if label != ".0" and not label.endswith("__")
             ]
         if not parts and not attributes:
-            return stable_name(name)
-        return digest((stable_name(name), tuple(parts), tuple(sorted(attributes))))
+            return self.label(name)
+        return digest((self.label(name), tuple(parts), tuple(sorted(attributes))))
 
 
 def has_stable_attributes(kind: type) -> bool:

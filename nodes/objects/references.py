@@ -31,7 +31,7 @@ from roamcheck.nodes.analysis.origins import (
 )
 from roamcheck.nodes.class_node import Node
 from roamcheck.nodes.records import record
-from roamcheck.nodes.runtime import PLAIN_RUNTIME, Hashes, Reader, Runtime
+from roamcheck.nodes.runtime import Hashes, Reader, Runtime
 from roamcheck.nodes.values.identity import SCALARS, canonical, is_standard
 
 from .class_layout import ClassLayout, class_layout, is_native, reader_layout
@@ -69,7 +69,6 @@ class References:
         self.readers: dict[type, Reader] = {}  # those of the node classes among the roots
         self.hashes: Hashes | None = None  # likewise
         self.uncollected: Callable[[], AbstractContextManager[None]] = nullcontext  # likewise
-        self._stored_name = PLAIN_RUNTIME.stored_name  # likewise
         # Only a network with programs has these three; see `programs/globals/`.
         self.globals: Any = None
         self.property_globals: Any = None
@@ -196,8 +195,7 @@ class References:
 
     def _add_importable(self, constants: Iterable[tuple[str, object]]) -> None:
         """Hold by reference constants whose names any process can look up."""
-        for path, instance in constants:
-            name = self._stored_name(path)
+        for name, instance in constants:
             self.objects[name] = instance
             self.constants.setdefault(id(instance), (REFERENCE, name))
 
@@ -231,7 +229,6 @@ class References:
         self.readers.update(runtime.readers)
         if runtime.is_opaque:
             self.uncollected = runtime.uncollected
-            self._stored_name = runtime.stored_name
         if self.hashes is None and runtime.hashes is not None:
             self.hashes = runtime.hashes(self)
 
@@ -295,10 +292,9 @@ class References:
     def _define(self, name: str, item: object) -> Term:
         """Return the term of a part of the program, naming it if it is new."""
         if id(item) not in self.terms:
-            stored = self._stored_name(name)
             if ":" in name and (owner := self._find(name)) is not None:
-                self.objects.setdefault(stored, owner)  # the importable namesake has no number
-            self.terms[id(item)] = REFERENCE, self._register(stored, item)
+                self.objects.setdefault(name, owner)  # the importable namesake has no number
+            self.terms[id(item)] = REFERENCE, self._register(name, item)
         return self.terms[id(item)]
 
     def _register(self, name: str, item: object) -> str:

@@ -1,21 +1,104 @@
-"""The names that enter the digests of programs stay as release 0.3 had them."""
+"""The stored traces of programs depend on what these do, and not on the runtime's private names."""
 
-import asyncio
+import os
 import re
+import shutil
+import subprocess
+import sys
+from pathlib import Path
 
-from roamcheck import Network, Program
-from roamcheck.model.classes.lowering import class_nodes
-from roamcheck.nodes.outcomes import HandlerCall
+import pytest
+
+import roamcheck
+from roamcheck.nodes.errors import ReplayMismatch
+from support.stored import SAMPLES
+
+MODEL = SAMPLES / "0.4.0" / "tally.py"
+RELEASED = MODEL.with_name("tally.is_small.jsonl")
+RELEASED_WITH_SOCKET = MODEL.with_name("tally-socket.is_small.jsonl")
+EDITED = "the model has changed since this trace was recorded, but it still replays"
+RENAMED = (
+    *("Socket", "Kernel", "Clock", "Loop", "Settings", "Bounds", "Sizes", "Resolver", "Forgetful"),
+    *("Instant", "Disk", "Inode", "Folder", "Detail", "OpenFile", "Session"),
+    *("inbox", "_settings", "_overlaps", "finalizers", "first_working", "endpoint"),
+)
+RECORD_AND_REPLAY = """
+import sys, roamcheck
+from roamcheck.programs.runtime.loop import LoopRenamed
+model, edited, *traces = sys.argv[1:]
+system = roamcheck.load(model, params={"holds_socket": True})
+roamcheck.check(system, first=True)["is_small"].trace.save("again.jsonl")
+print([len(roamcheck.replay(trace, edited).warnings) for trace in traces])
+"""
 
 
-class Timed(Program):
-    async def main(self):
-        self.began = asyncio.get_running_loop().time()
+@pytest.fixture(scope="module")
+def recorded(tmp_path_factory):
+    path = tmp_path_factory.mktemp("recorded") / "trace.jsonl"
+    system = roamcheck.load(MODEL, params={"holds_socket": True})
+    roamcheck.check(system, first=True)["is_small"].trace.save(path)
+    return path
 
 
-def test_a_state_names_the_classes_of_its_runtime_as_stored_traces_do():
-    nodes = class_nodes(Network({"p": Timed()}), merges_dicts=False)
-    (started,) = nodes.table.react(nodes.initial_states[0]["p"], HandlerCall("p", "start"))
-    modules = set(re.findall(r"'(roamcheck\.[\w.]+):", repr(started.state.form)))
-    names = ("addresses", "clock", "loop", "readings", "settings", "sockets")
-    assert modules == {f"roamcheck.nodes.programs.{name}" for name in names}
+def edited(folder, old="", new=""):
+    path = folder / MODEL.name
+    path.write_text("# A comment.\n" + MODEL.read_text().replace(old, new))
+    return path
+
+
+def copy_with_other_names(folder):
+    """Copy the package, rename private parts of `programs` alone, and give sockets a new field."""
+    ignore = shutil.ignore_patterns("__pycache__")
+    shutil.copytree(Path(roamcheck.__file__).parent, folder / "roamcheck", ignore=ignore)
+    names = re.compile(rf"\b({'|'.join(RENAMED)})\b")
+    found = set()
+    additions = 0
+    for path in [*(folder / "roamcheck" / "programs").rglob("*.py")]:
+        text = path.read_text(encoding="utf-8")
+        found.update(names.findall(text))
+        text, count = re.subn(r"(?m)^( +)(?=self\.inbox(: .*)? = )", r"\1self.added = 1; ", text)
+        additions += count
+        path.write_text(names.sub(r"\1Renamed", text), encoding="utf-8")
+        path.rename(path.with_name(names.sub(r"\1Renamed", path.name)))
+    assert found == {*RENAMED}
+    assert additions
+
+
+@pytest.mark.integration
+def test_traces_depend_on_neither_private_names_nor_the_working_folder(tmp_path, recorded):
+    copy_with_other_names(tmp_path / "package")
+    (working := tmp_path / "working").mkdir(mode=0o710)
+    arguments = MODEL, edited(working), recorded, RELEASED, RELEASED_WITH_SOCKET
+    output = subprocess.check_output(
+        [sys.executable, "-c", RECORD_AND_REPLAY, *arguments],
+        cwd=working,
+        env=os.environ | {"PYTHONPATH": str(tmp_path / "package")},
+        text=True,
+    )
+    assert output == "[1, 1, 2]\n"
+    # The steps have the numbers of the outcomes, and the digests.
+    again = (working / "again.jsonl").read_text()
+    assert again.splitlines()[1:] == recorded.read_text().splitlines()[1:]
+
+
+def test_an_added_comment_only_warns(tmp_path, recorded):
+    for trace in (recorded, RELEASED):
+        assert roamcheck.replay(trace, edited(tmp_path)).warnings == (EDITED,)
+
+
+@pytest.mark.parametrize("word", ["global", "file", "local", "message"])
+def test_changed_data_is_noticed_wherever_it_is(tmp_path, recorded, word):
+    with pytest.raises(ReplayMismatch, match="differs from the recorded one"):
+        roamcheck.replay(recorded, edited(tmp_path, f'"{word}', f'"{word}2'))
+
+
+@pytest.mark.parametrize("trace", [RELEASED, RELEASED_WITH_SOCKET], ids=["plain", "socket"])
+def test_a_released_trace_notices_a_changed_attribute(tmp_path, trace):
+    with pytest.raises(ReplayMismatch):
+        roamcheck.replay(trace, edited(tmp_path, "[1, 2, 3]", "[1, 2, 4]"))
+
+
+def test_a_released_trace_says_when_its_states_cannot_be_compared():
+    assert (
+        "only its steps are compared" in roamcheck.replay(RELEASED_WITH_SOCKET, MODEL).warnings[0]
+    )

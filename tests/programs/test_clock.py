@@ -223,6 +223,7 @@ def test_a_trace_from_before_clocks_moved_replays_by_its_steps(tmp_path):
     checked("ages", use="difference", tick=1)["is_false"].trace.save(path)
     first, *steps = path.read_text().splitlines()
     header = json.loads(first) | {"version": "0.3.0", "digest": "0" * 16, "portable_digests": []}
+    header["format"] = "roamcheck-network-trace/2"
     path.write_text("\n".join([json.dumps(header), *steps]))
     (text,) = replay(path, f"{CLOCKS}:ages").warnings
     assert "changes clock readings" in text

@@ -37,10 +37,7 @@ def load_network_recording(
         variants += [system.assuming(world=world) for world in WORLDS if world != system.world]
     variants += [variant.with_learned(Learned(has_dialling=True)) for variant in variants]
     variants = [as_recorded(variant, recording.inputs) for variant in variants]
-    # Programs hold objects from their libraries' caches, such as a parsed URL. Those fill in lazy
-    # attributes during a search, so exact digests depend on what the process has run before.
-    if network_runtime(system.network).runs_libraries and not is_edited(variants[0], recording):
-        recording = replace(recording, accepts_portable=True)
+    recording = replace(recording, is_edited=is_edited(variants[0], recording))
     matching = (v for v in variants if v.with_model(partial(starts_in, recording)))
     system = next(matching, variants[0])
     if places := recording.inputs.get("excluded_failures"):

@@ -29,6 +29,7 @@ from .replay import (
 )
 
 MAX_STEPS_LISTED = 8
+MAX_DETOURS = 20_000  # states that a search without digests may visit in vain
 
 
 def replay_recording(system: System, recording: Recording) -> Trace:
@@ -65,30 +66,36 @@ def replay_in(system: System, recording: Recording, model: Model) -> Trace:
     except ReplayMismatch:
         is_long_sample = recording.header.seed is not None and len(recording.steps) > NUMBERED_STEPS
         may_relabel = recording.is_followed_portably or is_long_sample
-        for start in matching_starts(recording, model) if may_relabel else ():
-            moved = replace(recording, header=replace(recording.header, initial=start))
-            for relabelled in relabellings(system.presenter, model, moved):
-                with suppress(ReplayMismatch):
-                    return replay_as_labelled(system, relabelled, model)
-        correction = recording.general_correction()
-        if correction and recording.header.initial < len(model.initial_states):
-            return replay_as_labelled(system, recording, model, correction)
+        attempts = [(recording, "")] if may_relabel else []
+        if corrected := recording.general_correction():
+            attempts.append(corrected)
+        for attempt, correction in attempts:
+            for start in matching_starts(attempt, model):
+                moved = replace(attempt, header=replace(attempt.header, initial=start))
+                for relabelled in relabellings(system.presenter, model, moved, bool(correction)):
+                    with suppress(ReplayMismatch):
+                        return replay_as_labelled(system, relabelled, model, correction)
         raise
 
 
-def relabellings(presenter: Presenter, model: Model, recording: Recording) -> Iterator[Recording]:
+def relabellings(
+    presenter: Presenter, model: Model, recording: Recording, is_lenient: bool
+) -> Iterator[Recording]:
     """Yield the recording with the labels of each path that has its actions and states.
 
     A handler's outcomes and the messages of an unordered channel are numbered by exact digests, so
     another version of Python numbers them differently. Its digests are coarse, so several steps may
     match, and only a later one shows which was meant. Hence this is a depth-first search.
+
+    If `is_lenient`, some states match any digest. Then only those numbers may differ from the
+    recorded labels, and the search is bounded.
     """
     header = recording.header
     start = model.initial_states[header.initial]
     # Each entry has the steps so far, the state after them, and the state where the cycle began.
     stack: list[tuple[tuple[RecordedStep, ...], State, State | None]] = [((), start, None)]
     seen = set()
-    while stack:
+    while stack and not (is_lenient and len(seen) > header.length + MAX_DETOURS):
         steps, state, cycle_start = stack.pop()
         if len(steps) == header.length:
             yield replace(recording, steps=steps)
@@ -107,11 +114,11 @@ def relabellings(presenter: Presenter, model: Model, recording: Recording) -> It
         for index, step in enumerate(model.steps):
             differing = {name for name, _ in {*step.arguments} ^ {*recorded.arguments}}
             may_match = recording.is_followed_portably or differing <= {"way"}
+            if is_lenient:
+                may_match = differing <= {"way", "which"}
             if step.action == recorded.kind and may_match:
                 executed = execute_step(presenter, model, recorded.number, index, state)
-                if isinstance(executed, TraceStep) and recording.has_state(
-                    recorded.number, executed.after
-                ):
+                if isinstance(executed, TraceStep) and is_recorded(recording, executed):
                     matches.append(executed)
         # The step that is most like the recorded one goes on top of the stack.
         matches.sort(key=lambda match: len({*match.step.arguments} & {*recorded.arguments}))
@@ -124,7 +131,7 @@ def replay_as_labelled(
     system: System, recording: Recording, model: Model, correction: str = ""
 ) -> Trace:
     header = recording.header
-    if not correction and header.initial not in matching_starts(recording, model):
+    if header.initial not in matching_starts(recording, model):
         raise ReplayMismatch(
             "no step replays: the initial state differs from the recorded one; the model or the"
             " header has changed; --steps-only (steps_only=True) runs the same schedule against"

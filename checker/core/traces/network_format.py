@@ -2,8 +2,9 @@
 
 The file names its network but holds no code, so replaying it needs the model. Version 2 adds what
 an earlier release would misread: the `lanes` of parallel connections, the `clocks` of programs, and
-for a widened model its horizon and the ticks that precede each step. Version 1 is still written for
-all other traces.
+for a widened model its horizon and the ticks that precede each step. Version 3 is for states that
+hold a runtime's private names: it has no exact digests, and hashes a summary of each such node. The
+oldest version that suffices is written.
 
 The exact digests of a state hold details of the interpreter. So a file also names the version of
 Python that wrote it, and has *portable* digests, which any other version compares instead.
@@ -22,7 +23,7 @@ from typing import Any
 from roamcheck import __version__
 from roamcheck.checker.core.storage import jsonlines
 from roamcheck.model.compiler.layout import without_origin
-from roamcheck.model.formats import NETWORK_TRACE, NETWORK_TRACE_1
+from roamcheck.model.formats import NETWORK_TRACE, NETWORK_TRACE_1, NETWORK_TRACE_2
 from roamcheck.model.interface import Model, State
 from roamcheck.model.text import digest_text
 from roamcheck.nodes.snapshot import Digested
@@ -42,7 +43,16 @@ def short_hash(data: bytes) -> str:
 
 def state_digest(state: State) -> str:
     """Return the hash that identifies a state in trace files. It ignores a NamedTuple's class."""
-    return short_hash(digest_text(without_origin(state)).encode())
+    return short_hash(stored_text(without_origin(state)).encode())
+
+
+def stored_text(value: Any) -> str:
+    return value.stored_digest() if isinstance(value, Digested) else digest_text(value, stored_text)
+
+
+def has_private_names(state: State) -> bool:
+    """Return whether the state's exact digest would change with the internals of a runtime."""
+    return stored_text(state) != digest_text(state)
 
 
 def exact_digest(state: State) -> str:
@@ -85,8 +95,10 @@ def dumps(trace: Trace, inputs: Mapping[str, Any]) -> str:
     violation = trace.violation or Violation("")
     if (lanes := lane_count(trace.model)) != 1:
         inputs = {**inputs, "lanes": lanes}
+    is_exact = not has_private_names(trace.vectors[0])
+    exact_format = NETWORK_TRACE_1 if VERSION_2_KEYS.isdisjoint(inputs) else NETWORK_TRACE_2
     header = {
-        "format": NETWORK_TRACE_1 if VERSION_2_KEYS.isdisjoint(inputs) else NETWORK_TRACE,
+        "format": exact_format if is_exact else NETWORK_TRACE,
         **inputs,
         "property": trace.property or "",
         "breach": {"conjunct": violation.conjunct, "values": dict(violation.values)},
@@ -97,7 +109,7 @@ def dumps(trace: Trace, inputs: Mapping[str, Any]) -> str:
         "version": __version__,
         "initial": trace.initial_index,
         "digest": state_digest(trace.vectors[0]),
-        "exact_digests": [*map(exact_digest, trace.vectors)],
+        "exact_digests": [*map(exact_digest, trace.vectors)] if is_exact else [],
         "python": PYTHON,
         "portable_digests": [*map(portable_digest, trace.vectors)],
     }

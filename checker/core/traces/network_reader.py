@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 import json
+import re
 from collections.abc import Mapping
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field, fields, is_dataclass, replace
 from pathlib import Path
 from types import NoneType
 from typing import Any
@@ -14,7 +15,7 @@ from roamcheck.checker.core.storage.files import FileError
 from roamcheck.checker.core.storage.manifests import reject_newer
 from roamcheck.checker.core.verdicts.verdict import NOT_QUIESCENT
 from roamcheck.model.compiler.layout import without_origin
-from roamcheck.model.formats import NETWORK_TRACE, NETWORK_TRACE_1
+from roamcheck.model.formats import NETWORK_TRACE, NETWORK_TRACE_1, NETWORK_TRACE_2
 from roamcheck.model.interface import Model, State
 from roamcheck.model.text import digest_text
 from roamcheck.nodes.snapshot import Digested
@@ -26,6 +27,7 @@ from .network_format import (
     PYTHON,
     VERSION_2_KEYS,
     exact_digest,
+    has_private_names,
     portable_digest,
     short_hash,
     state_digest,
@@ -35,6 +37,15 @@ from .trace import TraceStep
 
 MAX_LANES = 1_024  # each is a slot per channel, so a damaged file could exhaust the memory
 MAX_TICKS = 1_000_000  # before one step; more than any search takes
+MOVING_CLOCKS = (
+    "the trace predates a correction that changes clock readings (they now differ, as real ones"
+    " do), so only its steps are compared"
+)
+PRIVATE_FIELDS = (
+    "the trace has an earlier release's digests of a socket or the like, so only its steps are"
+    " compared while a program's attribute holds one; record it again"
+)
+PLACEHOLDER = re.compile(r"<[^<>]*>")  # how a violation shows an object of a runtime
 TEXT_LISTS = ("exact_digests", "portable_digests", "keeps_dict_order", "excluded_failures")
 # The header's keys and their types. Those that may be null may also be absent.
 HEADER_TYPES: dict[str, tuple[type, ...]] = {
@@ -54,17 +65,21 @@ HEADER_TYPES: dict[str, tuple[type, ...]] = {
 class NetworkRecording(Recording):
     inputs: Mapping[str, Any]  # the whole header, which says how to load the network
     omitted: frozenset[int] = frozenset()  # the model's slots that the recorded states lack
-    accepts_portable: bool = False  # whether to compare portable digests even on the same Python
+    is_edited: bool = False  # whether the model has changed since
+    is_summarized: bool = False  # whether its states have private names, which files cannot rely on
+    is_lenient: bool = False  # whether to accept the states that `general_correction` is about
     text_cache: dict[Any, str] = field(default_factory=dict, compare=False, repr=False)
 
     @property
     def is_followed_portably(self) -> bool:
-        may_differ = self.accepts_portable or self.inputs.get("python") != PYTHON
+        may_differ = self.is_summarized or self.inputs.get("python") != PYTHON
         return may_differ and bool(self.inputs.get("portable_digests"))
 
     def for_model(self, model: Model) -> NetworkRecording:
         # A replay can need room for more tcp connections than the search that wrote the file.
-        return replace(self, omitted=slots_beyond(model, self.inputs.get("lanes") or 1))
+        omitted = slots_beyond(model, self.inputs.get("lanes") or 1)
+        is_summarized = any(map(has_private_names, model.initial_states[:1]))
+        return replace(self, omitted=omitted, is_summarized=is_summarized)
 
     def digest(self, state: State) -> str:
         return state_digest(state)
@@ -76,6 +91,11 @@ class NetworkRecording(Recording):
         match. An older file may have hashed a text that was cached by equality.
         """
         state = tuple(value for slot, value in enumerate(state) if slot not in self.omitted)
+        if self.is_lenient and (self.predates_moving_clocks() or lacks_released_digest(state)):
+            return True
+        is_detailed = self.inputs["format"] == NETWORK_TRACE and self.inputs.get("python") == PYTHON
+        if is_detailed and self.is_edited and not super().has_state(number, state):
+            return False
         if self.is_followed_portably:
             portable = self.inputs["portable_digests"]
             return number < len(portable) and portable[number] == portable_digest(state)
@@ -87,13 +107,22 @@ class NetworkRecording(Recording):
         as_stored = short_hash(self.text_by_equality(without_origin(state)).encode())
         return as_stored == self.stored_digest(number) or super().has_state(number, state)
 
-    def general_correction(self) -> str | None:
-        if self.inputs.get("clocks") and str(self.inputs.get("version")).startswith("0.3."):
-            return (
-                "the trace predates a correction that changes clock readings (they now differ, as"
-                " real ones do), so only its steps are compared"
-            )
-        return None
+    def has_violation(self, violation: Violation | None) -> bool:
+        """Where an edited model's states were not compared, the values at the end must agree."""
+        if not (self.is_lenient and self.is_edited) or self.predates_moving_clocks():
+            return True
+        both = violation, self.header.violation
+        return len({PLACEHOLDER.sub("", str(each and dict(each.values))) for each in both}) == 1
+
+    def predates_moving_clocks(self) -> bool:
+        version = str(self.inputs.get("version"))
+        return bool(self.inputs.get("clocks")) and version.startswith("0.3.")
+
+    def general_correction(self) -> tuple[Recording, str] | None:
+        if not self.is_summarized or self.inputs["format"] == NETWORK_TRACE:
+            return None
+        reason = MOVING_CLOCKS if self.predates_moving_clocks() else PRIVATE_FIELDS
+        return replace(self, is_lenient=True), reason
 
     def correction(self, step: TraceStep) -> str | None:
         """Describe the later bug fix, if any, that makes an old trace differ at this step."""
@@ -118,6 +147,15 @@ class NetworkRecording(Recording):
         except TypeError:  # not hashable
             return digest_text(value)
         return self.text_cache[key]
+
+
+def lacks_released_digest(value: Any) -> bool:
+    """Return whether releases up to 0.4 hashed private fields of some node within `value`."""
+    if isinstance(value, Digested):
+        return not value.has_released_digest()
+    if is_dataclass(type(value)):
+        value = tuple(getattr(value, each.name, None) for each in fields(value))
+    return isinstance(value, tuple) and any(map(lacks_released_digest, value))
 
 
 def former_digests(state: State) -> tuple[str, str]:
@@ -174,7 +212,8 @@ def parse_header(location: str, data: Mapping[str, Any]) -> RecordedHeader:
             actual = json.dumps(data.get(key))[:60]
             raise FileError(f"{location}: {key} = {actual} is not valid in the format {marker}")
 
-    marker = NETWORK_TRACE if data.get("format") == NETWORK_TRACE else NETWORK_TRACE_1
+    is_later = data.get("format") in (NETWORK_TRACE_2, NETWORK_TRACE)
+    marker = data["format"] if is_later else NETWORK_TRACE_1
     require("format", data.get("format") == marker)
     for key, types in HEADER_TYPES.items():
         require(key, type(data.get(key)) in types)
@@ -189,7 +228,7 @@ def parse_header(location: str, data: Mapping[str, Any]) -> RecordedHeader:
         require(key, data.get(key) is None or data[key] > 0)
     if data.get("horizon_ticks") is not None:
         require("tick_microseconds", data.get("tick_microseconds") is not None)
-    elif marker == NETWORK_TRACE:  # a widened trace that has lost its horizon
+    elif marker == NETWORK_TRACE_2:  # a widened trace that has lost its horizon
         require("horizon_ticks", any(data.get(key) is not None for key in VERSION_2_KEYS))
     require("initial", data["initial"] >= 0)
     require("loop", data.get("loop") is None or 0 <= data["loop"] < data["length"])

@@ -78,8 +78,8 @@ class Recording(ABC):
         """Return the indices of the steps that earlier releases all recorded under this label."""
         return []
 
-    def general_correction(self) -> str | None:
-        """Describe the later bug fix, if any, that may make every state of an old trace differ."""
+    def general_correction(self) -> tuple[Recording, str] | None:
+        """Return a copy that accepts the states whose old digests cannot be reproduced, and why."""
         return None
 
     def correction(self, step: TraceStep) -> str | None:

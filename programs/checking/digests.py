@@ -1,0 +1,135 @@
+"""The digests by which stored traces know the states of a program.
+
+A state's form spells out the classes and fields of the loop, the sockets and the disk. If a file
+had the form's hash, then none of these could ever be renamed. So files have two summaries instead:
+
+* The portable one has the program's attributes, and is the same in every version of Python.
+* The detailed one adds the variables of the user's coroutines, the user's globals, and the written
+  data. It tells whether an edited model still behaves alike, and orders the outcomes of a step.
+
+Invariant: neither has a name that is defined in this package. An object of the runtime is reduced
+to a fixed `Label`, or to nothing.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from types import FunctionType
+
+from roamcheck.nodes.analysis.origins import Origin, is_user_code, module_name, module_origin
+from roamcheck.nodes.objects.adapters import FRAMES
+from roamcheck.nodes.objects.forms import LINK, MAPPING, REFERENCE, Record, Term, digest
+from roamcheck.nodes.objects.portable import MAX_DEPTH, PROGRAM_FIELDS, Label, Summarizer
+from roamcheck.programs.disk.files import FileIO
+from roamcheck.programs.disk.tree import Inode
+from roamcheck.programs.program import OWN_ATTRIBUTES, Program
+from roamcheck.programs.runtime.jobs import Job
+from roamcheck.programs.runtime.loop import Loop
+from roamcheck.programs.runtime.settings import Settings
+from roamcheck.programs.runtime.time import stand_ins
+
+LABELS: dict[type, Label] = {
+    Loop: Label.LOOP,
+    Settings: Label.SETTINGS,
+    Job: Label.JOB,
+    FileIO: Label.FILE,
+    stand_ins.Instant: Label.INSTANT,
+    stand_ins.Elapsed: Label.ELAPSED,
+    stand_ins.FloatDuration: Label.FLOAT_DURATION,
+    stand_ins.IntDuration: Label.INT_DURATION,
+    stand_ins.Timestamp: Label.TIMESTAMP,
+    stand_ins.IntTimestamp: Label.INT_TIMESTAMP,
+}
+# The runtime's subclass of a class from one of these modules has the name of that class as label.
+IMITATED_MODULES = ("_asyncio", "_pyio", "sqlite3")
+STORED_SETTINGS = 5  # the first fields of `Settings`; further ones are left out
+STORED_ATTRIBUTES = dict(zip(OWN_ATTRIBUTES, PROGRAM_FIELDS, strict=False))  # likewise
+SQLITE_MAGIC = b"SQLite format 3\0"
+SQLITE_HEADER = 100  # bytes, among which is the version of the library
+
+
+class ProgramSummarizer(Summarizer):
+    """Computes the portable summary."""
+
+    def label(self, name: str) -> str:
+        """Return what stands for the class, function or constant that a form calls `name`."""
+        item = self.references.resolve(name)
+        if not is_runtime(item):
+            return super().label(name)
+        if isinstance(item, type):
+            if item in LABELS:
+                return LABELS[item].value
+            if (base := item.__bases__[-1]).__module__ in IMITATED_MODULES:
+                return base.__name__
+        self.is_as_released = False
+        return ""
+
+    def record(self, record: Record, depth: int) -> Term:
+        """Summarize one object, down to `depth` further levels, without the runtime's fields."""
+        style, name, content, names, values = record
+        kind = self.references.resolve(name)
+        if kind is Settings:
+            content = content[: len(content) - len(Settings._fields) + STORED_SETTINGS]
+        elif is_runtime(kind):
+            return self.label(name)
+        elif issubclass(kind, Program):
+            stored = {
+                STORED_ATTRIBUTES.get(attribute, attribute): value
+                for attribute, value in zip(names, values, strict=True)
+                if attribute in STORED_ATTRIBUTES or attribute not in OWN_ATTRIBUTES
+            }
+            names, values = stored.keys(), stored.values()
+        return super().record((style, name, content, names, values), depth)
+
+
+class DetailedSummarizer(ProgramSummarizer):
+    """Computes the detailed summary."""
+
+    def summary(self) -> str:
+        # The order and the number of the records depend on how the runtime is arranged.
+        details = {digest(part) for record in self.form[1:] for part in self.details(record)}
+        return digest((super().summary(), *sorted(details)))
+
+    def record(self, record: Record, depth: int) -> Term:
+        """Leave out a library's objects, whose caches depend on what the process has run before."""
+        kind = self.references.resolve(record[1])
+        if module_origin(module_name(kind)) is Origin.LIBRARY and not issubclass(kind, Program):
+            return ""
+        return super().record(record, depth)
+
+    def details(self, record: Record) -> Iterator[Term]:
+        """Yield the user's data in one object, if that is a coroutine, a file or the loop."""
+        _, name, content, names, values = record
+        kind = self.references.resolve(name)
+        if kind in FRAMES and self.runs_user_code(content):
+            yield names, *(self.term(value, MAX_DEPTH) for value in values)
+        elif kind is Inode:
+            for data in content:
+                if type(data) is bytes:
+                    yield data[SQLITE_HEADER:] if data.startswith(SQLITE_MAGIC) else data
+        elif kind is Loop:  # one of its dicts has the changed globals
+            for style, _, entries, *_ in self.linked_records(values):
+                if style == MAPPING:  # the default factory, then keys and values in turn
+                    for key, value in zip(entries[1::2], entries[2::2], strict=True):
+                        if type(key) is str and key.startswith("<model"):
+                            yield key.partition(".")[2], self.term(value, MAX_DEPTH)
+
+    def runs_user_code(self, content: tuple[Term, ...]) -> bool:
+        """Return whether the first function among a frame's parts, its own, is the user's."""
+        for part in content:
+            if type(part) is tuple and part[0] == REFERENCE:
+                function = self.references.resolve(part[1])
+                return type(function) is FunctionType and is_user_code(function)
+            for _, name, closure, *_ in self.linked_records((part,)):
+                if self.references.resolve(name) is FunctionType:
+                    # A closure begins with its code, whose name has "module:" only in a library.
+                    return ":" not in closure[0][1]
+        return False
+
+    def linked_records(self, terms: tuple[Term, ...]) -> list[Record]:
+        return [self.form[term[1] + 1] for term in terms if type(term) is tuple and term[0] == LINK]
+
+
+def is_runtime(item: object) -> bool:
+    definition = item if type(item) is FunctionType or issubclass(type(item), type) else type(item)
+    return module_name(definition).startswith("roamcheck.programs.")

@@ -88,10 +88,6 @@ class Node:
         """
         return run_init()
 
-    def _has_only_waited(self) -> bool:
-        """Return whether the last call has changed nothing that the node's form does not show."""
-        return False
-
     def _ignores_ticks(self) -> bool:
         """Return whether time that passes would change nothing in the node, but for its timers."""
         return True

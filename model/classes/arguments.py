@@ -78,12 +78,13 @@ class SharedArguments:
         }
         return Counter(address for _, address in pairs)
 
-    def of_node(self, blueprint: Blueprint) -> ArgumentGuard | None:
+    def of_node(
+        self, blueprint: Blueprint, guard_class: type[ArgumentGuard]
+    ) -> ArgumentGuard | None:
         """Return the guard for one node, or None if a change to its arguments cannot matter."""
         references = self.shared.references
         assert references is not None
-        # A program has a disk of its own, and keeps its arguments like those of a command line.
-        is_reset = may_restart(self.network) and not blueprint.kind.__runtime__.has_event_loop
+        is_reset = guard_class.loses_changes(self.network)
         paths: Paths = {}
         for watch in argument_watches(blueprint.args, blueprint.kwargs):
             address = id(watch.target)
@@ -95,7 +96,7 @@ class SharedArguments:
                 paths[path_of(watch)] = OWN_COPIES
             elif is_reset and not is_generator(watch.target):
                 paths[path_of(watch)] = RESET
-        return ArgumentGuard(self, blueprint.kind, paths) if paths else None
+        return guard_class(self, blueprint.kind, paths) if paths else None
 
 
 class ArgumentGuard:
@@ -112,6 +113,19 @@ class ArgumentGuard:
         self.anywhere: Paths = {}
         self.has_restarted = False
         self.lost_change: str | None = None  # the warning to give if the node ever restarts
+
+    @staticmethod
+    def loses_changes(network: Network) -> bool:
+        """Return whether a restart may undo a change to an argument that was meant to last."""
+        return may_restart(network)
+
+    def locate(self, node: Node, copies: Copies, previous: Paths | None) -> Paths:
+        """Return where the node holds its copies now. After `__init__`, there is no `previous`."""
+        warnings = {id(watch.target): warning for watch, warning in copies}
+        found = (watch for watch in data_watches("", node) if id(watch.target) in warnings)
+        moved = {path_of(watch): warnings[id(watch.target)] for watch in found}
+        self.anywhere = self.anywhere | moved
+        return moved
 
     def watch_arguments(self, args: Any, keywords: Any) -> Copies:
         return self.select(argument_watches(args, dict(keywords)), self.arguments)
@@ -157,14 +171,9 @@ class ArgumentGuard:
             if arguments is None:
                 after = (part_at(node, path) for path in holders)
                 has_moved = changed or not all(map(is_, before, after))
-                # To scan a program takes too long, and its handlers hold what it was given anyway.
-                if not (has_moved and copies) or self.kind.__runtime__.is_opaque:
+                if not (has_moved and copies):
                     return paths
-            warnings = {id(watch.target): warning for watch, warning in copies}
-            found = (watch for watch in data_watches("", node) if id(watch.target) in warnings)
-            moved = {path_of(watch): warnings[id(watch.target)] for watch in found}
-            self.anywhere = self.anywhere | moved
-            return moved
+            return self.locate(node, copies, paths if arguments is None else None)
 
         return find_copies
 

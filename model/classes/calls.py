@@ -31,7 +31,7 @@ from roamcheck.nodes.errors import HandlerError, ModelError, pass_interruption
 from roamcheck.nodes.guards.purity import Guards
 from roamcheck.nodes.guards.stubs import Stubs
 from roamcheck.nodes.handlers import QUERIES
-from roamcheck.nodes.objects.freezing import freeze
+from roamcheck.nodes.objects.freezing import Frozen, freeze
 from roamcheck.nodes.objects.references import References
 from roamcheck.nodes.outcomes import HandlerCall
 from roamcheck.nodes.recording import untraced
@@ -71,6 +71,7 @@ class NodeDefinition(NamedTuple):
     surroundings: Surroundings
     precision: Precision
     argument_guard: ArgumentGuard | None = None  # if a change to an argument would be lost
+    freeze: Callable[..., Frozen] = freeze  # copies the node, or parts of it
 
 
 class NodeFailure(HandlerError):
@@ -109,7 +110,6 @@ class ScriptedCall(Effects, ScriptedOrders):
     node's running timers, as (name, seconds) pairs.
     """
 
-    overlap_choices: tuple[int, ...] = ()  # the positions of the choices of `pick_overlap`
     copies: Paths | None = None  # of the constructor's arguments: before the run, and then after it
 
     def __init__(
@@ -159,10 +159,6 @@ class ScriptedCall(Effects, ScriptedOrders):
         if count > 1:
             self.order_choices.add(len(self.widths))
         return self.pick(count)
-
-    def pick_overlap(self) -> int:
-        self.overlap_choices += (len(self.widths),)
-        return self.pick(2)
 
     def sort_key(self, value: Any) -> str:
         """Order set members by their frozen forms, which hold no addresses or hashes."""
@@ -285,7 +281,6 @@ def all_choices(
     call: HandlerCall,
     run: Callable[[Script], tuple[ScriptedCall, T]],
     first: tuple[ScriptedCall, T],
-    overlaps: bool = True,
 ) -> Sequence[T]:
     """Run a handler once for each sequence of its choices, and return all the results.
 
@@ -299,8 +294,6 @@ def all_choices(
     runs = []
     for script in scripts:  # the list grows during the loop
         finished, result = run(script) if script else first
-        for position in () if overlaps else finished.overlap_choices:
-            finished.widths[position] = 1  # which leaves no other option to try
         results.append(result)
         picks = script + (0,) * (len(finished.widths) - len(script))
         runs.append(ChoicePath(picks, finished.order_choices, defers=result is None))

@@ -18,10 +18,9 @@ from roamcheck.nodes.values.identity import identity
 
 from .calls import NodeFailure, Script, ScriptedCall, all_choices
 from .merging import MergedSnapshot
-from .table import Derivation, LocalState, Transition, call_key, result_key
+from .table import Derivation, LocalState, Transition, result_key
 
 T = TypeVar("T")
-MANY_INPUTS = 30
 
 
 class Choice(NamedTuple):
@@ -98,12 +97,7 @@ def runs_between(
     that end in the same state.
     """
     seen = Counter(map(identity, sent))
-    # Each run of a program repeats its inputs, so a long trace first tries the known way to `end`.
-    known = end.variants[0].derivation
-    is_known = (
-        known and known.previous is start and [call_key(known.call)] == [*map(call_key, calls)]
-    )
-    if known and is_known and is_deep(start):
+    if known := start.shortcut(calls, end.variants[0]):
         for run in runs(end, start, known.call, only=known.script):
             result = run.result
             if isinstance(result, Transition) and (not run.choices or messages(result) == seen):
@@ -118,14 +112,6 @@ def runs_between(
         ]
     paths = [p for p in paths if end.digest in (p[1].state.digest, p[1].state.unordered_digest)]
     return [path for path in paths if messages(path[1]) == seen] or paths
-
-
-def is_deep(state: LocalState) -> bool:
-    """Return whether it takes many inputs to build an opaque node in this state."""
-    ancestor: LocalState | None = state
-    for _ in range(MANY_INPUTS):
-        ancestor = ancestor.derivation.previous if ancestor and ancestor.derivation else None
-    return ancestor is not None and state.kind.__runtime__.is_opaque
 
 
 def messages(result: Transition) -> Counter[str]:

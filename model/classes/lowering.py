@@ -11,7 +11,7 @@ from collections import Counter
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from dataclasses import replace
 from functools import cached_property
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Protocol, runtime_checkable
 
 from roamcheck.model.compiler.guards import observes_send_order, property_functions
 from roamcheck.model.compiler.validation import may_restart, validate_keywords
@@ -39,6 +39,8 @@ from .table import LocalState, LocalStateTable
 from .views import Views
 
 if TYPE_CHECKING:
+    from roamcheck.nodes.guards.holes import Scope
+
     from .arguments import ArgumentGuard, SharedArguments
 
 # A node gets a hint about dict order if it has more local states than both of these.
@@ -85,6 +87,8 @@ class ClassNodes:
 
     guards_class: type[Guards] = Guards
     table_class: type[LocalStateTable] = LocalStateTable
+    stubs_class: type[Stubs] = Stubs
+    surroundings = Surroundings()
 
     def __init__(self, network: Network, merges_dicts: bool) -> None:
         validate_keywords(network)
@@ -100,11 +104,10 @@ class ClassNodes:
         )
         self.packer = Packer(self.references)  # makes immutable copies of messages
         # By class, the functions that are replaced while its handlers run.
-        self.stubs = {kind: Stubs(kind, self.references) for kind in kinds}
+        self.stubs = {kind: self.stubs_class(kind, self.references) for kind in kinds}
         self.table = self.new_table(merges_dicts)
         self.precision = Precision()
         self.observes_send_order = observes_send_order(network)
-        self.surroundings = Surroundings(socket_users(network), network.transport == "tcp")
         self.findings = Findings(self.guards)  # warnings shared with other processes
 
     def new_table(self, merges_dicts: bool) -> LocalStateTable:
@@ -118,22 +121,12 @@ class ClassNodes:
     def called_stubs(self) -> set[str]:
         return {path for stubs in self.stubs.values() for path in stubs.called}
 
-    def set_precision(self, learned: Learned) -> None:
-        """Have the clocks of programs remember what earlier builds have found to matter."""
-        if not network_runtime(self.network).has_event_loop:
-            return
-        if learned.clocks != self.precision.limits:  # that changes which local states are equal
-            self.precision = Precision(learned.clocks, self.precision.reasons)
-            self.forget_states()
-        self.precision.needed = None
-        if self.network.latency is not None:
-            from roamcheck.model.compiler.faults.ticks import exact_scale
+    def begin_build(self, learned: Learned) -> None:
+        """Adapt to what earlier builds have found. Nothing of that affects plain handlers."""
 
-            self.precision.tick = exact_scale(self.network, learned).tick
-
-    def forget_states(self) -> None:
-        self.table = self.new_table(self.table.may_merge)
-        vars(self).pop("initial_states", None)
+    def order_scope(self) -> Scope:
+        """Return which uses of sets deserve a warning, in all nodes and properties."""
+        return self.guards.hole_scope()
 
     def validate_class(self, kind: type[Node], *earlier: type[Node]) -> list[str]:
         """Return the warnings about a class, whose nodes had these before. Raises ModelError."""
@@ -178,15 +171,16 @@ class ClassNodes:
         return SharedArguments(self.network, self.guards)
 
     def argument_guard(self, blueprint: Blueprint) -> ArgumentGuard | None:
-        if is_atomic((*blueprint.args, *blueprint.kwargs.values())):
-            return None
-        return self.shared_arguments.of_node(blueprint)
+        from .arguments import ArgumentGuard
+
+        return self.shared_arguments.of_node(blueprint, ArgumentGuard)
 
     def define(self, name: str, blueprint: Blueprint) -> NodeDefinition:
         """Return the definition of one node, with its constructor arguments packed."""
         kind = blueprint.kind
         arguments = blueprint.args, tuple(blueprint.kwargs.items())
         packed = self.packer.pack(arguments, f"{name}: an argument of {kind.__name__}")
+        is_constant = is_atomic((*blueprint.args, *blueprint.kwargs.values()))
         return NodeDefinition(
             name=name,
             kind=kind,
@@ -198,7 +192,7 @@ class ClassNodes:
             observes_send_order=self.observes_send_order,
             surroundings=self.surroundings,
             precision=self.precision,
-            argument_guard=self.argument_guard(blueprint),
+            argument_guard=None if is_constant else self.argument_guard(blueprint),
         )
 
 
@@ -212,7 +206,7 @@ class Lowering:
 
     def __init__(self, nodes: ClassNodes, learned: Learned, excluded: Collection[str]) -> None:
         self.nodes = nodes
-        nodes.set_precision(learned)
+        nodes.begin_build(learned)
         # Gives node states that differ only in dict order the same snapshot.
         self.merger = Merger(nodes.table, learned, excluded)
         # Properties reuse one copy of each node state, unless a build saw one change its copy.
@@ -269,7 +263,7 @@ class Lowering:
     def idle_timer_tables(self) -> Iterator[str]:
         """Warn of each class that lists `timers` as data, but was never seen to set a timer."""
         for kind in self.nodes.handler_warnings:
-            if kind.__runtime__.has_event_loop:
+            if "timeout" in kind.__runtime__.own_handlers:
                 continue
             if has_method(kind, "timers") or not has_method(kind, "timeout"):
                 continue
@@ -287,10 +281,8 @@ class Lowering:
         guards = self.nodes.guards
         # A state that cannot be rebuilt from its frozen form has ordinary sets, with one order.
         keeps_sets = any(s.has_sets and not s.is_thawable for s in table.states.values())
-        reach = len(guards.executed), len(guards.shared.scan.visited), len(guards.shared.scan.code)
-        progress = reach, [*guards.observed_warnings()], keeps_sets
-        # The analyses take longer than a seed of a sweep. That of libraries reads their caches.
-        if progress != self.analysed or guards.all_run_libraries:
+        progress = guards.progress(), keeps_sets
+        if progress != self.analysed:  # the analyses take longer than a seed of a sweep
             self.guard_warnings = [*guards.warnings()]
             self.order_warnings = [*self.find_order_warnings(keeps_sets)]
             self.analysed = progress
@@ -310,6 +302,7 @@ class Lowering:
             class_scan=self.nodes.guards.shared.scan,
             executed=self.nodes.guards.executed,
             keeps_sets=keeps_sets,
+            scope=self.nodes.order_scope(),
         )
 
     def cost_notes(self) -> Iterator[str]:
@@ -327,19 +320,16 @@ class Lowering:
                 )
 
 
+@runtime_checkable
+class SuppliesClassNodes(Protocol):
+    def class_nodes(self, network: Network, merges_dicts: bool) -> ClassNodes: ...
+
+
 def class_nodes(network: Network, merges_dicts: bool) -> ClassNodes:
     """Return the `ClassNodes` that suit the network's runtime. Raises ModelError."""
-    return network_runtime(network).subclass(ClassNodes)(network, merges_dicts)
-
-
-def socket_users(network: Network) -> tuple[str, ...]:
-    names = {
-        name
-        for nodes in network.initial_nodes()
-        for name, node in nodes.items()
-        if isinstance(node, Blueprint) and node.kind.__runtime__.uses_sockets
-    }
-    return tuple(sorted(names, key=str))
+    runtime = network_runtime(network)
+    build = runtime.class_nodes if isinstance(runtime, SuppliesClassNodes) else ClassNodes
+    return build(network, merges_dicts)
 
 
 def pack_moves(entry: Any, views: ObjectLayer) -> Any:

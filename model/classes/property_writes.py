@@ -39,7 +39,7 @@ class PropertyWrites:
         if is_skipped or id(function) in self.writers:
             return
         for state, node in copies.items():
-            if not state.kind.__runtime__.is_opaque and is_written(state, node):
+            if is_written(state, node):
                 self.writers.add(id(function))
                 self.warn(
                     f"{getattr(function, 'func', function).__name__} changes its argument"
@@ -50,8 +50,7 @@ class PropertyWrites:
 
 
 def is_written(state: LocalState, node: Any) -> bool:
-    form = freeze_node(state.definition, node).form
-    if form == state.form:
+    if (form := state.written_form(node)) is None:
         return False
     fresh = state.restore(chooses_set_order=True)
     with suppress(Exception):  # the user's code may fail, and the forms then differ

@@ -4,21 +4,12 @@ The table outlives the rebuilds of a model, so a handler runs once per local sta
 
 A state is normally restored by thawing its form. That is impossible if it holds a generator, or if
 `ignore` has left attributes out. So each state also remembers one call that led to it, and is then
-restored by repeating the calls since its nearest thawable ancestor. An *opaque* node, such as a
-program, can never be thawed. So the object that a step has just produced is kept as a *spare*, for
-a later step to use. A garbage collection ends all spares, so no result depends on when finalizers
-run.
-
-An opaque node may hold an object that cannot even be read, such as a C parser. Such a state is
-*compared by history*: it also has the digest of the state before it, and the call between them.
-Handlers are repeatable, so these determine what is hidden. The rule looks only at the state itself,
-so it needs no restart, and states merge again once the object is gone.
+restored by repeating the calls since its nearest thawable ancestor.
 """
 
 from __future__ import annotations
 
 import gc
-import weakref
 from collections.abc import Callable, Iterable, Sequence
 from functools import cached_property, partial
 from itertools import chain
@@ -30,7 +21,7 @@ from roamcheck.nodes.class_node import Node, allocate, has_handler
 from roamcheck.nodes.errors import ModelError
 from roamcheck.nodes.guards.trial import Record
 from roamcheck.nodes.handlers import QUERIES
-from roamcheck.nodes.objects.freezing import Form, Frozen, UnsupportedState, digest, freeze
+from roamcheck.nodes.objects.freezing import Form, Frozen, UnsupportedState, digest
 from roamcheck.nodes.objects.hash_tables import CHANGED_KEY
 from roamcheck.nodes.objects.text import paths
 from roamcheck.nodes.objects.thawing import thaw
@@ -41,7 +32,7 @@ from roamcheck.nodes.values.identity import canonical, distinct, identity
 from roamcheck.nodes.values.set_order import order_error
 from roamcheck.nodes.values.sets import CHOICE_SETS
 
-from .calls import NodeDefinition, NodeFailure, Script, ScriptedCall, Timers, all_choices, place_of
+from .calls import NodeDefinition, NodeFailure, Script, ScriptedCall, Timers, all_choices
 
 if TYPE_CHECKING:
     from .arguments import Paths
@@ -61,24 +52,6 @@ class Derivation(NamedTuple):
     previous: LocalState | None
     call: HandlerCall
     script: Script
-
-    def digest(self, unordered: bool = False) -> str:
-        """Return what identifies the resulting state, whatever that holds."""
-        before = self.previous
-        start = before and (before.unordered_digest if unordered else before.digest)
-        # A script may omit the final choices that take the first option.
-        picks = [*self.script]
-        while picks and not picks[-1]:
-            picks.pop()
-        arguments = canonical(self.call.arguments)
-        return digest((start, self.call.event, arguments, self.call.connection, *picks))
-
-
-class Spare(NamedTuple):
-    """A live node that nobody uses, and the number of garbage collections before it was made."""
-
-    node: weakref.ref[Node]  # `discarded.py` holds it until the next collection
-    collections: int
 
 
 class LocalState:
@@ -114,11 +87,9 @@ class LocalState:
         self.is_thawable = frozen.is_thawable and not definition.kind.ignore
         self.has_sets = frozen.has_sets
         self.unretrieved: str | None = None  # as in `Snapshot`
-        self.unreadable = frozen.unreadable  # if there is one, the state is compared by history
-        self.history = "", ""  # if it is compared by history: the digests, with order and without
+        self.unreadable = frozen.unreadable  # the class of an object that the form leaves out
         self.unordered_digest = ""  # shared by states that differ only in order; set if merging
         self.reactions: dict[str, tuple[Any, ...]] = {}  # by `call_key`
-        self.spares: list[Spare] = []  # each was made by `derivation`
 
     @cached_property
     def digest(self) -> str:
@@ -130,28 +101,15 @@ class LocalState:
         With `chooses_set_order`, the sets of a thawed node let the checker choose their iteration
         order.
         """
-        if not self.kind.__runtime__.is_opaque:
-            return self.rebuild(chooses_set_order)
-        with self.kind.__runtime__.uncollected():
-            return self.rebuild(chooses_set_order)
-
-    def rebuild(self, chooses_set_order: bool) -> Node:
         # To thaw is to rebuild a node from its frozen form. Walk back to the nearest state that
         # allows it, collecting the calls to repeat from there.
         history: list[Derivation] = []
         state: LocalState | None = self
         node: Node | None
         while state is not None:
-            if state.spares and (node := state.take_spare()) is not None:
+            # The scripts in `history` include choices of set order, which must occur again.
+            if (node := state.ready_copy(chooses_set_order or bool(history))) is not None:
                 break
-            if state.is_thawable:
-                # The scripts in `history` include choices of set order, which must occur again.
-                sets = CHOICE_SETS if chooses_set_order or history else {}
-                try:
-                    node = thaw(state.form, self.definition.references, sets)
-                    break
-                except UnsupportedState:
-                    state.is_thawable = False
             assert state.derivation is not None
             history.append(state.derivation)
             state = state.derivation.previous
@@ -171,24 +129,33 @@ class LocalState:
             except NodeFailure:
                 raise not_repeatable(self.definition, call) from None
 
-    def keep_spare(self, node: Node) -> None:
-        self.spares.append(Spare(weakref.ref(node), count_collections()))
+    def ready_copy(self, chooses_set_order: bool) -> Node | None:
+        """Return a live node, if one can be had without running a handler."""
+        if self.is_thawable:
+            sets = CHOICE_SETS if chooses_set_order else {}
+            try:
+                node: Node = thaw(self.form, self.definition.references, sets)
+                return node
+            except UnsupportedState:
+                self.is_thawable = False
+        return None
 
-    def peek(self) -> Node:
-        """Return an opaque node that the caller only reads and does not keep. It stays a spare."""
-        with self.kind.__runtime__.uncollected():
-            node = self.restore()
-            self.keep_spare(node)
-        return node
+    def peek(self, cached: Callable[[LocalState], Node] = restore) -> Node:
+        """Return a node that the caller only reads, and may therefore take from a cache."""
+        return cached(self)
 
-    def take_spare(self) -> Node | None:
-        """Return a spare, unless there has been a garbage collection since it was made.
+    def shortcut(self, calls: Sequence[HandlerCall], end: LocalState) -> Derivation | None:
+        """Return a way to `end` that a trace should try before it runs every script of `calls`."""
+        return None
 
-        Even an equal form would not show that it is unchanged: the garbage may have been all that
-        would keep an object alive once the program drops it.
-        """
-        node, collections = self.spares.pop()
-        return node() if collections == count_collections() else None
+    def displayed(self) -> tuple[Form, Timers]:
+        """Return what traces show of this state."""
+        return self.form, self.timers
+
+    def written_form(self, copy: Node) -> Form | None:
+        """Return the form of a copy that a property has received, if it is seen to differ."""
+        form = freeze_node(self.definition, copy).form
+        return None if form == self.form else form
 
     def describe_change(self, node: Node) -> str | None:
         """Return the first difference between a live node and this state, or None."""
@@ -209,6 +176,10 @@ class Transition(NamedTuple):
 
     state: LocalState
     sends: tuple[Any, ...]
+
+
+Result = Transition | NodeFailure | None  # None if the handler has returned LATER
+Ran = tuple[ScriptedCall, Result]
 
 
 class LocalStateTable:
@@ -239,7 +210,6 @@ class LocalStateTable:
         self.sampled: set[str] = set()  # the places at which set orders were left out
         self.has_branched = False  # whether any handler has made a choice
         self.sampled_folds: set[str] = set()  # of the current call, if its results should differ
-        self.by_history: dict[str, str] = {}  # by node, the first unreadable class that it held
 
     def initial_state(self, definition: NodeDefinition) -> LocalState:
         """Return the state after `__init__`. Its exceptions propagate."""
@@ -267,15 +237,18 @@ class LocalStateTable:
         return known
 
     def handle(
-        self, state: LocalState, call: HandlerCall, overlaps: bool = True
+        self, state: LocalState, call: HandlerCall, run_script: Callable[..., Ran] | None = None
     ) -> tuple[Transition | NodeFailure, ...]:
-        """Run a handler with each sequence of choices, and return the results that do not defer."""
+        """Run a handler with each sequence of choices, and return the results that do not defer.
+
+        `run_script` takes the place of `run_twice`.
+        """
+        run = run_script or self.run_twice
         self.sampled_folds.clear()
-        effects, result = first = self.run_twice(state.definition, state, call, ())
+        effects, result = first = run(state.definition, state, call, ())
         if not effects.widths:  # most handlers make no choice
             return () if result is None else (result,)
-        run = partial(self.run_twice, state.definition, state, call)
-        results = all_choices(call, run, first, overlaps)
+        results = all_choices(call, partial(run, state.definition, state, call), first)
         self.has_branched |= len(results) > 1
         if self.sampled_folds and len({*map(result_key, results)}) > 1:
             self.sampled |= self.sampled_folds
@@ -321,7 +294,7 @@ class LocalStateTable:
         state: LocalState | None,
         call: HandlerCall,
         script: Script,
-    ) -> tuple[ScriptedCall, Transition | NodeFailure | None]:
+    ) -> Ran:
         """Run a handler under the guards, then again. Raises ModelError if the runs differ.
 
         `state` is None for `__init__`. The second run happens only if `should_repeat` says so.
@@ -336,10 +309,7 @@ class LocalStateTable:
             earlier = self.unwatched.pop()
             assert earlier.previous is not None
             self.run(earlier.previous.definition, earlier, is_guarded=True)
-        trial = definition.guards.trial
-        if not definition.kind.__runtime__.is_opaque and trial.count_call():
-            repeat = partial(self.run, definition, derivation, is_guarded=False)
-            trial.records.append(Record(call, result_key, lambda: repeat()[1], result))
+        self.offer_for_trial(definition, derivation, result)
         if not self.should_repeat():
             return first, result
         second, repeated = self.run(definition, derivation, is_guarded=False)
@@ -350,6 +320,13 @@ class LocalStateTable:
             change = isinstance(result, Transition) and result.state.describe_change(second.node)
             raise not_repeatable(definition, call, change or None)
         return first, result
+
+    def offer_for_trial(self, definition: NodeDefinition, way: Derivation, result: Result) -> None:
+        """Let the guards repeat a call later, to test whether what they tolerate affects it."""
+        trial = definition.guards.trial
+        if trial.count_call():
+            repeat = partial(self.run, definition, way, is_guarded=False)
+            trial.records.append(Record(way.call, result_key, lambda: repeat()[1], result))
 
     def refuse_known_cause(self, definition: NodeDefinition, derivation: Derivation) -> None:
         """Raise ModelError if the table can tell why a call does something else each time."""
@@ -367,51 +344,38 @@ class LocalStateTable:
         derivation: Derivation,
         is_guarded: bool,
         runner: type[ScriptedCall] = ScriptedCall,
-    ) -> tuple[ScriptedCall, Transition | NodeFailure | None]:
+    ) -> Ran:
         """Restore a node, run a handler and freeze the result, which is None for LATER."""
-        is_opaque = definition.kind.__runtime__.is_opaque
-        self.runs += not is_opaque
-        if self.runs >= self.runs_per_collection and not (is_opaque or gc.isenabled()):
-            self.collect_garbage()
-        state, call, script = derivation
-        node = allocate(definition.kind) if state is None else state.rebuild(chooses_set_order=True)
-        effects = runner(definition, node, () if state is None else state.timers, script)
-        if is_guarded and state is not None and definition.argument_guard:
-            effects.copies = state.copies
-        failure = None
+        self.collect_garbage_if_due()
+        effects = prepare_call(definition, derivation, is_guarded, runner)
         try:
-            is_handled = effects.run(call, is_guarded)
-        except NodeFailure as error:
-            is_handled, failure = False, error
-        finally:
-            must_repeat = is_guarded and definition.guards.finish_call(node)
-        if must_repeat:
-            for each in self.states.values():  # they may be in a loop over a replaced container
-                each.spares.clear()
-            return self.run(definition, derivation, is_guarded, runner)
-        if not is_handled:
+            if not effects.run(derivation.call, is_guarded):
+                return effects, None
+        except NodeFailure as failure:
             return effects, failure
-        if state is not None and type(node) is not state.kind:
+        frozen = freeze_node(definition, effects.node, derivation.call)
+        return effects, self.transition(effects, derivation, frozen)
+
+    def transition(self, effects: ScriptedCall, way: Derivation, frozen: Frozen) -> Transition:
+        """Return the outcome of a finished call, given the frozen copy of its node."""
+        definition, node = effects.definition, effects.node
+        if way.previous is not None and type(node) is not way.previous.kind:
             note_new_class(definition, type(node), self.may_restart)
         sends = tuple(effects.sends)
         # Nothing sees the order of sends to different nodes, so make it canonical.
         if len(sends) > 1 and not observes_sends(definition, type(node)):
             sends = FIFO.normalize(sends, across_receivers=True)
-        timers = tuple(sorted(effects.timers.items())) if effects.timers else ()
-        hashes = effects.references.hashes
-        known = hashes and len(hashes.twins)
-        frozen = freeze_node(definition, node, call)
-        if hashes and len(hashes.twins) != known:  # this copy has a set in the order of addresses
-            return self.run(definition, derivation, is_guarded, runner)
-        after = self.intern(definition, node, timers, derivation, frozen)
+        after = self.state_after(effects, way, frozen)
         if effects.copies is not None:
             self.note_copies(after, effects.copies)
         if (definition.name, after.kind) not in self.validated:
             self.validate(definition, node)
             self.validated.add((definition.name, after.kind))
-        if is_opaque and after.derivation == derivation:
-            after.keep_spare(node)
-        return effects, Transition(after, sends)
+        return Transition(after, sends)
+
+    def state_after(self, effects: ScriptedCall, way: Derivation, frozen: Frozen) -> LocalState:
+        timers = tuple(sorted(effects.timers.items())) if effects.timers else ()
+        return self.intern(effects.definition, effects.node, timers, way, frozen)
 
     def note_copies(self, state: LocalState, copies: Paths) -> None:
         """Record where a state holds arguments. On another way there, it may have held others."""
@@ -421,12 +385,15 @@ class LocalStateTable:
             state.copies = state.copies | copies
             self.unwatched += state.watched
 
-    def collect_garbage(self) -> None:
+    def collect_garbage_if_due(self) -> None:
         """Free the live nodes that have cycles, since the engines disable the collector.
 
         A collection visits all that the search has stored since the last one, and most nodes have
         no cycles. So the interval grows for as long as there is no garbage.
         """
+        self.runs += 1
+        if self.runs < self.runs_per_collection or gc.isenabled():
+            return
         self.runs = 0
         longer = min(INTERVAL_GROWTH * self.runs_per_collection, MAX_RUNS_PER_COLLECTION)
         self.runs_per_collection = MIN_RUNS_PER_COLLECTION if gc.collect(1) else longer
@@ -438,35 +405,25 @@ class LocalStateTable:
         timers: Timers,
         derivation: Derivation | None,
         frozen: Frozen | None = None,
+        hidden: tuple[str, str] = ("", ""),
+        state_class: type[LocalState] = LocalState,
     ) -> LocalState:
         """Return the state that a live node is in. Raises ModelError if it cannot be frozen.
 
         `derivation` is the call that led there, which a new state keeps so that it can be
-        reproduced.
+        reproduced. `hidden` identifies what the form leaves out, with dict order and without.
         """
         frozen = frozen or freeze_node(definition, node)
         # A restart runs __init__ again, so its arguments then affect the node's future.
         origin = canonical(definition.arguments) if self.may_restart else ""
         # Beside the attributes (`form`), these are what tells two states apart.
         context = repr((definition.name, timers, origin))
-        unordered_context = context
-        history = "", ""
-        if frozen.unreadable:
-            assert derivation is not None  # symmetry and Spark have none, but refuse opaque nodes
-            self.by_history.setdefault(definition.name, frozen.unreadable)
-            history = derivation.digest(), derivation.digest(unordered=True)
-            # Otherwise the ticks of an idle clock would lengthen the history forever.
-            if derivation.previous is not None and node._has_only_waited():
-                history = derivation.previous.history
-            context += history[0]
-            unordered_context += history[1]
+        unordered_context = context + hidden[1]
+        context += hidden[0]
         key = frozen.digest, context
         state = self.states.get(key)
         if state is None:
-            state = LocalState(definition, type(node), frozen, timers, context, derivation)
-            state.history = history
-            if (error := node._unretrieved_error()) is not None:
-                state.unretrieved = place_of(error)
+            state = state_class(definition, type(node), frozen, timers, context, derivation)
             if self.may_merge:
                 unordered = freeze_node(definition, node, unordered=True)
                 state.unordered_digest = digest((unordered.form, unordered_context))
@@ -485,8 +442,16 @@ def change_text(old: str, new: str) -> str:
     return f"{old} → {new}"
 
 
-def count_collections() -> int:
-    return sum(generation["collections"] for generation in gc.get_stats())
+def prepare_call(
+    definition: NodeDefinition, derivation: Derivation, is_guarded: bool, runner: type[ScriptedCall]
+) -> ScriptedCall:
+    """Restore the node on which a call is to run."""
+    state, _, script = derivation
+    node = allocate(definition.kind) if state is None else state.restore(chooses_set_order=True)
+    effects = runner(definition, node, () if state is None else state.timers, script)
+    if is_guarded and state is not None and definition.argument_guard:
+        effects.copies = state.copies
+    return effects
 
 
 def not_repeatable(
@@ -522,18 +487,11 @@ def freeze_node(
 ) -> Frozen:
     """Freeze a node. Raises ModelError, with the attribute path, for unsupported state.
 
-    `call` is the handler to name in that error. With `unordered`, dict order is left out. A
-    program's unreadable objects are left out too, and the caller must allow for that.
+    `call` is the handler to name in that error. With `unordered`, dict order is left out.
     """
-    kind = definition.kind
+    ignore = definition.kind.ignore
     try:
-        return freeze(
-            node,
-            definition.references,
-            unordered=unordered,
-            ignore=kind.ignore,
-            lenient=kind.__runtime__.is_opaque,
-        )
+        return definition.freeze(node, definition.references, unordered=unordered, ignore=ignore)
     except UnsupportedState as error:
         hint = (
             "remove the key before changing it"
@@ -562,7 +520,7 @@ def call_key(call: HandlerCall) -> str:
     return f"{call.event}{identity(call.arguments)}{call.connection}{call.cut}"
 
 
-def result_key(result: Transition | NodeFailure | None) -> object:
+def result_key(result: Result) -> object:
     """Return what two runs of a handler must share to count as having the same result.
 
     That is the next state and the sends, or the place of an exception, or None if it deferred.

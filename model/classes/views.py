@@ -91,10 +91,6 @@ class Views(ObjectLayer):
         # By (state, attribute names), a key for the state restricted to those attributes.
         self.projection = cache(self.project)
 
-    def private_copy(self, state: LocalState) -> Any:
-        # A garbage collection could change an opaque node while it waits in the cache.
-        return state.peek() if state.kind.__runtime__.is_opaque else self.cached_copy(state)
-
     def pack(self, message: Any) -> Any:
         return self.packer.pack(message)
 
@@ -158,7 +154,7 @@ class Views(ObjectLayer):
         return False
 
     def unordered_form(self, state: LocalState) -> Hashable:
-        return freeze_node(state.definition, self.private_copy(state), unordered=True).form
+        return freeze_node(state.definition, state.peek(self.cached_copy), unordered=True).form
 
     def with_globals(self, function: Callable[..., Any], call: PropertyCall) -> PropertyCall:
         shown = self.packer.references.property_globals
@@ -183,7 +179,7 @@ class Views(ObjectLayer):
         # (`ignore`), the whole state is the key.
         if fields is None or state.definition.kind.ignore:
             return Projection(state, state.has_order)
-        node = self.private_copy(state)
+        node = state.peek(self.cached_copy)
         stored = attributes(node)
         parts = tuple((name, stored[name]) for name in fields if name in stored)
         shown = self.packer.references.property_globals

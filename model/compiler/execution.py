@@ -350,6 +350,10 @@ class StepExecution:
         if node in self.values:
             self.values[node] = self.values[node].with_link(other)
 
+    def servable(self, node: str, queue: Sequence[Any]) -> Sequence[Any]:
+        """Return the pending requests among which `serve_request` chooses."""
+        return queue[:1]
+
     def serve_request(self, node: str) -> Iterator[Outcome | Disabled]:
         """Yield the outcomes of serving the node's first `Close` and `Open` request."""
         from .dialling import parts_of, serve

@@ -48,9 +48,8 @@ class NetworkGuards:
                 guards.shared.add_named_members(kind)
         # The guards overlook what is `harmless`, and what the logging module collects.
         reached = guards.shared.scan.visited.values()
-        has_data = any(not callable(value) and type(value) not in NOT_DATA for value in reached)
-        # The globals of a program are part of its state.
-        if (network.harmless or has_data) and not network_runtime(network).has_event_loop:
+        data = [value for value in reached if not callable(value) and type(value) not in NOT_DATA]
+        if network_runtime(network).outside_state([*network.harmless, *data]):
             from roamcheck.nodes.guards.outside_reads import OutsideReads
 
             self.outside = OutsideReads(guards)

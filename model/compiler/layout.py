@@ -78,7 +78,6 @@ class NodeLayout(ABC):
     faults: Sequence[Any] = ()  # see `faults/base.py`
     cuts: Any = None  # a `Cuts`, if a crash may fall within a handler
     lanes = 1  # the live TCP connections that two nodes can have; see `faults/tcp.py`
-    programs: frozenset[str] = frozenset()  # the nodes whose TCP connections are sockets
     connections: float = 1  # as in `Network`
     late_accepts = False  # likewise
     calls_start = True  # on a node that a change has reset

@@ -188,8 +188,8 @@ class NetworkCompiler(NetworkLayout):
         def dynamic_footprint(queue: Queue) -> Footprint | Disabled:
             if not queue:
                 return idle
-            # Assume that each link that the first request names may both close and open.
-            candidates = queue if node in self.programs else queue[:1]  # see `StreamExecution`
+            # Assume that each link that such a request names may both close and open.
+            candidates = self.begin_step({}).servable(node, queue)
             links = [(node, peer) for request in candidates for peer in peers_of(request)]
             reads, appends = self.change_accesses(Change(falls=links, opens=links))
             return self.factory.footprint(([requests, *reads], appends))

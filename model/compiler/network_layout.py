@@ -13,7 +13,7 @@ from dataclasses import replace
 from enum import Flag, auto
 from functools import cached_property, partial
 from itertools import combinations, permutations, repeat
-from typing import Any
+from typing import Any, NamedTuple
 
 from roamcheck.model.interface import SlotSpec, Value, extend
 from roamcheck.model.network import (
@@ -34,7 +34,6 @@ from roamcheck.nodes.interface import NodeState, call_query, method_of
 from roamcheck.nodes.learned import Learned
 from roamcheck.nodes.outcomes import HandlerCall
 from roamcheck.nodes.recording import DIAL_DROPPED, recorded
-from roamcheck.nodes.runtime import runtime_of, shared_runtime
 from roamcheck.nodes.sends import SendOrder
 from roamcheck.nodes.snapshot import Digested, is_snapshot, node_class, unpack
 from roamcheck.nodes.values.identity import (
@@ -79,6 +78,12 @@ class Pairing(Flag):
     SAME = auto()  # what its author may have meant
 
 
+class LinkPlan(NamedTuple):
+    initial: list[Channel]
+    possible: list[Channel]  # if nodes dial, or function moves change links
+    diallers: frozenset[str] = frozenset()  # the nodes that are known to dial before any search
+
+
 class NetworkLayout(NodeLayout):
     """Derives the slots that a `Network` needs. Raises ModelError if the network is invalid."""
 
@@ -112,30 +117,22 @@ class NetworkLayout(NodeLayout):
                 require_node(name, nodes, f"the move {move}")
 
         all_links = [*permutations(nodes, 2)]
-        links = all_links if net.links is None else [*net.links]
+        plan = LinkPlan(all_links if net.links is None else [*net.links], possible=all_links)
+        for kind in self.fault_types():
+            plan = kind.plan_links(net, plan)
+        links = plan.initial
+        self.diallers = plan.diallers
         walks = [move for move in moves if isinstance(move, Walk)]
         opened = [(walk.who, walk.joins) for walk in walks if walk.joins]
         closed = [(walk.who, walk.leaves) for walk in walks if walk.leaves]
         has_function_moves = not all(isinstance(move, Move) for move in moves)
-        has_dialling = learned.has_dialling
-        self.runtime = shared_runtime(runtime_of(node_class(node)) for node in nodes.values())
-        # Over TCP, a program has no links but those of its sockets.
-        if net.transport == "tcp":
-            self.programs = frozenset(name for name in nodes if uses_sockets(nodes[name]))
-            links = [link for link in links if self.programs.isdisjoint(link)]
-            has_dialling = has_dialling or bool(self.programs)
-            for walk in walks:
-                if not self.programs.isdisjoint(nodes_of_move(walk)):
-                    raise ModelError(
-                        f"{walk}: a Program makes its own connections; use disconnects or Partition"
-                    )
+        has_dialling = learned.has_dialling or bool(plan.diallers)
         # This ignores `has_dialling`, which `run` always sets, so that all commands refuse alike.
         self.require_possible_keys(
             adjacency(nodes, all_links if has_function_moves else [*links, *opened])
         )
         if has_dialling or has_function_moves:  # either can change any link
-            programs = self.programs  # which are never connected to other nodes
-            opened = closed = [(u, v) for u, v in all_links if (u in programs) == (v in programs)]
+            opened = closed = plan.possible
         # By node: its initial neighbours, and all that it can ever have. Both include itself.
         self.links = {name: frozenset(peers) for name, peers in adjacency(nodes, links).items()}
         self.possible_peers = adjacency(nodes, [*links, *opened])
@@ -281,7 +278,7 @@ class NetworkLayout(NodeLayout):
         """Return whether a node shows any sign of opening links. Only a search could be sure."""
         handles_links = any(self.has_handler(name, event) for event in DIAL_EVENTS)
         mentions = self.mentions(name)
-        return handles_links or name in self.programs or "open" in mentions or "Open" in mentions
+        return handles_links or name in self.diallers or "open" in mentions or "Open" in mentions
 
     # ---- initial states --------------------------------------------------------------------------
 
@@ -593,10 +590,6 @@ def answer_query(event: str, state: NodeState) -> Any:
     raise ModelError(
         f"{type(node).__name__}.timers() must return {{name: seconds}}, got {answer!r}"
     )
-
-
-def uses_sockets(node: object) -> bool:
-    return runtime_of(node_class(node)).uses_sockets
 
 
 def nodes_of_move(move: Any) -> Iterator[str]:

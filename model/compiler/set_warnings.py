@@ -8,7 +8,7 @@ from typing import Any
 
 from roamcheck.model.network import Inject, Network
 from roamcheck.nodes.class_node import Blueprint
-from roamcheck.nodes.guards.holes import find_order_holes
+from roamcheck.nodes.guards.holes import FULL_SCOPE, Scope, find_order_holes
 from roamcheck.nodes.guards.reachability import Scan
 from roamcheck.nodes.values.all_orders import node_view
 from roamcheck.nodes.values.set_order import convert_sets
@@ -23,6 +23,7 @@ def set_warnings(
     class_scan: Scan | None = None,
     executed: Container[int] = (),
     keeps_sets: bool = False,
+    scope: Scope = FULL_SCOPE,
 ) -> Iterator[str]:
     """Yield the warnings for all handlers, properties and function moves.
 
@@ -51,7 +52,5 @@ def set_warnings(
         properties=[getattr(function, "__code__", None) for function in functions],
         keeps_sets=keeps_sets,
         observes_sends=observes_send_order(network),
-        runs_libraries=[
-            isinstance(n, Blueprint) and n.kind.__runtime__.runs_libraries for n in nodes
-        ],
+        scope=scope,
     )

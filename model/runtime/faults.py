@@ -25,7 +25,8 @@ def uses_tcp(layout: NodeLayout) -> bool:
 def has_faults(layout: NodeLayout) -> bool:
     """Return whether the network has tcp, partitions or a fault budget."""
     kinds = Tcp, Crashes, Partitions, Disconnects
-    return isinstance(layout, NetworkLayout) and any(k in kinds for k in used_faults(layout.net))
+    used = used_faults(layout.net) if isinstance(layout, NetworkLayout) else ()
+    return any(issubclass(kind, kinds) for kind in used)
 
 
 def latency_range(layout: NodeLayout) -> tuple[float, float] | None:

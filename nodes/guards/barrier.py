@@ -34,11 +34,11 @@ from .outside import EVENTS, FUNCTIONS, Harm, Rule, names_a_file
 
 T = TypeVar("T")
 
-# These packages perform no I/O themselves, and whatever they call is under test.
-MODEL_PACKAGES = (
+# These packages perform no I/O themselves, and whatever they call is under test. A runtime adds its
+# own package.
+MODEL_PACKAGES: tuple[str, ...] = (
     "roamcheck.native.",
     "roamcheck.nodes.",
-    "roamcheck.programs.",
     "roamcheck.spec.",
     "roamcheck.model.",
     "roamcheck.checker.core.live.",

@@ -47,11 +47,25 @@ ORDER_NAMES = {"set", "frozenset", "hash"}
 EXTERNAL_NAMES = {"environ", "getenv", "putenv", "time", "random", "datetime"}
 
 
+class Scope:
+    """Decides which holes deserve a warning. A runtime that closes some of them narrows it."""
+
+    closed: Container[str] = ()  # the templates of the warnings that do not apply
+    follows_libraries = True  # see `SetFlow`
+
+    def is_risky(self, cache: CachedFunction, shared: SharedState) -> bool:
+        return True
+
+    def triage(self, functions: list[Function]) -> tuple[list[Function], list[str]]:
+        """Return the functions to analyse for sets, and the places where the rest use `hash`."""
+        return functions, []
+
+
+FULL_SCOPE = Scope()
+
+
 def find_holes(
-    shared: SharedState,
-    executed: Container[int],
-    exempt: Container[str],
-    all_run_libraries: bool = False,
+    shared: SharedState, executed: Container[int], exempt: Container[str], scope: Scope = FULL_SCOPE
 ) -> Iterator[str]:
     """Yield a warning for each kind of code whose behaviour the checker may miss.
 
@@ -63,8 +77,7 @@ def find_holes(
     relevant = relevant_code(shared.scan, executed)
     functions, unreadable = parse_functions(relevant)
     caches = library_caches(shared, {name for code, _ in relevant for name in code.co_names})
-    if all_run_libraries:  # nearly every asyncio library has caches, mostly of strings and URLs
-        caches = (cache for cache in caches if not all(map(is_value, shared.shared_results(cache))))
+    caches = (cache for cache in caches if scope.is_risky(cache, shared))
     places: dict[str, list[str]] = {  # source locations, by the template of their warning
         CACHE: [location(inspect.unwrap(cache).__code__, None) for cache in caches],
         ENVIRON: [],
@@ -75,13 +88,10 @@ def find_holes(
     for function in functions:
         for warning, line in external_uses(function, attributes, exempt):
             places[warning].append(location(function.code, line))
-    # A program's environment and its finalizers are in its state.
-    if all_run_libraries or shared.is_harmless("os.environ") or "os.environ" in exempt:
+    if shared.is_harmless("os.environ") or "os.environ" in exempt:
         del places[ENVIRON]
-    if all_run_libraries:
-        del places[FINALIZE]
-    else:
-        places[NUMPY_GENERATOR] = [*numpy_generators(shared)]
+    places[NUMPY_GENERATOR] = [*numpy_generators(shared)]
+    places = {warning: found for warning, found in places.items() if warning not in scope.closed}
     yield from describe(places, {c: EXTERNAL_NAMES.intersection(c.co_names) for c in unreadable})
 
 
@@ -107,24 +117,19 @@ def find_order_holes(
     properties: Container[object],
     keeps_sets: bool,
     observes_sends: bool,
-    runs_libraries: Sequence[bool],
+    scope: Scope,
 ) -> Iterator[str]:
     """Yield warnings for uses of `hash` and `type`, and of sets that get only one order.
 
     Of the library code whose address is in `watched`, that in `executed` has run. Other library
-    code is inspected where a call names it. `runs_libraries` has an entry for each node.
-    For the remaining parameters, see `SetFlow`.
+    code is inspected where a call names it. For the remaining parameters, see `SetFlow`.
     """
     relevant = relevant_code(scan, executed)
     roots, unreadable = parse_functions(relevant)
     unwatched = [entry for key, entry in scan.code.items() if key not in watched]
     callees, _ = parse_functions(library_callees(relevant, unwatched))
     places: dict[str, list[str]] = {OWN_SET: [], LIBRARY_SET: [], HASH: []}
-    if all(runs_libraries):
-        # Their verdict states that each set has one order. Warn only where the user can act on it.
-        libraries = [f for f in roots if origin_of(f.namespace) is not Origin.USER]
-        places[HASH] += [location(f.code, line) for f in libraries for line in sharding_uses(f)]
-        roots = [f for f in roots if origin_of(f.namespace) is Origin.USER]
+    roots, places[HASH] = scope.triage(roots)
     flow = SetFlow(
         [*roots, *callees],
         scan,
@@ -132,12 +137,12 @@ def find_order_holes(
         properties,
         keeps_sets,
         observes_sends,
-        follows_libraries=not any(runs_libraries),
+        follows_libraries=scope.follows_libraries,
     )
     for function, line in flow.ordered_uses(roots):
         warning = OWN_SET if origin_of(function.namespace) is Origin.USER else LIBRARY_SET
         places[warning].append(location(function.code, line))
-    if not all(runs_libraries):  # a program has ordinary sets
+    if EXACT_TYPE not in scope.closed:
         places[EXACT_TYPE] = [location(f.code, line) for f, line in flow.type_tests]
     for function in dict.fromkeys(function for function, _ in flow.summaries):
         places[HASH] += [location(function.code, line) for line in hash_uses(function)]
@@ -270,14 +275,6 @@ def hash_uses(function: Function) -> Iterator[int]:
             if resolve(node, scope, {}) is hash:
                 yield node.lineno
         elif isinstance(node, ast.Call) and getattr(node.func, "attr", "") == "__hash__":
-            yield node.lineno
-
-
-def sharding_uses(function: Function) -> Iterator[int]:
-    """Yield each line with `hash(...) % n`. Other uses in a library are mostly hash tables."""
-    lines = {*hash_uses(function)} if "hash" in function.code.co_names else set()
-    for node in ast.walk(function.tree) if lines else ():
-        if isinstance(node, ast.BinOp) and isinstance(node.op, ast.Mod) and node.lineno in lines:
             yield node.lineno
 
 

@@ -39,6 +39,9 @@ if native.is_built():
 if TYPE_CHECKING:
     from roamcheck.nodes.objects.references import References
 
+if TYPE_CHECKING:
+    from .holes import Scope
+
 T = TypeVar("T")
 # Code that the scan has cleared runs twice on its first calls, and then at an interval.
 REPEATED_CALLS = 500
@@ -63,7 +66,6 @@ class Guards:
     external_advice = "use self.choose, a timer, or stubs"
     file_advice = "keep the data in the node, or add {}"
     history_advice = "keep it in self"
-    all_run_libraries = False
     live_call: Callable[..., Any] | None = None  # runs each call during a `live_run`, if set
     shared_class: type[SharedState] = SharedState
 
@@ -262,10 +264,6 @@ class Guards:
         """Prepare for the import of a new module, and return what to call after it."""
         return partial(self.shared.add_imported, name, self.shared.unchanged())
 
-    def finish_call(self, node: Any) -> bool:
-        """End a guarded call of a class node, however it went. Return whether to run it again."""
-        return False
-
     def unrepeatable_advice(self, kind: Any) -> str:
         return runtime_of(kind).unrepeatable_advice
 
@@ -365,8 +363,18 @@ class Guards:
             for kind in self.kinds
         ]
         exempt = set.intersection(*stubs or [set()]).union(self.trial.causes)
-        yield from find_holes(self.shared, self.executed, exempt, self.all_run_libraries)
+        yield from find_holes(self.shared, self.executed, exempt, self.hole_scope())
         yield from self.shared.warnings(self.executed.values())
+
+    def hole_scope(self) -> Scope:
+        from .holes import FULL_SCOPE
+
+        return FULL_SCOPE
+
+    def progress(self) -> object:
+        """Return a value that stays equal for as long as `warnings` would find nothing new."""
+        scan = self.shared.scan
+        return len(self.executed), len(scan.visited), len(scan.code), [*self.observed_warnings()]
 
     def doubts(self) -> Iterator[Doubt]:
         for address, (name, _) in [*EVER_CHANGED.items()]:

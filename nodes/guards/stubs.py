@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import sys
 from collections.abc import Callable, Iterable, Mapping
-from contextlib import suppress
 from functools import partial
 from importlib import import_module
 from inspect import getattr_static
@@ -113,10 +112,6 @@ class Stubs:
         ]
 
     def search_new_modules(self) -> None:
-        for library, stubs in self.kind.__runtime__.library_stubs.items():
-            if library in sys.modules and self.paths.isdisjoint(stubs):
-                with suppress(ModelError):  # another release, whose calls are then refused
-                    self.add(stubs)
         loaded = set(sys.modules)
         excluded = {*sys.stdlib_module_names, "roamcheck"}
         names = [name for name in loaded - self.searched if top_level(name) not in excluded]
@@ -136,7 +131,7 @@ class Stubs:
 
 
 def assignments(changes: Iterable[tuple[Any, str, Any]]) -> list[Callable[[], object]]:
-    """Return calls that set these attributes. A program has dozens, so each module gets one."""
+    """Return calls that set these attributes. There may be dozens, so each module gets one."""
     calls: list[Callable[[], object]] = []
     by_module: dict[ModuleType, dict[str, Any]] = {}
     for owner, name, value in changes:

@@ -61,8 +61,8 @@ def node_class_findings(
     for event, needed in (("timers", "timeout"), ("actions", "act"), ("act", "actions")):
         if event in defined and needed not in defined:
             yield Finding(f"{name} has {event}(), but no method `{needed}`; write one")
-    # An event loop sets its own timers, and the search for a mention would read its libraries.
-    if "timeout" in defined and "timers" not in defined and not kind.__runtime__.has_event_loop:
+    # A runtime sets its own timers, and the search for a mention would read its libraries.
+    if "timeout" in defined.difference(kind.__runtime__.own_handlers) and "timers" not in defined:
         yield from idle_timeout(kind, mentions)
     yield from wrong_signatures(kind, sorted(defined))
 

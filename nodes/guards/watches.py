@@ -36,6 +36,7 @@ if native.is_built():
     from roamcheck.native import extension
 
 ATOMS = frozenset({type(None), bool, int, float, complex, str, bytes, range})
+STAND_IN_MODULES: set[str] = set()  # a module that patches classes adds its name
 UNSET = object()
 # For C objects that cannot be pickled, a method that reveals a change; by module.
 PROBES = {"_queue": "qsize", "_thread": "locked"} | dict.fromkeys(
@@ -79,8 +80,8 @@ def is_same(old: Any, new: Any) -> bool:
 
 
 def is_stand_in(value: object) -> bool:
-    """Return whether a method is one that the checker puts into a class during a program's step."""
-    return type(value) is FunctionType and value.__module__ == "roamcheck.programs.runtime.hashes"
+    """Return whether a method is one that a runtime puts into a class for the length of a step."""
+    return type(value) is FunctionType and value.__module__ in STAND_IN_MODULES
 
 
 def format_change(*values: object) -> str:

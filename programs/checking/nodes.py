@@ -2,32 +2,47 @@
 
 from __future__ import annotations
 
+import sys
 from collections import ChainMap
 from collections.abc import Collection, Iterator
+from contextlib import suppress
 from difflib import SequenceMatcher
-from typing import Any, NamedTuple
+from functools import partial
+from typing import TYPE_CHECKING, Any, NamedTuple, cast
 from weakref import WeakKeyDictionary
 
+from roamcheck.model.classes.arguments import ArgumentGuard, Copies, Paths
 from roamcheck.model.classes.calls import NodeDefinition
 from roamcheck.model.classes.lowering import ClassNodes
 from roamcheck.model.classes.table import (
-    NOT_REPEATABLE,
-    Derivation,
     LocalState,
-    LocalStateTable,
 )
+from roamcheck.model.compiler.faults.registry import node_classes
+from roamcheck.model.network import Network
 from roamcheck.nodes.class_node import Blueprint, Node
 from roamcheck.nodes.errors import ModelError
-from roamcheck.nodes.handlers import QUERIES
+from roamcheck.nodes.guards.stubs import Stubs
 from roamcheck.nodes.learned import Learned
-from roamcheck.nodes.outcomes import HandlerCall
+from roamcheck.nodes.objects.freezing import freeze
+from roamcheck.nodes.runtime import Surroundings
 from roamcheck.nodes.timing import Precision
-from roamcheck.programs.gaps import note_state
 from roamcheck.programs.globals.guards import OwningGuards
+from roamcheck.programs.kinds import is_program_class
+from roamcheck.programs.restoring import ProgramTable
 from roamcheck.programs.runtime.frames import is_any_named
-from roamcheck.programs.runtime.object_ids import recording_addresses
+from roamcheck.programs.runtime.jobs import ANYIO_3_STUBS, ANYIO_STUBS
 from roamcheck.programs.runtime.settings import Bounds, Settings
 from roamcheck.programs.runtime.sockets.sizes import Sizes
+from roamcheck.programs.sqlite_threads import AIOSQLITE_STUBS
+
+if TYPE_CHECKING:
+    from roamcheck.nodes.guards.holes import Scope
+
+LIBRARY_STUBS = {
+    "anyio": ANYIO_STUBS,
+    "anyio.to_thread": ANYIO_3_STUBS,
+    "aiosqlite": AIOSQLITE_STUBS,
+}
 
 
 class BuiltProgram(NamedTuple):
@@ -48,74 +63,85 @@ class BuiltProgram(NamedTuple):
 BUILT_PROGRAMS: WeakKeyDictionary[Blueprint, dict[str, BuiltProgram]] = WeakKeyDictionary()
 
 
-class ProgramTable(LocalStateTable):
-    def react_without_overlaps(
-        self, state: LocalState, call: HandlerCall, key: str
-    ) -> tuple[Any, ...]:
-        """Like `react`, but leave out the outcomes in which a loop pauses."""
-        if call.event in QUERIES:
-            return self.react(state, call)
-        key = f"{key} without overlaps"
-        if key not in state.reactions:
-            state.reactions[key] = self.handle(state, call, overlaps=False)
-        return state.reactions[key]
+class LibraryStubs(Stubs):
+    def search_new_modules(self) -> None:
+        """Before a program's step, also stub the threads of libraries that it has imported."""
+        for library, stubs in LIBRARY_STUBS.items() if is_program_class(self.kind) else ():
+            if library in sys.modules and self.paths.isdisjoint(stubs):
+                with suppress(ModelError):  # another release, whose calls are then refused
+                    self.add(stubs)
+        super().search_new_modules()
 
-    def run(self, definition: NodeDefinition, *rest: Any, **options: Any) -> Any:
-        definition.references.globals.accept_imports()
-        with definition.kind.__runtime__.uncollected():
-            return super().run(definition, *rest, **options)
 
-    def intern(
-        self, definition: NodeDefinition, node: Node, *rest: Any, **options: Any
-    ) -> LocalState:
-        known = len(self.states)
-        state = super().intern(definition, node, *rest, **options)
-        if len(self.states) > known and node.__runtime__.has_event_loop:
-            note_state(definition, node)
-        return state
+class ProgramArguments(ArgumentGuard):
+    """Warns if a program changes a constructor argument that others seem to share with it."""
 
-    def refuse_known_cause(self, definition: NodeDefinition, derivation: Derivation) -> None:
-        """Start again with numbers if a program has used `id`, or else name the stubs it called."""
-        if not definition.kind.__runtime__.is_opaque:
-            return
-        for state in self.states.values():  # an earlier step may have made the call
-            state.spares.clear()
-        with recording_addresses() as addresses:
-            self.run(definition, derivation, is_guarded=False)
-        if addresses:
-            definition.precision.need((definition.name, "ids"), 1)
-            definition.precision.verify()
-        if derivation.previous is not None:
-            derivation.previous.peek()  # so that only the last step runs below
-        called = definition.stubs.called
-        earlier = {*called}
-        called.clear()
-        self.run(definition, derivation, is_guarded=False)
-        paths = sorted(called.intersection(definition.kind.stubs))
-        called |= earlier
-        if paths:
-            raise ModelError(
-                f"{derivation.call} {NOT_REPEATABLE}; it calls the stub for"
-                f" {' and '.join(map(repr, paths))}, whose result must depend only on the node"
-                f" and the arguments; {definition.guards.unrepeatable_advice(definition.kind)}"
-            )
+    @staticmethod
+    def loses_changes(network: Network) -> bool:
+        """Nobody expects them to survive a restart: they are like those of a command line."""
+        return False
+
+    def locate(self, node: Node, copies: Copies, previous: Paths | None) -> Paths:
+        """Search a program for its arguments only after `__init__`, when there is no `previous`.
+
+        A search after each step takes too long, and its tasks hold what it was given anyway.
+        """
+        return super().locate(node, copies, None) if previous is None else previous
 
 
 class ProgramNodes(ClassNodes):
     guards_class = OwningGuards
     table_class = ProgramTable
+    stubs_class = LibraryStubs
     guards: OwningGuards
     table: ProgramTable
 
-    def set_precision(self, learned: Learned) -> None:
-        if self.guards.shared.is_outdated:
+    def __init__(self, network: Network, merges_dicts: bool) -> None:
+        super().__init__(network, merges_dicts)
+        programs = {name for name, kind in node_classes(network) if is_program_class(kind)}
+        self.surroundings = Surroundings((*sorted(programs, key=str),), network.transport == "tcp")
+
+    def begin_build(self, learned: Learned) -> None:
+        """Have states record the globals and clock details that earlier builds found to matter.
+
+        That changes which local states are equal, so the known ones are then dropped.
+        """
+        has_new_clocks = learned.clocks != self.precision.limits
+        if has_new_clocks:
+            self.precision = Precision(learned.clocks, self.precision.reasons)
+        if has_new_clocks or self.guards.shared.is_outdated:
             self.guards.shared.is_outdated = False
-            self.forget_states()
-        super().set_precision(learned)
+            self.table = cast(ProgramTable, self.new_table(self.table.may_merge))
+            vars(self).pop("initial_states", None)
+        self.precision.needed = None
+        if self.network.latency is not None:
+            from roamcheck.model.compiler.faults.ticks import exact_scale
+
+            self.precision.tick = exact_scale(self.network, learned).tick
+
+    def order_scope(self) -> Scope:
+        """Warn of the sets in libraries only if some node, even a frozen one, is no program."""
+        from roamcheck.programs.runtime.holes import MixedScope, ProgramScope  # slow to import
+
+        kinds = (kind for _, kind in node_classes(self.network))
+        return ProgramScope() if all(map(is_program_class, kinds)) else MixedScope()
+
+    def argument_guard(self, blueprint: Blueprint) -> ArgumentGuard | None:
+        """Return what watches a node's mutable arguments, unless no change to them can matter."""
+        guard_class = ProgramArguments if is_program_class(blueprint.kind) else ArgumentGuard
+        return self.shared_arguments.of_node(blueprint, guard_class)
+
+    def define(self, name: str, blueprint: Blueprint) -> NodeDefinition:
+        """Let a program hold unreadable objects, such as a C parser. Its inputs stand for them."""
+        definition = super().define(name, blueprint)
+        if is_program_class(blueprint.kind):
+            return definition._replace(freeze=partial(freeze, lenient=True))
+        return definition
 
     def initial_state(self, name: str, blueprint: Blueprint) -> LocalState:
+        """Run a node's `__init__`. Keep the settings that a program then has, for the verdict."""
         state = super().initial_state(name, blueprint)
-        if not blueprint.kind.__runtime__.has_event_loop:
+        if not is_program_class(blueprint.kind):
             return state
         program: Any = state.restore()
         known = BUILT_PROGRAMS.setdefault(blueprint, {})
@@ -123,7 +149,7 @@ class ProgramNodes(ClassNodes):
         earlier = known.get(name)
         known[name] = BuiltProgram(
             settings=program._settings,
-            bounds=program._loop.clock.bounds,
+            bounds=program._loop.clock.bounds.settings,
             sizes=program._loop.kernel.sizes,
             exits_with_main=bool(program.exits_with_main),
             packages=self.findings.packages,
@@ -131,7 +157,11 @@ class ProgramNodes(ClassNodes):
                 *(earlier.by_history.maps if earlier else ()), self.table.by_history
             ),
             exposed=[
-                *(earlier.exposed if earlier and program._loop.clock.has_stand_ins else ()),
+                *(
+                    earlier.exposed
+                    if earlier and program._loop.clock.readings.has_stand_ins
+                    else ()
+                ),
                 self.precision.exposed,
             ],
             precisions=earlier.precisions if earlier else {},

@@ -34,8 +34,7 @@ from roamcheck.checker.core.verdicts.verdict import (
 )
 from roamcheck.model.interface import Model, State, Step, fire
 from roamcheck.nodes.errors import HandlerError
-
-from .nodes import ProgramTable
+from roamcheck.programs.restoring import ProgramTable
 
 FIRST_TURN = 256  # states without overlaps
 GROWTH = 4  # from one turn to the next

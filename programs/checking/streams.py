@@ -12,6 +12,15 @@ arrives, and no dial races or is dropped. Every event reaches a program through 
 
 Unlike other nodes, a program gets the answers to its dials in any order. In a step's events,
 "served" has the request.
+
+`layout.diallers` are exactly the programs. A *lane* is the queue of one direction of one open
+connection, and a *side* is a connection as one of its nodes sees it. Each node has its own numbers
+for its connections. These slots occur below:
+
+    ("wish", node, "")           the node's pending requests
+    ("ends", node, peer)         the connections to the peer that the node believes to be open
+    ("ended", sender, receiver)  those that have ended unnoticed, with what may still arrive on them
+    ("blocked", sender, receiver)  whether a partition blocks this direction
 """
 
 from __future__ import annotations
@@ -21,16 +30,24 @@ from dataclasses import dataclass, replace
 from itertools import product
 from typing import Any, Self
 
+from roamcheck.model.compiler.bounds import OUTSIDE_CONSTRAINT, StateConstraints
 from roamcheck.model.compiler.channels import End, Ended, Timed, is_overdue, payload, with_payload
 from roamcheck.model.compiler.dialling import Request, make_request, sends_of
 from roamcheck.model.compiler.execution import Outcome, StepExecution
 from roamcheck.model.compiler.faults.connections import Connection
 from roamcheck.model.compiler.faults.dials import TcpExecution
-from roamcheck.model.compiler.layout import Channel, lane_slot
-from roamcheck.model.interface import Disabled
+from roamcheck.model.compiler.faults.tcp import Tcp, blocking_slots
+from roamcheck.model.compiler.layout import Channel, SlotName, lane_slot
+from roamcheck.model.compiler.network_layout import LinkPlan, NetworkLayout, nodes_of_move
+from roamcheck.model.interface import Disabled, Predicate
+from roamcheck.model.network import ALL, DefaultBudget, Network, Walk
 from roamcheck.nodes.errors import ModelError
+from roamcheck.nodes.learned import Learned
 from roamcheck.nodes.segments import ANSWERS, DATA, Kind, Post, Segment
 from roamcheck.nodes.sends import Close, Open
+from roamcheck.nodes.snapshot import node_class
+from roamcheck.nodes.violation import Violation
+from roamcheck.programs.kinds import is_program_class
 from roamcheck.programs.runtime.discarded import COPIES
 from roamcheck.programs.runtime.sockets.sizes import REAL_SIZES
 
@@ -46,30 +63,97 @@ class Broken(Ended):
     cause: Kind
 
 
+def program_limit(net: Network) -> float:
+    """Return how many connections two programs may have: any number, unless the user says."""
+    return ALL if isinstance(net.connections, DefaultBudget) else net.connections
+
+
+class Sockets(Tcp):
+    """The slots and steps of TCP in a network that has programs."""
+
+    def __init__(self, layout: NetworkLayout) -> None:
+        super().__init__(layout)
+        layout.execution_class = StreamExecution
+        layout.lanes = max(layout.lanes, 2)  # only then can a node name its connections
+
+    @staticmethod
+    def plan_links(net: Network, plan: LinkPlan) -> LinkPlan:
+        """Give programs no links but those that they dial, which lead only to other programs."""
+        nodes = net.initial_nodes()[0]
+        programs = frozenset(name for name in nodes if is_program_class(node_class(nodes[name])))
+        for move in net.all_moves():
+            if isinstance(move, Walk) and not programs.isdisjoint(nodes_of_move(move)):
+                raise ModelError(
+                    f"{move}: a Program makes its own connections; use disconnects or Partition"
+                )
+        initial = [link for link in plan.initial if programs.isdisjoint(link)]
+        possible = [(u, v) for u, v in plan.possible if (u in programs) == (v in programs)]
+        return LinkPlan(initial, possible, diallers=programs)
+
+    @staticmethod
+    def assumption(net: Network, learned: Learned) -> str:
+        """Return how the verdict words this transport."""
+        count = "any number" if program_limit(net) == ALL else f"at most {net.connections}"
+        return f"a TCP connection for each socket ({count} between two programs)"
+
+    def add_bounds(self, bounds: StateConstraints) -> None:
+        """Bound the connections between two programs, whose dials are never dropped."""
+        limit = program_limit(self.net)
+
+        def check(values: tuple[Any, ...]) -> Violation | None:
+            return OUTSIDE_CONSTRAINT if len(values[0]) > limit else None
+
+        for u, v in self.directions if limit < ALL else ():
+            if u in self.layout.diallers and v in self.layout.diallers:
+                predicate = Predicate((self.layout.slot["ends", u, v],), check)
+                bounds.add(f"connections={limit}", [predicate], f"{min(u, v)}–{max(u, v)}")
+
+    def reads(self, purpose: str, u: str, v: str) -> Iterable[SlotName]:
+        """Return the slots that a step must read to act on the direction from u to v.
+
+        A program needs more than other nodes to "observe" whether anything is in flight, and to
+        "handle" an input.
+        """
+        names = [*super().reads(purpose, u, v)]
+        if u in self.layout.diallers and purpose == "observe":
+            names.append(("wish", u, ""))  # its requests stand for segments in flight
+        if u in self.layout.diallers and purpose == "handle":
+            for peer in self.layout.possible_peers[u]:
+                # A write into a partition decides how the program learns of an end.
+                if blocked := self.layout.slot.keys() & blocking_slots(u, peer):
+                    names += [*sorted(blocked), ("ended", peer, u)]
+        return names
+
+
 class StreamExecution(TcpExecution):
     """A step over `transport="tcp"`, in a network that has programs."""
 
+    layout: NetworkLayout
     unanswered: list[Connection]  # of the sides that a partition is ending, those that time out
 
     # ---- requests --------------------------------------------------------------------------------
 
     def request_links(self, node: str, dials: Sequence[Open | Close]) -> None:
-        if node in self.layout.programs:
+        if node in self.layout.diallers:
             self.append(("wish", node, ""), *(make_request([dial]) for dial in dials))
             return
         for dial in dials:
-            if dial.other in self.layout.programs:
+            if dial.other in self.layout.diallers:
                 raise ModelError(
                     f"{node} sends {dial}, but only a Program can connect to a Program"
                 )
         super().request_links(node, dials)
+
+    def servable(self, node: str, queue: Sequence[Request]) -> Sequence[Request]:
+        """Return the requests that may be served next. A program's overtake each other."""
+        return queue if node in self.layout.diallers else super().servable(node, queue)
 
     def serve_request(self, node: str) -> Iterator[Outcome | Disabled]:
         """Yield the outcomes of each request up to the first `Close`.
 
         A `Close` need not be overtaken, since the peer learns of it only in a later step.
         """
-        if node not in self.layout.programs:
+        if node not in self.layout.diallers:
             yield from super().serve_request(node)
             return
         queue = self.requests(node)
@@ -112,7 +196,7 @@ class StreamExecution(TcpExecution):
     def has_traffic(self, channel: Channel) -> bool:
         """A program's requests stand for segments in flight."""
         sender, receiver = channel
-        requests = self.requests(sender) if sender in self.layout.programs else ()
+        requests = self.requests(sender) if sender in self.layout.diallers else ()
         is_pending = any(send.other == receiver for each in requests for send in sends_of(each))
         is_blocked = self.values.get(("blocked", *channel))
         return (is_pending and not is_blocked) or super().has_traffic(channel)
@@ -186,7 +270,7 @@ class StreamExecution(TcpExecution):
     def take_message(self, channel: Channel, connection: Ended) -> None:
         super().take_message(channel, connection)
         sender, receiver = channel
-        if receiver in self.layout.programs and payload(connection.messages[0]) == CLOSE:
+        if receiver in self.layout.diallers and payload(connection.messages[0]) == CLOSE:
             self.release(receiver, sender, connection.number)
 
     # ---- breaking --------------------------------------------------------------------------------
@@ -208,7 +292,7 @@ class StreamExecution(TcpExecution):
     def expiring(self, a: str, b: str) -> list[Connection]:
         """An idle connection sends nothing, so it outlasts any partition."""
         connections = super().expiring(a, b)
-        if a not in self.layout.programs:
+        if a not in self.layout.diallers:
             return connections
         return [
             each
@@ -225,7 +309,7 @@ class StreamExecution(TcpExecution):
         self.unanswered = [
             side
             for side in sides
-            if side.node in self.layout.programs and self.is_cut(side.node, side.other)
+            if side.node in self.layout.diallers and self.is_cut(side.node, side.other)
             if self.is_unanswered(side)
         ]
         return super().end_connections(ending, has_left, is_graceful)
@@ -234,7 +318,7 @@ class StreamExecution(TcpExecution):
         """A write that vanishes is never acknowledged, so its connection does not end silently."""
         super().put_on_channel(channel, message, connection)
         node, peer = channel
-        if node not in self.layout.programs or message.kind in ACKNOWLEDGEMENTS:
+        if node not in self.layout.diallers or message.kind in ACKNOWLEDGEMENTS:
             return
 
         def noticed(ended: Ended) -> Ended:
@@ -251,7 +335,7 @@ class StreamExecution(TcpExecution):
         self, side: Connection, messages: tuple[object, ...], has_left: bool, is_graceful: bool
     ) -> list[Ended]:
         remnants = super().remnants(side, messages, has_left, is_graceful)
-        if is_graceful or side.node not in self.layout.programs:
+        if is_graceful or side.node not in self.layout.diallers:
             return remnants
         cause: Kind = "crash" if has_left else "disconnect"
         if self.is_cut(side.node, side.other):
@@ -261,7 +345,7 @@ class StreamExecution(TcpExecution):
         return [Broken(each.number, each.messages, cause) for each in kept]
 
     def notice(self, node: str, other: str, connection: Ended) -> Iterator[StepExecution]:
-        if node not in self.layout.programs:
+        if node not in self.layout.diallers:
             yield from super().notice(node, other, connection)
             return
         # Messages remain only if a partition holds them back.

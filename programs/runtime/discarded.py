@@ -32,7 +32,7 @@ from roamcheck.nodes.guards.external import SUSPECT_NAMES, external_name
 
 from .refusals import refusing
 
-COPIES_PER_COLLECTION = 256  # each collection also ends the spares; see `model/classes/table.py`
+COPIES_PER_COLLECTION = 256  # each collection also ends the spares; see `programs/restoring.py`
 REMAINS = "_remains_of_program"  # an attribute that a copy has only during a collection
 AWAITABLE_TYPES = ("coroutine", "async_generator_asend", "async_generator_athrow")
 

@@ -11,7 +11,7 @@ import socket
 from collections.abc import Callable, Collection
 from contextlib import ExitStack
 from types import FrameType
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from roamcheck.nodes.analysis.origins import origin_of
 from roamcheck.nodes.class_node import CURRENT
@@ -21,9 +21,8 @@ from roamcheck.nodes.guards.external import uses_files
 from roamcheck.nodes.guards.purity import Guards, skip_frame
 from roamcheck.nodes.guards.stubs import Stubs
 from roamcheck.nodes.guards.watches import Watch
-from roamcheck.nodes.runtime import runtime_of
+from roamcheck.programs.kinds import is_program_class
 
-from .detection import prepare
 from .environment import INSTALLATION_MODULES
 from .frames import is_program_code
 from .hashes import ONE_ORDER, may_use_set
@@ -40,6 +39,10 @@ from .refusals import (
     stop,
 )
 from .sockets.endpoint import STAND_INS
+from .time.detection import prepare
+
+if TYPE_CHECKING:
+    from roamcheck.nodes.guards.holes import Scope
 
 REAL_MEMBERS = {name: getattr(socket, name) for name in STAND_INS}
 # The advice, by function, as the profile hook names it.
@@ -50,7 +53,7 @@ WAITING_MODULES = ("queue.", "threading.")  # they read the clock before they bl
 class ProgramGuards(Guards):
     def __init__(self, *arguments: Any) -> None:
         super().__init__(*arguments)
-        self.all_run_libraries = all(runtime_of(kind).runs_libraries for kind in self.kinds)
+        self.has_only_programs = all(map(is_program_class, self.kinds))
         self.declared = self.shared.harmless
         # A model that declares files harmless has asked for the real ones.
         self.has_disks = os.name == "posix" and not any(map(names_real_files, self.declared))
@@ -126,6 +129,16 @@ class ProgramGuards(Guards):
             effects.precision.assume(effects.name, ONE_NUMBERING)
 
     # ---- shared state ----------------------------------------------------------------------------
+
+    def hole_scope(self) -> Scope:
+        """Omit the warnings about what programs model, unless another class node needs them."""
+        from .holes import MixedScope, ProgramScope  # slow to import
+
+        return ProgramScope() if self.has_only_programs else MixedScope()
+
+    def progress(self) -> object:
+        """Keep warnings from being reused: those of programs depend on what caches hold by now."""
+        return object() if self.has_only_programs else super().progress()
 
     def admit(self, watch: Watch, path: str) -> bool:
         return False

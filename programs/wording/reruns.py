@@ -12,11 +12,12 @@ from functools import cached_property
 from typing import Any, NamedTuple
 
 from roamcheck.model.classes.calls import NodeFailure, ScriptedCall
-from roamcheck.model.classes.choices import MANY_INPUTS, runs_between
+from roamcheck.model.classes.choices import runs_between
 from roamcheck.model.classes.merging import MergedSnapshot
-from roamcheck.model.classes.table import Derivation, LocalState, count_collections
+from roamcheck.model.classes.table import Derivation, LocalState
 from roamcheck.nodes.class_node import CONSTRUCTION, allocate
 from roamcheck.nodes.outcomes import HandlerCall
+from roamcheck.programs.restoring import MANY_INPUTS, count_collections
 from roamcheck.programs.runtime.describe import Scene, Witness
 from roamcheck.programs.runtime.discarded import COPIES
 

@@ -8,9 +8,9 @@ from roamcheck import Network, Program, replay, search
 from roamcheck.checker.core.results import recorded
 from roamcheck.checker.explorer.sampling.lazy_graph import LazyGraph
 from roamcheck.checker.explorer.sampling.sampler import Sampler
-from roamcheck.model.classes import choices
 from roamcheck.model.classes.calls import ScriptedCall
 from roamcheck.nodes.errors import ModelError
+from roamcheck.programs import restoring
 from roamcheck.programs.sampling import findings, following, replays, runs
 from support.commands import press_ctrl_c
 
@@ -202,7 +202,7 @@ def test_confirming_and_showing_a_long_finding_is_linear(monkeypatch):
     monkeypatch.setattr(ScriptedCall, "run", lambda *a, **k: calls.append(1) or run(*a, **k))
     for module in (following, recorded):
         monkeypatch.setattr(module, "NUMBERED_STEPS", 3)
-    monkeypatch.setattr(choices, "MANY_INPUTS", 3)
+    monkeypatch.setattr(restoring, "MANY_INPUTS", 3)
     network = Network({"c": Choosing()}, always=[is_young])
     trace = sampled(network, steps=60, compare=0)["is_young"].trace
     assert repr(trace).count("chooses") == trace.length == 60

@@ -101,7 +101,7 @@ def test_states_that_two_histories_reach_react_alike(monkeypatch, model):
 
 @pytest.mark.integration
 def test_that_audit_notices_a_reader_that_omits_state(monkeypatch):
-    monkeypatch.setattr("roamcheck.model.classes.table.Derivation.digest", lambda *_, **__: "")
+    monkeypatch.setattr("roamcheck.programs.restoring.history_digest", lambda *_, **__: "")
     network = Network({"packer": Packer()}, always=[has_one_stream])
     pairs = reactions_by_two_histories(monkeypatch, network)
     assert any(first != second for first, second in pairs)

@@ -9,7 +9,7 @@ from roamcheck.model.compiler.bounds import StateConstraints
 from roamcheck.model.compiler.channels import Arrival
 from roamcheck.model.compiler.execution import Event, StepExecution
 from roamcheck.model.compiler.layout import Accesses, Channel, SlotName
-from roamcheck.model.compiler.network_layout import NetworkLayout
+from roamcheck.model.compiler.network_layout import LinkPlan, NetworkLayout
 from roamcheck.model.compiler.steps import Act, SlotValues, StepFactory
 from roamcheck.model.interface import Disabled, Step, Value
 from roamcheck.model.network import ALL, Move, Network
@@ -32,6 +32,11 @@ class Fault:
         return None
 
     # ---- what it adds ----------------------------------------------------------------------------
+
+    @staticmethod
+    def plan_links(net: Network, plan: LinkPlan) -> LinkPlan:
+        """Amend which links exist, before anything is laid out. Raises ModelError."""
+        return plan
 
     def slots(self) -> Mapping[SlotName, Value]:
         """Return its slots with their initial values."""

@@ -3,16 +3,22 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from typing import Protocol, runtime_checkable
 
 from roamcheck.model.compiler.budget import FaultBudget, cuts_handlers, depends_on_fairness
 from roamcheck.model.network import ALL, Crash, Heal, Network, Partition, Walk
 from roamcheck.nodes.class_node import Blueprint
 from roamcheck.nodes.learned import Learned
-from roamcheck.nodes.runtime import runtime_of
+from roamcheck.nodes.runtime import runtime_of, shared_runtime
 from roamcheck.nodes.snapshot import node_class
 
 from .base import Fault, at_most
 from .timer_resets import TimerResets
+
+
+@runtime_checkable
+class SuppliesTcp(Protocol):
+    def tcp(self) -> type[Fault]: ...
 
 
 def used_faults(net: Network) -> Iterator[type[Fault]]:
@@ -35,7 +41,8 @@ def used_faults(net: Network) -> Iterator[type[Fault]]:
     if net.transport == "tcp":
         from .tcp import Tcp
 
-        yield Tcp
+        runtime = shared_runtime(runtime_of(kind) for _, kind in node_classes(net))
+        yield runtime.tcp() if isinstance(runtime, SuppliesTcp) else Tcp
     if cuts_handlers(net):
         from .cuts import Cuts
 
@@ -100,14 +107,17 @@ def atomicity(net: Network, learned: Learned) -> Iterator[str]:
         yield "both ends learn of a connection in one step (late_accepts=False)"
 
 
+def node_classes(net: Network) -> Iterator[tuple[str, type]]:
+    """Yield each node's name and class, for each initial state. Snapshots count too."""
+    for nodes in net.initial_nodes():
+        for name, node in nodes.items():
+            yield name, node.kind if isinstance(node, Blueprint) else node_class(node)
+
+
 def plain_nodes(net: Network) -> set[str]:
-    """Return the nodes that are not programs, which state assumptions of their own."""
-    kinds = {
-        name: node.kind if isinstance(node, Blueprint) else node_class(node)
-        for nodes in net.initial_nodes()
-        for name, node in nodes.items()
-    }
-    return {name for name, kind in kinds.items() if not runtime_of(kind).has_event_loop}
+    """Return the nodes that state no assumptions of their own."""
+    kinds = dict(node_classes(net))
+    return shared_runtime(map(runtime_of, kinds.values())).atomic_nodes(kinds)
 
 
 def opens_connections(net: Network, learned: Learned) -> bool:

@@ -40,27 +40,20 @@ from collections.abc import Iterable, Iterator, Mapping
 from functools import partial
 from typing import Any, cast
 
-from roamcheck.model.compiler.bounds import OUTSIDE_CONSTRAINT, StateConstraints
 from roamcheck.model.compiler.channels import Arrival, End, Ended, is_overdue, payload
 from roamcheck.model.compiler.dialling import Request, is_repeat, sends_of
 from roamcheck.model.compiler.execution import Outcome
 from roamcheck.model.compiler.layout import Channel, SlotName, has_tag, lane_slot
 from roamcheck.model.compiler.network_layout import NetworkLayout
 from roamcheck.model.compiler.steps import SlotValues, StepFactory
-from roamcheck.model.interface import Disabled, Predicate, Step, StepKind, Value
-from roamcheck.model.network import ALL, DefaultBudget, Network, network_runtime
+from roamcheck.model.interface import Disabled, Step, StepKind, Value
+from roamcheck.model.network import ALL, Network
 from roamcheck.nodes.interface import Close
 from roamcheck.nodes.learned import Learned, RebuildWith, grown
-from roamcheck.nodes.violation import Violation
 
 from .base import Append, Fault
 from .dials import TcpExecution
 from .disconnects import cut_accesses
-
-
-def program_limit(net: Network) -> float:
-    """Return how many connections two programs may have: any number, unless the user says."""
-    return ALL if isinstance(net.connections, DefaultBudget) else net.connections
 
 
 def blocking_slots(a: str, b: str) -> set[tuple[str, str, str]]:
@@ -70,10 +63,9 @@ def blocking_slots(a: str, b: str) -> set[tuple[str, str, str]]:
 class Tcp(Fault):
     def __init__(self, layout: NetworkLayout) -> None:
         super().__init__(layout)
-        layout.execution_class = layout.runtime.subclass(TcpExecution)
-        # A program names its connections, which needs the slots of several lanes.
-        # So does a connection that only one end knows.
-        least = 2 if layout.programs or self.net.late_accepts else 1
+        layout.execution_class = TcpExecution
+        # A connection that only one end knows needs the slots of several lanes.
+        least = 2 if self.net.late_accepts else 1
         layout.lanes = max(layout.learned.parallel_connections, least)
         # Each pair of nodes that can ever be connected: once in `links`, both ways below.
         self.links = layout.possible_links(layout.possible_peers)
@@ -86,9 +78,6 @@ class Tcp(Fault):
 
     @staticmethod
     def assumption(net: Network, learned: Learned) -> str:
-        if network_runtime(net).uses_sockets:
-            count = "any number" if program_limit(net) == ALL else f"at most {net.connections}"
-            return f"a TCP connection for each socket ({count} between two programs)"
         limit = "any number" if net.connections == ALL else f"at most {int(net.connections)}"
         return f"TCP connections, which may overlap ({limit} dialled per peer)"
 
@@ -107,18 +96,6 @@ class Tcp(Fault):
                 slots |= dict.fromkeys(self.layout.lane_slots((u, v))[1:], ())
         return slots
 
-    def add_bounds(self, bounds: StateConstraints) -> None:
-        """Bound the connections between two programs, whose dials are never dropped."""
-        limit = program_limit(self.net)
-
-        def check(values: tuple[Any, ...]) -> Violation | None:
-            return OUTSIDE_CONSTRAINT if len(values[0]) > limit else None
-
-        for u, v in self.directions if limit < ALL else ():
-            if u in self.layout.programs and v in self.layout.programs:
-                predicate = Predicate((self.layout.slot["ends", u, v],), check)
-                bounds.add(f"connections={limit}", [predicate], f"{min(u, v)}–{max(u, v)}")
-
     def reads(self, purpose: str, u: str, v: str) -> Iterable[SlotName]:
         """Return the connection slots that a step must read to act on the direction from u to v.
 
@@ -129,20 +106,14 @@ class Tcp(Fault):
         peers = self.layout.possible_peers[u]
         match purpose:
             case "handle":
-                names: list[SlotName] = [("ends", u, peer) for peer in peers]
-                for peer in peers if u in self.layout.programs else ():
-                    # A program's write into a partition decides how it learns of an end.
-                    if blocked := self.layout.slot.keys() & blocking_slots(u, peer):
-                        names += [*sorted(blocked), ("ended", peer, u)]
-                return names
+                return [("ends", u, peer) for peer in peers]
             case "send":
                 return [("live", u, v)]
             case "deliver":
                 return [("live", v, u), ("ends", u, v)]
             case "observe":
-                requests = [("wish", u, "")] if u in self.layout.programs else []
                 lanes = self.layout.lane_slots((u, v))[1:]
-                return [("ended", u, v), ("blocked", u, v), *lanes, *requests]
+                return [("ended", u, v), ("blocked", u, v), *lanes]
             case "relink":
                 openings = [("opening", peer, u) for peer in peers]
                 return [*self.direction_slots(u, v), ("wish", u, ""), *openings]

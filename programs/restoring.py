@@ -1,0 +1,270 @@
+"""Puts a program back into an earlier state, although its coroutines cannot be copied.
+
+A state's *form*, the frozen copy of its objects, serves only to compare it. To get a live program,
+its inputs are run again from `__init__`: each state has a *derivation*, which is the previous
+state, the call that led on from there, and the *script* of that call's choices.
+
+That is slow, so the object that a step has just produced is kept as a *spare*, for a later step to
+use. Two rules make a spare equal to a program that was run again. It was made by the state's own
+derivation. And a garbage collection ends all spares, so no result depends on when finalizers run.
+
+A program may hold an object that cannot even be read, such as a C parser. Such a state is
+*compared by history*: it also has the digest of the state before it, and the call between them.
+Handlers are repeatable, so these determine what is hidden. The rule looks only at the state itself,
+so it needs no restart, and states merge again once the object is gone.
+"""
+
+from __future__ import annotations
+
+import gc
+import weakref
+from collections.abc import Sequence
+from functools import cached_property
+from typing import Any, NamedTuple, cast
+
+from roamcheck.model.classes import table
+from roamcheck.model.classes.calls import (
+    NodeDefinition,
+    NodeFailure,
+    ScriptedCall,
+    Timers,
+    place_of,
+)
+from roamcheck.model.classes.table import Derivation, LocalState, Ran, Result, call_key, freeze_node
+from roamcheck.nodes.class_node import Node
+from roamcheck.nodes.errors import ModelError
+from roamcheck.nodes.handlers import QUERIES
+from roamcheck.nodes.objects.freezing import Form, Frozen, digest
+from roamcheck.nodes.outcomes import HandlerCall
+from roamcheck.nodes.values.identity import canonical
+
+from .gaps import note_state
+from .globals.guards import OwningGuards
+from .kinds import is_program_class
+from .runtime.discarded import COPIES
+from .runtime.object_ids import recording_addresses
+
+MANY_INPUTS = 30  # from this many on, a trace avoids running them again
+
+
+class Spare(NamedTuple):
+    """A live node that nobody uses, and the number of garbage collections before it was made."""
+
+    node: weakref.ref[Node]  # `COPIES` holds it until the next collection
+    collections: int
+
+
+class RerunState(LocalState):
+    history = "", ""  # if it is compared by history: the digests, with dict order and without
+    spares: list[Spare]
+
+    def restore(self, chooses_set_order: bool = False) -> Node:
+        """Return a live program. No collection may run its finalizers between two inputs."""
+        with COPIES.uncollected():
+            return super().restore(chooses_set_order)
+
+    def ready_copy(self, chooses_set_order: bool) -> Node | None:
+        """Take a spare, unless there has been a garbage collection since it was made.
+
+        Even an equal form would not show that it is unchanged: the garbage may have been all that
+        would keep an object alive once the program drops it.
+        """
+        if not self.spares:
+            return None
+        node, collections = self.spares.pop()
+        return node() if collections == count_collections() else None
+
+    def keep_spare(self, node: Node) -> None:
+        self.spares.append(Spare(weakref.ref(node), count_collections()))
+
+    def peek(self, cached: object = None) -> Node:
+        """Return a program that the caller only reads and does not keep. It stays a spare.
+
+        The caller's cache is not used, since a collection could change a program that waits there.
+        """
+        with COPIES.uncollected():
+            node = self.restore()
+            self.keep_spare(node)
+        return node
+
+    def shortcut(self, calls: Sequence[HandlerCall], end: LocalState) -> Derivation | None:
+        """Return the known way from here to `end` by `calls`, if this state has many inputs.
+
+        To show a step's choices, a trace otherwise tries every script, and each repeats the inputs.
+        """
+        ancestor: LocalState | None = self
+        for _ in range(MANY_INPUTS):
+            ancestor = ancestor.derivation.previous if ancestor and ancestor.derivation else None
+        known = end.derivation
+        if ancestor is None or known is None or known.previous is not self:
+            return None
+        return known if [call_key(known.call)] == [*map(call_key, calls)] else None
+
+    @cached_property
+    def outline(self) -> Form:
+        """The form of the user's attributes, without the event loop and its machinery."""
+        return freeze_node(self.definition, self.kind.__runtime__.outline(self.peek())).form
+
+    def displayed(self) -> tuple[Form, Timers]:
+        """Show no timers in traces: they are the loop's, and mean nothing to the user."""
+        return self.outline, ()
+
+    def written_form(self, copy: Node) -> None:
+        """Never blame a property for a change to its copy, which a collection may have made."""
+
+
+class ProgramCall(ScriptedCall):
+    overlap_choices: tuple[int, ...] = ()  # their positions in the script
+
+    def pick_overlap(self) -> int:
+        """Choose whether the loop pauses for another input (1), and note which choice that was."""
+        self.overlap_choices += (len(self.widths),)
+        return self.pick(2)
+
+
+class ProgramTable(table.LocalStateTable):
+    """The states and memoized steps of all class nodes in a network that has programs."""
+
+    @cached_property
+    def by_history(self) -> dict[str, str]:
+        """By node, the first unreadable class that it has held. The verdict names these."""
+        return {}
+
+    def react_without_overlaps(
+        self, state: LocalState, call: HandlerCall, key: str
+    ) -> tuple[Any, ...]:
+        """Return a call's outcomes, except those in which a busy loop pauses for another input."""
+
+        def run_script(*arguments: Any) -> Ran:
+            effects, result = self.run_twice(*arguments)
+            for position in cast(ProgramCall, effects).overlap_choices:
+                effects.widths[position] = 1  # which leaves no other option to try
+            return effects, result
+
+        if call.event in QUERIES:
+            return self.react(state, call)
+        key = f"{key} without overlaps"
+        if key not in state.reactions:
+            state.reactions[key] = self.handle(state, call, run_script)
+        return state.reactions[key]
+
+    def run(
+        self,
+        definition: NodeDefinition,
+        derivation: Derivation,
+        is_guarded: bool,
+        runner: type[ScriptedCall] = ProgramCall,
+    ) -> Ran:
+        """Restore a node, run one step, and keep the resulting program as a spare.
+
+        The step runs again if it shows that it needed more preparation: it has changed a global of
+        which it had no copy, or put into a set an object that was still hashed by its address.
+        """
+        guards = cast(OwningGuards, definition.guards)
+        guards.shared.accept_imports()
+        hashes = definition.references.hashes
+        assert hashes is not None
+        if not is_program_class(definition.kind):  # `COPIES` decides when programs are collected
+            self.collect_garbage_if_due()
+        with definition.kind.__runtime__.uncollected():
+            effects = table.prepare_call(definition, derivation, is_guarded, runner)
+            failure = None
+            try:
+                is_handled = effects.run(derivation.call, is_guarded)
+            except NodeFailure as error:
+                is_handled, failure = False, error
+            finally:
+                has_new_global = is_guarded and guards.finish_call(effects.node)
+            if has_new_global:
+                self.drop_spares()  # they may be in a loop over a replaced container
+                return self.run(definition, derivation, is_guarded, runner)
+            if not is_handled:
+                return effects, failure
+            rehashed_classes = len(hashes.twins)
+            frozen = freeze_node(definition, effects.node, derivation.call)
+            if len(hashes.twins) != rehashed_classes:
+                return self.run(definition, derivation, is_guarded, runner)
+            result = self.transition(effects, derivation, frozen)
+            if isinstance(result.state, RerunState) and result.state.derivation == derivation:
+                result.state.keep_spare(effects.node)
+            return effects, result
+
+    def drop_spares(self) -> None:
+        for state in self.states.values():
+            if isinstance(state, RerunState):
+                state.spares.clear()
+
+    def offer_for_trial(self, definition: NodeDefinition, way: Derivation, result: Result) -> None:
+        """Let the guards repeat only calls of plain nodes. In programs they tolerate nothing."""
+        if not is_program_class(definition.kind):
+            super().offer_for_trial(definition, way, result)
+
+    def state_after(self, effects: ScriptedCall, way: Derivation, frozen: Frozen) -> LocalState:
+        """Return the one object for the state in which a step has left its node."""
+        definition = effects.definition
+        if not is_program_class(definition.kind):
+            return super().state_after(effects, way, frozen)
+        program: Any = effects.node
+        history = "", ""
+        if frozen.unreadable:
+            self.by_history.setdefault(definition.name, frozen.unreadable)
+            history = history_digest(way), history_digest(way, unordered=True)
+            # Otherwise the ticks of an idle clock would lengthen the history forever.
+            if isinstance(way.previous, RerunState) and program._has_only_waited():
+                history = way.previous.history
+        known = len(self.states)
+        timers = tuple(sorted(effects.timers.items()))
+        state = self.intern(definition, program, timers, way, frozen, history, RerunState)
+        if len(self.states) > known:
+            assert isinstance(state, RerunState)
+            state.history = history
+            state.spares = []
+            if (error := program._unretrieved_error()) is not None:
+                state.unretrieved = place_of(error)
+            note_state(definition, program)
+        return state
+
+    def refuse_known_cause(self, definition: NodeDefinition, derivation: Derivation) -> None:
+        """Explain why a step did something else when it ran again, by running it once more.
+
+        If it has used `id`, the search restarts with numbers in place of addresses. If it has
+        called a stub of the user's, a ModelError names that.
+        """
+        if not is_program_class(definition.kind):
+            return
+        self.drop_spares()  # an earlier step may have made the call
+        with recording_addresses() as addresses:
+            self.run(definition, derivation, is_guarded=False)
+        if addresses:
+            definition.precision.need((definition.name, "ids"), 1)
+            definition.precision.verify()
+        if derivation.previous is not None:
+            derivation.previous.peek()  # so that only the last step runs below
+        called = definition.stubs.called
+        earlier = {*called}
+        called.clear()
+        self.run(definition, derivation, is_guarded=False)
+        paths = sorted(called.intersection(definition.kind.stubs))
+        called |= earlier
+        if paths:
+            raise ModelError(
+                f"{derivation.call} {table.NOT_REPEATABLE}; it calls the stub for"
+                f" {' and '.join(map(repr, paths))}, whose result must depend only on the node"
+                f" and the arguments; {definition.guards.unrepeatable_advice(definition.kind)}"
+            )
+
+
+def history_digest(way: Derivation, unordered: bool = False) -> str:
+    """Return what identifies the resulting state, whatever that holds."""
+    before = way.previous
+    start = before and (before.unordered_digest if unordered else before.digest)
+    # A script may omit the final choices that take the first option.
+    picks = [*way.script]
+    while picks and not picks[-1]:
+        picks.pop()
+    arguments = canonical(way.call.arguments)
+    return digest((start, way.call.event, arguments, way.call.connection, *picks))
+
+
+def count_collections() -> int:
+    return sum(generation["collections"] for generation in gc.get_stats())

@@ -1,0 +1,49 @@
+"""Which *holes*, places where code may hide behaviour from the checker, to report for programs.
+
+Programs run libraries that were not written to be checked, and nearly all of those have caches and
+sets. A warning for each would bury the few on which the user can act.
+"""
+
+from __future__ import annotations
+
+import ast
+from collections.abc import Iterator
+
+from roamcheck.nodes.analysis.origins import Origin, location, origin_of
+from roamcheck.nodes.analysis.syntax_trees import Function
+from roamcheck.nodes.guards import holes
+from roamcheck.nodes.guards.reachability import CachedFunction
+from roamcheck.nodes.guards.shared_state import SharedState
+
+
+class MixedScope(holes.Scope):
+    """For programs beside other nodes, which still need every warning."""
+
+    follows_libraries = False
+
+
+class ProgramScope(MixedScope):
+    """For programs alone. Their environment and finalizers are state, and their sets ordinary."""
+
+    closed = (holes.ENVIRON, holes.FINALIZE, holes.NUMPY_GENERATOR, holes.EXACT_TYPE)
+
+    def is_risky(self, cache: CachedFunction, shared: SharedState) -> bool:
+        """Pass over a `functools.cache` whose results nobody can change, such as strings."""
+        return not all(map(holes.is_value, shared.shared_results(cache)))
+
+    def triage(self, functions: list[Function]) -> tuple[list[Function], list[str]]:
+        """Return the user's functions, and the places where a library shards by `hash`.
+
+        The sets of libraries need no analysis: the verdict states that each set has one order.
+        """
+        libraries = [f for f in functions if origin_of(f.namespace) is not Origin.USER]
+        places = [location(f.code, line) for f in libraries for line in sharding_uses(f)]
+        return [f for f in functions if origin_of(f.namespace) is Origin.USER], places
+
+
+def sharding_uses(function: Function) -> Iterator[int]:
+    """Yield each line with `hash(...) % n`. Other uses in a library are mostly hash tables."""
+    lines = {*holes.hash_uses(function)} if "hash" in function.code.co_names else set()
+    for node in ast.walk(function.tree) if lines else ():
+        if isinstance(node, ast.BinOp) and isinstance(node.op, ast.Mod) and node.lineno in lines:
+            yield node.lineno

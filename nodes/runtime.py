@@ -11,27 +11,12 @@ from collections.abc import Callable, Collection, Container, Iterable, Mapping, 
 from contextlib import AbstractContextManager, nullcontext
 from typing import TYPE_CHECKING, Any, NamedTuple, Protocol, TypeVar
 
-from .records import record
-
 if TYPE_CHECKING:
     from .objects.forms import Form
     from .objects.portable import Summarizer
     from .objects.references import References
 
 T = TypeVar("T")
-
-
-@record(frozen=True, slots=True)
-class Reader:
-    """How to compare the instances of a class and its subclasses, which are never rebuilt.
-
-    `read` returns the parts to compare. With `is_whole`, these are all: attributes are left out.
-    With `is_value`, sharing an instance does not differ from copying it.
-    """
-
-    read: Callable[[Any], Iterable[Any]]
-    is_whole: bool = False
-    is_value: bool = False
 
 
 class Hashes(Protocol):
@@ -65,8 +50,6 @@ class Runtime:
     unrepeatable_advice = ""  # for a step that does something else when it runs again
     stubs: Mapping[str, Callable[..., Any]] = {}  # as `Node.stubs`, but part of the semantics
     served: Collection[str] = ()  # other clock, random and file functions that it answers itself
-    readers: Mapping[type, Reader] = {}  # they apply to all nodes of the network
-    hashes: Callable[[Any], Hashes] | None = None  # takes the network's `References`
 
     def uncollected(self) -> AbstractContextManager[None]:
         """Return a context in which no garbage collection changes a live node."""

@@ -13,7 +13,7 @@ from collections.abc import Callable, Iterable
 from functools import cache, partial
 from typing import Any
 
-from roamcheck.nodes.runtime import Reader
+from roamcheck.programs.runtime.readers import Reader
 
 LOADERS = ("load_verify_locations", "set_default_verify_paths")
 QUERIES = ("get_ca_certs", "cert_store_stats")

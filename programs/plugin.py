@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Container, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, contextmanager
-from functools import cache
+from functools import cache, partial
 from typing import TYPE_CHECKING, Any, TypeVar
 
 from roamcheck.nodes.guards import barrier, watches
@@ -19,7 +19,7 @@ from .runtime.discarded import COPIES
 from .runtime.environment import ENVIRONMENT
 from .runtime.hashes import ORDERED_FUNCTIONS, ConstantHashes
 from .runtime.jobs import EXECUTOR_STUBS
-from .runtime.readers import READERS
+from .runtime.readers import READERS, reader_layout
 from .runtime.refusals import REFUSED_FUNCTIONS
 from .runtime.time.clock import Clock
 from .runtime.time.functions import TIME_STUBS
@@ -34,6 +34,7 @@ if TYPE_CHECKING:
 
     from .checking.lockstep import ProgramLockstep
     from .checking.nodes import ProgramNodes
+    from .checking.patience import PatientTimeouts
     from .checking.streams import Sockets
     from .sampling.runs import ProgramSampling
 
@@ -60,7 +61,6 @@ class ProgramRuntime(Runtime):
     stubs = ENVIRONMENT | TIME_STUBS | REFUSED_FUNCTIONS | ORDERED_FUNCTIONS | DISK_STUBS
     stubs |= EXECUTOR_STUBS | CERTIFICATE_STUBS
     readers = READERS | DISK_READERS | CONTEXT_READERS
-    hashes = ConstantHashes
 
     def sampling(self) -> ProgramSampling:
         """Return what draws, shrinks and confirms the random runs of one `search`."""
@@ -115,6 +115,19 @@ class ProgramRuntime(Runtime):
         from .checking.nodes import ProgramNodes
 
         return ProgramNodes(network, merges_dicts)
+
+    def timeouts(self) -> type[PatientTimeouts]:
+        """Return what makes the steps that fire a program's timers, if the network has no time."""
+        from .checking.patience import PatientTimeouts
+
+        return PatientTimeouts
+
+    def extend(self, references: References) -> None:
+        """Teach a network's freezer to read tasks and the like, and to keep the order of sets."""
+        if references.hashes is None:  # each class of programs leads here
+            references.layout_of = partial(reader_layout, readers=self.readers)
+            references.uncollected = self.uncollected
+            references.hashes = ConstantHashes(references)
 
     def tcp(self) -> type[Sockets]:
         """Return what `transport="tcp"` adds to the model: a connection for each socket."""

@@ -34,7 +34,6 @@ from roamcheck.model.network import (
 from roamcheck.nodes.errors import ModelError
 from roamcheck.nodes.learned import NOTHING_LEARNED, Learned, RebuildWith
 from roamcheck.nodes.snapshot import NO_OBJECTS, ObjectLayer, node_class
-from roamcheck.nodes.timing import PATIENT_CLOCK
 from roamcheck.nodes.values.identity import distinct, identity
 from roamcheck.nodes.values.set_order import SkippedOrders
 
@@ -153,12 +152,12 @@ class NetworkCompiler(NetworkLayout):
         With a `latency`, durations decide when they fire. Otherwise a timer that is named after a
         peer waits for the messages in flight between the two, except `net.early_timeouts` times.
         """
-        from .timers import UntimedTimeouts, timed_timeouts
+        from .timers import timed_timeouts, timeouts_of
 
         if self.net.latency is not None:
             yield from timed_timeouts(self.factory, node)
             return
-        timeouts = partial(UntimedTimeouts, self.factory, node, self.on_busy_timer)
+        timeouts = partial(timeouts_of(self, node), self.factory, node, self.on_busy_timer)
         yield from timeouts(is_early=False).steps()
         if self.net.early_timeouts:
             yield from timeouts(is_early=True).steps(self.budget_cost("early"))
@@ -166,7 +165,7 @@ class NetworkCompiler(NetworkLayout):
     def on_busy_timer(self, node: str, peer: str) -> None:
         """Called when a timer that is named after a peer has to wait for a message in flight."""
         self.observe_channels()
-        if isinstance(self.net.early_timeouts, DefaultBudget) and peer != PATIENT_CLOCK:
+        if isinstance(self.net.early_timeouts, DefaultBudget) and peer in self.nodes:
             # The user did not choose this budget, so the check may have to warn about its default.
             self.deferred_timers[node] = peer
 

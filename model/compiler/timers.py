@@ -5,15 +5,17 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
 from functools import cache
+from typing import Protocol, runtime_checkable
 
 from roamcheck.model.compiler.faults.timer_resets import FlippedName
 from roamcheck.model.interface import Disabled, Footprint, Step, StepKind
 from roamcheck.nodes.errors import HandlerError
 from roamcheck.nodes.interface import NodeState
-from roamcheck.nodes.timing import ELAPSE, JOB, PATIENT_CLOCK, PAUSED
+from roamcheck.nodes.runtime import runtime_of, shared_runtime
+from roamcheck.nodes.snapshot import node_class
 
 from .execution import Outcome
-from .layout import Accesses, Channel, NodeLayout, SlotName
+from .layout import Accesses, Channel, NodeLayout
 from .network_layout import NetworkLayout
 from .steps import Cost, SlotValues, StepFactory
 
@@ -60,9 +62,8 @@ def timed_timeouts(factory: StepFactory, node: str) -> Iterator[Step]:
 class UntimedTimeouts:
     """Fires a node's timers at any moment, whatever their durations.
 
-    A timer named after a neighbour fires only while no message is in flight between the two, and
-    a patient program's only while none is anywhere. With `is_early`, the steps fire it in the
-    opposite case. `on_busy(node, timer)` reports that case.
+    A timer named after a neighbour fires only while no message is in flight between the two. With
+    `is_early`, the steps fire it in the opposite case. `on_busy(node, timer)` reports that case.
     """
 
     def __init__(
@@ -78,15 +79,6 @@ class UntimedTimeouts:
             for peer in self.layout.nodes
             if peer != node
         }
-        self.underway: list[SlotName] = []  # the other slots in which a patient timer sees traffic
-        if self.layout.has_handler(node, ELAPSE):
-            self.channels[PATIENT_CLOCK] = [(u, v) for u, v in self.layout.channels if u != v]
-            self.underway = [
-                name
-                for name in self.layout.names
-                if isinstance(name, str) and self.layout.has_handler(name, ELAPSE)
-            ]
-            self.underway += [(u, v) for u, v in self.layout.channels if u == v]
         # The slots that the node's handlers may read, and append to.
         self.reads, self.appends = self.layout.handler_accesses(node)
         self.cached_footprint = cache(self.footprint)
@@ -120,8 +112,7 @@ class UntimedTimeouts:
         """Return the accesses of a timeout, with the channels of the peers that `timers` name."""
         channels = [end for peer, ends in self.channels.items() if peer in timers for end in ends]
         observed = self.layout.fault_reads("observe", *channels)
-        underway = self.underway if PATIENT_CLOCK in timers else ()
-        return [*self.reads, *channels, *observed, *underway], self.appends
+        return [*self.reads, *channels, *observed], self.appends
 
     def footprint(self, *peers: str) -> Footprint:
         """Return the footprint while timers for these peers are active.
@@ -144,21 +135,13 @@ class UntimedTimeouts:
 
     def is_busy(self, slots: SlotValues, timer: str) -> bool:
         """Return whether the timer names a peer with a message in flight, and report it if so."""
-        channels = self.channels.get(timer)
-        if channels is None:
-            return False
-        is_busy = any(map(self.layout.begin_step(slots).has_traffic, channels))
-        if timer == PATIENT_CLOCK and not is_busy:
-            is_busy = any(self.is_underway(slots, name) for name in self.underway)
+        is_busy = timer in self.channels and self.sees_traffic(slots, timer)
         if is_busy:
             self.on_busy(self.node, timer)
         return is_busy
 
-    def is_underway(self, slots: SlotValues, name: SlotName) -> bool:
-        """Return whether this loopback has a message, or this program a paused loop or a job."""
-        if isinstance(name, str):
-            return any(timer.startswith((PAUSED, JOB)) for timer in self.layout.timers(slots[name]))
-        return bool(slots[name])
+    def sees_traffic(self, slots: SlotValues, timer: str) -> bool:
+        return any(map(self.layout.begin_step(slots).has_traffic, self.channels[timer]))
 
     def act(self, slots: SlotValues, _: object) -> Sequence[Outcome | Disabled]:
         """Return the outcomes of each timer that may fire, or else the unmet condition."""
@@ -179,8 +162,16 @@ class UntimedTimeouts:
 
     def unmet_condition(self, *timers: str) -> Disabled:
         """Return why none of these active timers may fire."""
-        if PATIENT_CLOCK in timers:
-            return Disabled(f"{'a' if self.is_early else 'no'} message is in flight")
         if self.is_early:
             return Disabled(f"a message is in flight between {self.node} and a peer that it awaits")
         return Disabled(f"no message is in flight between {self.node} and {' or '.join(timers)}")
+
+
+@runtime_checkable
+class SuppliesTimeouts(Protocol):
+    def timeouts(self) -> type[UntimedTimeouts]: ...
+
+
+def timeouts_of(layout: NetworkLayout, node: str) -> type[UntimedTimeouts]:
+    runtime = shared_runtime(runtime_of(node_class(each[node])) for each in layout.initial_nodes)
+    return runtime.timeouts() if isinstance(runtime, SuppliesTimeouts) else UntimedTimeouts

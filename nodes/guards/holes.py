@@ -53,7 +53,7 @@ class Scope:
     closed: Container[str] = ()  # the templates of the warnings that do not apply
     follows_libraries = True  # see `SetFlow`
 
-    def is_risky(self, cache: CachedFunction, shared: SharedState) -> bool:
+    def is_risky(self, cache: Any, shared: SharedState) -> bool:
         return True
 
     def triage(self, functions: list[Function]) -> tuple[list[Function], list[str]]:

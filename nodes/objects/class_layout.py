@@ -5,7 +5,6 @@ from __future__ import annotations
 import builtins
 import sys
 import types
-from collections.abc import Mapping
 from enum import Enum
 from functools import _lru_cache_wrapper, cached_property
 from logging import Logger
@@ -15,12 +14,10 @@ from typing import Any, NewType, TypeVar
 from roamcheck.nodes.class_caches import class_cache
 from roamcheck.nodes.class_node import Blueprint, Node
 from roamcheck.nodes.records import record
-from roamcheck.nodes.runtime import Reader
 from roamcheck.nodes.values.identity import ExactTuple, is_standard
 from roamcheck.nodes.values.sets import PLAIN_SETS
 
 from .adapters import ADAPTERS, PLAIN, Adapter
-from .forms import OPAQUE
 
 # The checker's own subclasses, which are frozen as the built-in types that they stand for.
 SUBSTITUTES: dict[type, type] = {ExactTuple: tuple, **PLAIN_SETS}
@@ -58,21 +55,6 @@ class ClassLayout:
     is_program: bool = False  # instances are code, such as classes, and are held by name
     is_node: bool = False
     views: frozenset[str] = frozenset()  # attributes that are left out; see `cached_views`
-
-
-def reader_layout(kind: Any, readers: Mapping[type, Reader]) -> ClassLayout | None:
-    """Return the layout of a class that one of the readers covers, or else None."""
-    for base in kind.__mro__:
-        if reader := readers.get(base):
-            return ClassLayout(
-                kind=kind,
-                base=base,
-                adapter=Adapter(OPAQUE, reader.read),
-                slots={} if reader.is_whole else python_slots(kind),
-                has_dict=bool(kind.__dictoffset__) and not reader.is_whole,
-                has_identity=not reader.is_value,
-            )
-    return None
 
 
 @class_cache

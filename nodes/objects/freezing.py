@@ -55,9 +55,9 @@ def freeze(
     `ignore` names attributes to omit. `copies_containers` copies module-level containers instead
     of referring to them. Raises UnsupportedState for an unreadable object, unless `lenient`.
     """
-    # See native/images.pxi. A program has classes that come and go, and readers of its own.
+    # See native/images.pxi. An image knows nothing of replaced hashes and layouts.
     image = None
-    if HAS_IMAGES and not (unordered or ignore or references.readers):
+    if HAS_IMAGES and not (unordered or ignore or references.hashes):
         image = extension.image_of(value, references, copies_containers, has_current_hashes)
         known: Frozen | None = references.by_image.get(image)
         if known is not None:

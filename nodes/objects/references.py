@@ -20,7 +20,7 @@ from enum import Enum, Flag
 from functools import _lru_cache_wrapper
 from importlib import import_module
 from types import BuiltinFunctionType, CodeType, FunctionType, ModuleType
-from typing import Any
+from typing import Any, Protocol, runtime_checkable
 
 from roamcheck.nodes.analysis.origins import (
     Origin,
@@ -31,10 +31,10 @@ from roamcheck.nodes.analysis.origins import (
 )
 from roamcheck.nodes.class_node import Node
 from roamcheck.nodes.records import record
-from roamcheck.nodes.runtime import Hashes, Reader, Runtime
+from roamcheck.nodes.runtime import Hashes, runtime_of
 from roamcheck.nodes.values.identity import SCALARS, canonical, is_standard
 
-from .class_layout import ClassLayout, class_layout, is_native, reader_layout
+from .class_layout import ClassLayout, class_layout, is_native
 from .definitions import reachable
 from .forms import ENUM, MAPPING, OPAQUE, REFERENCE, SEQUENCE, SET, Term, UnsupportedState, digest
 
@@ -52,6 +52,11 @@ class FunctionCode:
     namespace: dict[str, Any]
 
 
+@runtime_checkable
+class ExtendsReferences(Protocol):
+    def extend(self, references: References) -> None: ...
+
+
 class References:
     """Gives code and constants names that are the same in every process.
 
@@ -66,7 +71,7 @@ class References:
         self.terms: dict[int, Term] = {}  # of code, by address
         self.constants: dict[int, Term] = {}  # of data, by address
         self.classes: dict[type, tuple[ClassLayout, str]] = {}  # the results of `describe`
-        self.readers: dict[type, Reader] = {}  # those of the node classes among the roots
+        self.layout_of: Callable[[type], ClassLayout] = class_layout  # a runtime may set this
         self.hashes: Hashes | None = None  # likewise
         self.uncollected: Callable[[], AbstractContextManager[None]] = nullcontext  # likewise
         # Only a network with programs has these three; see `programs/globals/`.
@@ -115,7 +120,7 @@ class References:
     def describe(self, kind: type) -> tuple[ClassLayout, str]:
         """Return the layout and name of a class."""
         if kind not in self.classes:
-            layout = reader_layout(kind, self.readers) or class_layout(kind)
+            layout = self.layout_of(kind)
             term = self.term(layout.kind)
             if self.step_classes is not None:
                 layout = self.step_classes.layout(layout, is_step_class=term is None)
@@ -208,8 +213,9 @@ class References:
                 self.add_constant(label if label.isidentifier() else "sentinel", item)
         items = [item for _, item in walk if isinstance(item, (*DEFINITIONS, ModuleType))]
         for item in items:
-            if isinstance(item, type) and issubclass(item, Node):
-                self._add_runtime(item.__runtime__)
+            is_node = isinstance(item, type) and issubclass(item, Node)
+            if is_node and isinstance(runtime := runtime_of(item), ExtendsReferences):
+                runtime.extend(self)
         for item in items:
             is_own = is_user_code(item)
             # A class that was created dynamically claims to belong to one of these modules.
@@ -224,13 +230,6 @@ class References:
             if isinstance(item, FunctionType) and item.__globals__.get("__name__") in self._aliases:
                 self._namespaces[id(item.__globals__)] = item.__globals__
                 self._add_code("", item.__code__, item.__globals__)
-
-    def _add_runtime(self, runtime: Runtime) -> None:
-        self.readers.update(runtime.readers)
-        if runtime.is_opaque:
-            self.uncollected = runtime.uncollected
-        if self.hashes is None and runtime.hashes is not None:
-            self.hashes = runtime.hashes(self)
 
     def _enum_term(self, member: Enum) -> Term:
         """Return a member's term: by name, or by value for flags. None if neither identifies it."""

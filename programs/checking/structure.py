@@ -18,9 +18,9 @@ from typing import Any
 from roamcheck.checker.core.live.structure import Shape, shape_of
 from roamcheck.nodes.class_caches import class_cache
 from roamcheck.nodes.objects.adapters import frame_variables
-from roamcheck.nodes.runtime import Reader
 from roamcheck.programs.disk.mounting import DISK_READERS
 from roamcheck.programs.runtime.readers import READERS as FREEZER_READERS
+from roamcheck.programs.runtime.readers import Reader
 
 LOOP_PACKAGES = ("asyncio", "_asyncio", "_contextvars")
 FUTURE_FIELDS = ("_state", "_result", "_exception", "_cancel_message", "_log_traceback")

@@ -21,7 +21,7 @@ from urllib.parse import parse_qsl, unquote, urlsplit
 
 from roamcheck.nodes.errors import ModelError
 from roamcheck.nodes.guards.outside import names_a_file
-from roamcheck.nodes.runtime import Reader
+from roamcheck.programs.runtime.readers import Reader
 from roamcheck.programs.runtime.refusals import RUNNING
 
 from . import calls

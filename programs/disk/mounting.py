@@ -8,8 +8,8 @@ from types import BuiltinFunctionType, ModuleType
 from typing import Any
 
 from roamcheck.nodes.guards.external import external_name
-from roamcheck.nodes.runtime import Reader
 from roamcheck.programs.redirection import Redirections, native_change, unredirected
+from roamcheck.programs.runtime.readers import Reader
 from roamcheck.programs.runtime.refusals import RUNNING
 
 from . import files  # noqa: F401  # it adds `open` to the calls

@@ -8,11 +8,11 @@ from __future__ import annotations
 
 import ast
 from collections.abc import Iterator
+from typing import Any
 
 from roamcheck.nodes.analysis.origins import Origin, location, origin_of
 from roamcheck.nodes.analysis.syntax_trees import Function
 from roamcheck.nodes.guards import holes
-from roamcheck.nodes.guards.reachability import CachedFunction
 from roamcheck.nodes.guards.shared_state import SharedState
 
 
@@ -27,7 +27,7 @@ class ProgramScope(MixedScope):
 
     closed = (holes.ENVIRON, holes.FINALIZE, holes.NUMPY_GENERATOR, holes.EXACT_TYPE)
 
-    def is_risky(self, cache: CachedFunction, shared: SharedState) -> bool:
+    def is_risky(self, cache: Any, shared: SharedState) -> bool:
         """Pass over a `functools.cache` whose results nobody can change, such as strings."""
         return not all(map(holes.is_value, shared.shared_results(cache)))
 

@@ -11,20 +11,51 @@ import gc
 import re
 import sys
 import weakref
-from collections.abc import AsyncGenerator, Iterable, Iterator
+from collections.abc import AsyncGenerator, Callable, Iterable, Iterator, Mapping
 from contextvars import Context, ContextVar, Token
 from types import GenericAlias
 from typing import Any
 
+from roamcheck.nodes.objects.adapters import Adapter
+from roamcheck.nodes.objects.class_layout import ClassLayout, class_layout, python_slots
+from roamcheck.nodes.objects.forms import OPAQUE
 from roamcheck.nodes.objects.interpreter import WORD, read_bytes
-from roamcheck.nodes.runtime import Reader
+from roamcheck.nodes.records import record
 
-from .clock import Clock
-from .clock_readings import Duration, Elapsed, Instant, Stamp
+from .time.clock import Clock
+from .time.stand_ins import Duration, Elapsed, Instant, Stamp
 
 # A default name has a counter of the whole process in it, and another may have an address.
 ARBITRARY_NAME = re.compile(r"^Task-\d+$|0x[0-9a-f]{8,}|\d{12,}")
 INT_SIZE = 4
+
+
+@record(frozen=True, slots=True)
+class Reader:
+    """How to compare the instances of a class and its subclasses, which are never rebuilt.
+
+    `read` returns the parts to compare. With `is_whole`, these are all: attributes are left out.
+    With `is_value`, sharing an instance does not differ from copying it.
+    """
+
+    read: Callable[[Any], Iterable[Any]]
+    is_whole: bool = False
+    is_value: bool = False
+
+
+def reader_layout(kind: Any, readers: Mapping[type, Reader]) -> ClassLayout:
+    """Return where instances keep their state: as the nearest base's reader says, or as usual."""
+    for base in kind.__mro__:
+        if reader := readers.get(base):
+            return ClassLayout(
+                kind=kind,
+                base=base,
+                adapter=Adapter(OPAQUE, reader.read),
+                slots={} if reader.is_whole else python_slots(kind),
+                has_dict=bool(kind.__dictoffset__) and not reader.is_whole,
+                has_identity=not reader.is_value,
+            )
+    return class_layout(kind)
 
 
 def read_future(future: Any) -> tuple[object, ...]:

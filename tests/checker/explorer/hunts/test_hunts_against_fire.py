@@ -9,7 +9,7 @@ import pytest
 from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
 from roamcheck.checker.explorer.hunts.hunt import make_hunt
 from roamcheck.checker.explorer.hunts.hunter import Hunter
-from roamcheck.checker.explorer.hunts.runs import is_move
+from roamcheck.checker.explorer.hunts.runs import Placement, Run, Setup, is_move
 from roamcheck.checker.explorer.hunts.scenarios import config_of, model_steps, run_step
 from roamcheck.checker.explorer.hunts.universe import FILTER_NAMES, FILTERS
 from roamcheck.checker.pubsub.mutants import MUTANTS
@@ -25,6 +25,7 @@ from roamcheck.spec.readings import HEARTBEATS, READINGS, REPAIRED
 SEEDS = range(2)
 OTHER_MOVES = 25
 WALK_LENGTH = 80
+MISDIRECTING = "tr19-1-l15-wrong-interface"  # it sends to publishers, which ends a whole hunt
 LAYERS = [{}, {"acknowledged-links": "on"}, {"custody": "on"}]
 
 
@@ -188,7 +189,9 @@ def test_a_property_agrees_beyond_the_violations_of_others(name):
 
 
 @pytest.mark.sample(8, fast=2)
-@pytest.mark.parametrize("name", [name for name, mutant in MUTANTS.items() if mutant.killed_by])
+@pytest.mark.parametrize(
+    "name", [name for name, mutant in MUTANTS.items() if mutant.killed_by and name != MISDIRECTING]
+)
 def test_every_mutant_agrees(name):
     kill = MUTANTS[name].killed_by
     readings, *overrides = kill.readings.split()
@@ -200,3 +203,15 @@ def test_every_mutant_agrees(name):
         reading=dict(override.split("=") for override in overrides),
         world=kill.world,
     )
+
+
+def test_both_refuse_a_message_to_a_publisher():
+    hunter = Hunter(make_hunt(brokers=range(1, 2), mutant=MISDIRECTING))
+    setup = Setup({"b1": None}, {"s1": Placement("b1", ("f1",))}, {"p1": "b1"})
+    publish = "publish", "p1", "e1"
+    deliver = "deliver", "p1", "b1"
+    both = Comparison(hunter, Run(setup, [publish], None), Random(0))
+    both.start(hunter.start(setup))
+    assert both.attempt(publish)
+    assert isinstance(both.successor(deliver), ModelError)
+    assert not both.attempt(deliver)

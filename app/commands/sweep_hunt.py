@@ -65,9 +65,11 @@ def print_hunt(
     lines.add({**total, "hunts": hunts, "warnings": warnings, **ending})
     lines.close()
     if not lines.quiet:
+        runs = counts.outcomes.total()
         report.say(
             f"{len(hunts):,} configuration{'' if len(hunts) == 1 else 's'},"
-            f" {counts.outcomes.total():,} runs, {counts.steps.total():,} steps; {seconds:.1f} s"
+            f" {runs:,} run{'' if runs == 1 else 's'},"
+            f" {counts.steps.total():,} steps; {seconds:.1f} s"
         )
         print_hunt_tables(store)
         if has_files and any(map(finding_files, counts.findings)):

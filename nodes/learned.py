@@ -6,14 +6,14 @@ the simplest case. A step that finds otherwise raises `RebuildWith`, and the sea
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from dataclasses import field
 from typing import Any, Literal
 
 from .errors import RebuildModel
 from .records import record
 
-# See `clock.py` and, for the last two, `object_ids.py` and `sockets/` in `programs/runtime/`.
+# See `time/` and, for the last two, `object_ids.py` and `sockets/` in `programs/runtime/`.
 ClockSetting = Literal["level", "memory", "reach", "kinds", "order", "ids", "former sockets"]
 FORMER_SOCKETS: tuple[str, ClockSetting] = "", "former sockets"  # of all nodes
 
@@ -90,3 +90,22 @@ class RebuildWith(RebuildModel):
 def grown(limit: int, needed: int) -> int:
     """Return what replaces a limit that is too low. Doubling keeps the restarts logarithmic."""
     return max(needed, 2 * limit)
+
+
+class Caveats:
+    """What a runtime reports while the handlers of one build run."""
+
+    def __init__(self) -> None:
+        # A need is not raised where it is found, since the user's code could catch it.
+        self.needed: Learned | None = None
+        self.warnings: dict[str, str] = {}  # the first of each kind
+        self.cuts: set[str] = set()  # the bounds that have kept a clock from going on, in words
+
+    def verify(self) -> None:
+        """Request a rebuild if a result may depend on something that states do not record."""
+        if self.needed:
+            raise RebuildWith(self.needed) from None
+
+    def cost_notes(self) -> Iterable[str]:
+        """Return hints about what makes the search large."""
+        return ()

@@ -16,13 +16,12 @@ from roamcheck.nodes.class_node import Effects, Node, handler_effects
 from roamcheck.nodes.errors import ModelError
 from roamcheck.nodes.handlers import HANDLERS, has_method
 from roamcheck.nodes.timing import JOB, PAUSED, RESUMING, SPINNING
+from roamcheck.programs.runtime.precision import precision_of
 
 from .disk.mounting import mounted
 from .entropy.serving import own_entropy
 from .gaps import note_first_answer
 from .plugin import ProgramRuntime
-from .runtime.clock import Clock
-from .runtime.clock_readings import with_plain_numbers
 from .runtime.discarded import COPIES
 from .runtime.ending import warn_of_pending_tasks
 from .runtime.jobs import job_position, set_job_timers
@@ -31,8 +30,11 @@ from .runtime.object_ids import stable_id
 from .runtime.settings import bounds_of, changed_setting, setting_errors, settings_of
 from .runtime.sockets.kernel import Kernel
 from .runtime.sockets.sizes import REAL_SIZES, Sizes
+from .runtime.time.clock import Clock
+from .runtime.time.stand_ins import with_plain_numbers
 
 T = TypeVar("T")
+# Append any new one: stored digests have the first three by position, and leave out the rest.
 OWN_ATTRIBUTES = ("_loop", "_settings", "_overlaps")
 MAX_ITERATIONS = 100  # of the loop in one step; a busy program continues in the next
 
@@ -95,7 +97,9 @@ class Program(Node):
             remains.earlier_lives.append((crashed, remains.tasks, remains.globals))
             remains.globals = {}
             remains.tasks = {}
-        clock = Clock(self.name, effects.precision) if crashed is None else crashed["_loop"].clock
+        clock = (
+            Clock(self.name, precision_of(effects)) if crashed is None else crashed["_loop"].clock
+        )
         clock.forget_timers()
         kernel = Kernel(self.name, effects.surroundings)
         self._loop = remains.loop = loop = Loop(kernel, clock)
@@ -132,12 +136,12 @@ class Program(Node):
                 effects.refuse(f"self.{name} has a name that Program uses; rename it")
 
     def note(self, to: str, word: Any) -> None:
-        if self._loop.clock.is_exposed:
+        if self._loop.clock.readings.is_exposed:
             word = handler_effects("note").unguarded(with_plain_numbers, word)
         try:
             super().note(to, word)
         except ModelError:
-            self._loop.clock.need_absolute()  # a reading can be copied only as a plain number
+            self._loop.clock.readings.need_absolute()  # a reading can be copied only as a plain number
             raise
 
     def _has_only_waited(self) -> bool:
@@ -170,7 +174,7 @@ class Program(Node):
         if name in RESUMING:
             self._step(lambda: None, may_pause=False)
         elif name.startswith(JOB):
-            self._loop.clock.delays += 1
+            self._loop.clock.time.delays += 1
             self._step(self._loop.jobs[job_position(name)].run)
         else:
             self._step(self._loop.clock.advance)
@@ -198,14 +202,14 @@ class Program(Node):
             resume = self._iterate(effects, may_pause)
         self._require_own(effects, _loop=loop, _settings=settings)
         loop.report_lost_tasks(self)
-        loop.clock.inspect([*loop.errors, self._unretrieved_error()])
+        loop.clock.readings.inspect([*loop.errors, self._unretrieved_error()])
         for error in loop.errors:
             raise error
-        if name := changed_setting(self, self._settings, loop.clock.bounds):
+        if name := changed_setting(self, self._settings, loop.clock.bounds.settings):
             effects.refuse(f"changes the setting self.{name}: set it in __init__, or rename it")
         if had_main and loop.main is None and resume is None and self.exits_with_main is None:
             warn_of_pending_tasks(loop)
-        loop.clock.uses.finish_step(loop.kernel.outgoing_data())
+        loop.clock.readings.uses.finish_step(loop.kernel.outgoing_data())
         loop.kernel.flush(effects)
         loop.clock.finish_step(self, effects, resume)
         if had_jobs or loop.jobs:

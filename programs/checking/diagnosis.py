@@ -35,9 +35,11 @@ from roamcheck.model.interface import Model
 from roamcheck.model.network import ALL
 from roamcheck.nodes.errors import HandlerError
 from roamcheck.nodes.objects.freezing import freeze
-from roamcheck.programs.runtime.clock import ABSOLUTE, Clock
-from roamcheck.programs.runtime.clock_readings import SECOND, ClockReading
 from roamcheck.programs.runtime.discarded import COPIES
+from roamcheck.programs.runtime.time.clock import Clock
+from roamcheck.programs.runtime.time.readings import ABSOLUTE
+from roamcheck.programs.runtime.time.stand_ins import ClockReading
+from roamcheck.programs.runtime.time.timeline import SECOND
 
 from .long_runs import LongRun
 from .structure import program_shape
@@ -141,7 +143,7 @@ def growing_cycle(run: LongRun, deadline: Deadline, counts_queues: bool) -> Grow
             if cycle is None:
                 raise
             break  # rounds that take so long are too many for a search, even if they end
-        if run.fired and all(run.clock(name).end < inf for name, _ in run.fired):
+        if run.fired and all(run.clock(name).bounds.end < inf for name, _ in run.fired):
             return None  # `clock_limit` will end it
         for name, history in samples.items():
             history.append(totals(run.program(name)) if name in run.active else Counter())
@@ -198,7 +200,7 @@ def cycle_in_words(run: LongRun, holder: str, cause: Cause, has_pile_up: bool) -
 
 def bounding_lines(run: LongRun) -> Iterator[tuple[str, str]]:
     """Yield each setting that would stop the timers of a run, after the name of its program."""
-    for name in dict.fromkeys(name for name, _ in run.fired if run.clock(name).end == inf):
+    for name in dict.fromkeys(name for name, _ in run.fired if run.clock(name).bounds.end == inf):
         timers = [timer for (node, _), timer in run.fired.items() if node == name]
         functions = [run.looping_function(name, timer) for timer in timers]
         if all(functions):
@@ -279,7 +281,7 @@ def totals(program: Any) -> Counter[Place]:
         elif isinstance(value, asyncio.Task):
             sums[TASKS] += not value.done()
         elif isinstance(value, Clock):
-            sums[CLOCK] += value.now if value.level >= ABSOLUTE else 0
+            sums[CLOCK] += value.time.now if value.readings.level >= ABSOLUTE else 0
         elif items := items_of(value):
             sums[place] += len(items)
     return sums

@@ -14,8 +14,8 @@ from roamcheck.checker.core.live.structure import Difference
 from roamcheck.checker.core.verdicts.audit_report import Disagreement
 from roamcheck.model.classes.live import InputLog
 from roamcheck.model.classes.table import call_key
-from roamcheck.programs.runtime.clock import Clock
 from roamcheck.programs.runtime.discarded import COPIES
+from roamcheck.programs.runtime.time.clock import Clock
 
 from .live import ProgramExecutor, is_program
 from .real_floats import entries_of, tells_readings_apart
@@ -60,7 +60,7 @@ class ProgramLockstep(NetworkLockstep):
             names.add(definition.name)
             left -= history.length
             if tells_readings_apart(definition, history):
-                Clock(definition.name, definition.precision).need_plainer()
+                Clock(definition.name, definition.precision).readings.need_plainer()
                 definition.precision.verify()
         pending.clear()
 

@@ -25,9 +25,10 @@ from roamcheck.model.compiler.layout import slot_runtime
 from roamcheck.model.interface import Disabled, Model, Step, fire
 from roamcheck.nodes.runtime import PLAIN_RUNTIME
 from roamcheck.nodes.timing import CLOCK, PATIENT_CLOCK
-from roamcheck.programs.runtime.clock import Clock, Timer
 from roamcheck.programs.runtime.discarded import COPIES
 from roamcheck.programs.runtime.frames import function_name, suspended_frames
+from roamcheck.programs.runtime.time.clock import Clock
+from roamcheck.programs.runtime.time.timers import Timer
 
 STEPS_PER_ROUND = 16  # where no timer fires
 MAX_WAIT = 300  # steps in a row in which only time passes
@@ -145,11 +146,11 @@ def next_timers(state: LocalState) -> list[Timer] | None:
     if is_busy(state):
         return []
     clock: Clock = cast(Any, state.peek())._loop.clock
-    if (first := clock.next_timer()) is None:
+    if (first := clock.timers.next_timer()) is None:
         return []
-    if not clock.is_timed and first.deadline - clock.now > (clock.tick or inf):
+    if not clock.is_timed and first.deadline - clock.time.now > (clock.tick or inf):
         return None
-    return [timer for timer in clock.pending if timer.deadline == first.deadline]
+    return [timer for timer in clock.timers.pending if timer.deadline == first.deadline]
 
 
 def is_in_loop(frame: FrameType) -> bool:

@@ -15,8 +15,8 @@ from roamcheck.model.classes.calls import NodeDefinition
 from roamcheck.model.classes.live import InputLog, LiveNode
 from roamcheck.nodes.sends import Note, ResetTimer
 from roamcheck.nodes.snapshot import unpack
-from roamcheck.nodes.timing import Precision
-from roamcheck.programs.runtime.clock_readings import ClockReading, bare, is_number
+from roamcheck.programs.runtime.precision import Precision, precision_of
+from roamcheck.programs.runtime.time.stand_ins import ClockReading, bare, is_number
 
 from .structure import program_shape
 
@@ -43,8 +43,8 @@ def unpacked(send: Any) -> Any:
 
 def behaviour(definition: NodeDefinition, history: InputLog, number: Pick | None) -> list[Any]:
     """Return what a program sends in each step, and its final state. `number` makes readings."""
-    precision = Precision(definition.precision.limits)
-    precision.tick = definition.precision.tick
+    precision = Precision(precision_of(definition).limits)
+    precision.tick = precision_of(definition).tick
     precision.number = number
     entries = [*entries_of(history)][-2::-1]  # without `__init__`
     choices = (index for entry in entries for index in entry.script)
@@ -59,7 +59,7 @@ def behaviour(definition: NodeDefinition, history: InputLog, number: Pick | None
     except Exception as error:
         return [*seen, type(error).__name__]
     program: Any = live.node
-    return [*seen, program, [timer.deadline for timer in program._loop.clock.pending]]
+    return [*seen, program, [timer.deadline for timer in program._loop.clock.timers.pending]]
 
 
 def are_same_number(left: Any, right: Any) -> bool:

@@ -14,8 +14,9 @@ from typing import Any, TypeVar
 
 from roamcheck.nodes.guards.outside import is_real
 from roamcheck.programs.redirection import unredirected
-from roamcheck.programs.runtime.clock_readings import SECOND, revealed
 from roamcheck.programs.runtime.refusals import refuse
+from roamcheck.programs.runtime.time.stand_ins import revealed
+from roamcheck.programs.runtime.time.timeline import SECOND
 
 from .status import Entries, Entry, Status
 from .tree import (

@@ -11,7 +11,7 @@ import stat
 from contextlib import suppress
 from typing import Any
 
-from roamcheck.programs.runtime.clock_readings import EPOCH, SECOND
+from roamcheck.programs.runtime.time.timeline import EPOCH, SECOND
 
 from .tree import REAL, Folder, Inode, own_disk
 

@@ -20,8 +20,9 @@ from typing import Any, NamedTuple, NoReturn, TypeVar
 from roamcheck.nodes.guards.barrier import find_caller
 from roamcheck.nodes.guards.outside import FIRST_VIRTUAL_DESCRIPTOR, OUTPUT_PATHS, is_real
 from roamcheck.programs.redirection import unredirected
-from roamcheck.programs.runtime.clock import ABSOLUTE, Clock
 from roamcheck.programs.runtime.refusals import RUNNING, USE_REAL_FILES, refuse, stop
+from roamcheck.programs.runtime.time.clock import Clock
+from roamcheck.programs.runtime.time.readings import ABSOLUTE
 
 from .callers import acts_for_program
 
@@ -48,11 +49,11 @@ class Detail:
         self.value = value
 
     def read(self) -> int:
-        self.clock.need_absolute()
+        self.clock.readings.need_absolute()
         return self.value
 
     def compared(self) -> tuple[int, ...]:
-        return (self.value,) if self.clock.level >= ABSOLUTE else ()
+        return (self.value,) if self.clock.readings.level >= ABSOLUTE else ()
 
 
 class Inode:
@@ -224,7 +225,7 @@ class Disk:
         effects.precision.assume(effects.name, NEVER_LOST)
         effects.definition.guards.has_written = True
         for inode in inodes:
-            inode.modified = Detail(self.clock, self.clock.now)
+            inode.modified = Detail(self.clock, self.clock.time.now)
 
     def store(self, inode: Inode, data: bytes) -> None:
         if not stat.S_ISCHR(inode.mode):
@@ -309,7 +310,7 @@ def names_in(path: str) -> list[str]:
 
 
 def portable(path: str) -> str:
-    """Return a path that is the same in each checkout, since stored traces have its digest."""
+    """Return a path that is the same in each checkout, so that equal states compare equal."""
     return f"{path}/".removeprefix(f"{REAL.getcwd()}/")
 
 

@@ -25,7 +25,7 @@ from roamcheck.nodes.class_node import CURRENT
 from roamcheck.nodes.guards.barrier import find_caller
 from roamcheck.nodes.guards.purity import is_public
 from roamcheck.nodes.handlers import MAY_BRANCH
-from roamcheck.programs.runtime.clock_uses import module_of
+from roamcheck.programs.runtime.time.uses import module_of
 
 T = TypeVar("T")
 MAX_OPTIONS = 16  # of a draw whose values are all tried

@@ -23,7 +23,7 @@ from weakref import WeakValueDictionary
 from roamcheck.nodes.guards.reachability import GLOBAL_RANDOM
 from roamcheck.nodes.guards.seeds import WORDS, has_short_seed
 from roamcheck.programs.redirection import Change, class_change, code_change
-from roamcheck.programs.runtime.clock import ABSOLUTE
+from roamcheck.programs.runtime.time.readings import ABSOLUTE
 
 from .draws import IDENTIFIERS, MAX_OPTIONS, Draws, current_draws
 
@@ -91,7 +91,9 @@ def seed(generator: Any, value: object = None) -> None:
     draws = current_draws("random.seed" if is_global else "random.Random")
     if draws is not None and value is not None:
         clock = draws.loop.clock
-        if clock.level >= ABSOLUTE and clock.may_be_read():  # the seed may be a reading
+        if (
+            clock.readings.level >= ABSOLUTE and clock.readings.may_be_read()
+        ):  # the seed may be a reading
             draws.assume(ONE_SEED)
     if draws is None:
         NATIVE["seed"](generator, value)

@@ -32,8 +32,8 @@ def getnode(draws: Draws) -> int:
 
 
 def nanoseconds(draws: Draws) -> int:
-    draws.loop.clock.need_absolute()
-    return int(draws.loop.clock.now)
+    draws.loop.clock.readings.need_absolute()
+    return int(draws.loop.clock.time.now)
 
 
 def gregorian(version: int, draws: Draws, node: Any = None, clock_seq: Any = None) -> uuid.UUID:

@@ -26,9 +26,9 @@ from roamcheck.programs.redirection import (
     native_change,
     unredirected,
 )
-from roamcheck.programs.runtime.clock_uses import CHECKER, module_of
 from roamcheck.programs.runtime.object_ids import ID_STUB, own_id
-from roamcheck.programs.runtime.time_functions import CLOCKS, CONVERSIONS, DATE_METHODS, TIME_STUBS
+from roamcheck.programs.runtime.time.functions import CLOCKS, CONVERSIONS, DATE_METHODS, TIME_STUBS
+from roamcheck.programs.runtime.time.uses import CHECKER, module_of
 
 from .draws import RUNNING, Draws, current_draws, outside_caller
 from .generators import NATIVE, NATIVE_METHODS, generator_changes
@@ -138,7 +138,7 @@ def own_entropy(effects: Any) -> Iterator[None]:
         reachable = effects.definition.guards.shared.scan.visited.values()
         effects.unguarded(BOUND_METHODS.search, kind, reachable)
     draws = Draws(effects)
-    has_own_ids = draws.loop.clock.limit("ids") and ID_STUB not in kind.stubs
+    has_own_ids = draws.loop.clock.readings.limit("ids") and ID_STUB not in kind.stubs
     ids = Redirections([attribute_change(builtins, "id", own_id)]) if has_own_ids else nullcontext()
     try:
         RUNNING.draws = draws

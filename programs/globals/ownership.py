@@ -137,7 +137,7 @@ class OwnGlobals(SharedState):
         for each in self.owned.values():
             each.swap_out(changed, remains.globals)
         self.store(program, changed)
-        self.is_clock_read = self.is_clock_read or remains.loop.clock.may_be_read()
+        self.is_clock_read = self.is_clock_read or remains.loop.clock.readings.may_be_read()
 
     def store(self, program: Any, changed: Store) -> None:
         if changed:

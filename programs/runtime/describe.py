@@ -18,12 +18,12 @@ from typing import Any, NamedTuple
 
 from roamcheck.nodes.segments import Segment
 
-from .clock import Timer as Pending
-from .clock_readings import SECOND
 from .discarded import COPIES
 from .ending import ENDED
 from .frames import Place, place_in, running_frames, suspended_frames
 from .jobs import job_name
+from .time.timeline import SECOND
+from .time.timers import Timer as Pending
 from .waits import Wait, Waits
 
 MAX_BYTES = 48  # characters of one payload
@@ -72,7 +72,7 @@ def note_timer(handle: asyncio.TimerHandle) -> None:
     if (witness := CURRENT.witness) is not None:
         clock = witness.program._loop.clock
         # Only a timer that waits can fire in a later step.
-        if clock.pending and (timer := clock.pending[-1]).handle is handle:
+        if clock.timers.pending and (timer := clock.timers.pending[-1]).handle is handle:
             place = place_in(running_frames(sys._getframe()))
             witness.timers.append((timer, Timer(timer.duration / SECOND, place)))
 
@@ -90,7 +90,7 @@ class Witness:
         self.seconds = 0.0
 
     def now(self) -> int:
-        return int(self.program._loop.clock.now)
+        return int(self.program._loop.clock.time.now)
 
     @contextmanager
     def watching(self, is_new: bool) -> Iterator[None]:
@@ -112,7 +112,7 @@ class Witness:
             if began is not None:
                 now = self.now()
                 self.seconds = (now - began) / SECOND
-                waiting = {*map(id, self.program._loop.clock.pending)}
+                waiting = {*map(id, self.program._loop.clock.timers.pending)}
                 ended = (pair for pair in pending if id(pair[0]) not in waiting)
                 self.fired = tuple(text for timer, text in ended if timer.deadline <= now)
                 self.timers = [pair for pair in self.timers if id(pair[0]) in waiting]
@@ -157,8 +157,8 @@ class Witness:
             fired=self.fired,
             seconds=self.seconds,
             silenced=tuple(self.program._loop.clock.silenced()),
-            overtaken=self.program._loop.clock.overtaken,
-            clock_limit=self.program._loop.clock.bounds.clock_limit or inf,
+            overtaken=self.program._loop.clock.bounds.overtaken,
+            clock_limit=self.program._loop.clock.bounds.settings.clock_limit or inf,
             has_exited=self.program._loop.stage == ENDED,
             jobs=tuple(job_name(job.call) for job in self.program._loop.jobs),
             files=tuple(disk.written()) if (disk := self.program._loop.disk) else (),

@@ -16,9 +16,7 @@ from typing import TYPE_CHECKING, Any
 
 from roamcheck.nodes.class_node import CURRENT, refers_to
 
-from .clock import Clock
 from .describe import note_timer
-from .detection import watchable
 from .discarded import COPIES
 from .ending import ENDED, wind_down
 from .environment import own_finalizers
@@ -28,6 +26,8 @@ from .jobs import Job, Workers
 from .refusals import NO_SIGNAL, RefusingLoop, refusing
 from .sockets.endpoint import STAND_INS, may_happen
 from .sockets.kernel import Kernel
+from .time.clock import Clock
+from .time.detection import watchable
 
 if TYPE_CHECKING:  # the stubs of asyncio omit the private methods that a loop must override
     SelectorLoop = Any
@@ -112,8 +112,8 @@ class Loop(RefusingLoop, SelectorLoop):  # type: ignore[misc]
                 # A step that is run again, to restore a program, has been watched before.
                 watchable() if effects.definition.guards.is_hooked else nullcontext(),
             ):
-                if self.clock.is_exposed:
-                    self.clock.expose()
+                if self.clock.readings.is_exposed:
+                    self.clock.readings.expose()
                 yield
         finally:
             asyncio._set_running_loop(outer_loop)
@@ -127,7 +127,7 @@ class Loop(RefusingLoop, SelectorLoop):  # type: ignore[misc]
     # ---- time ------------------------------------------------------------------------------------
 
     def time(self) -> Any:
-        return self.clock.read_for(sys._getframe(1))
+        return self.clock.readings.read_for(sys._getframe(1))
 
     def call_at(
         self,
@@ -151,10 +151,10 @@ class Loop(RefusingLoop, SelectorLoop):  # type: ignore[misc]
         context: Context | None = None,
     ) -> Any:
         """Skip the arithmetic of readings, which would take longer than the rest of a step."""
-        if (later := self.clock.reading_after(delay)) is None:
+        if (later := self.clock.readings.reading_after(delay)) is None:
             return super().call_later(delay, callback, *args, context=context)
         handle = asyncio.TimerHandle(later[0], callback, args, self, context)
-        self.clock.add_timer(handle, later[1])
+        self.clock.timers.add_timer(handle, later[1])
         note_timer(handle)
         return handle
 
@@ -163,7 +163,12 @@ class Loop(RefusingLoop, SelectorLoop):  # type: ignore[misc]
     def is_busy(self) -> bool:
         if self.stage == ENDED:
             return False
-        return self._stopping or bool(self._ready) or self.clock.has_due() or self.kernel.is_ready()
+        return (
+            self._stopping
+            or bool(self._ready)
+            or self.clock.timers.has_due()
+            or self.kernel.is_ready()
+        )
 
     def iterate(self) -> None:
         """Like `_run_once`: sockets, then due timers, join the callbacks that are ready."""

@@ -16,8 +16,8 @@ from typing import Any
 from roamcheck.nodes.analysis.origins import Origin, module_origin
 from roamcheck.nodes.objects.text import Verbatim
 from roamcheck.nodes.values.identity import SCALARS, attributes
-from roamcheck.programs.runtime.clock_readings import Elapsed, Instant
 from roamcheck.programs.runtime.settings import RULES
+from roamcheck.programs.runtime.time.stand_ins import Elapsed, Instant
 from roamcheck.programs.runtime.waits import peer_of
 
 MAX_VISITS = 5_000  # objects behind one value; a larger one is summarized too

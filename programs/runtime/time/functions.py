@@ -11,8 +11,9 @@ from typing import Any
 
 from roamcheck.nodes.class_node import CURRENT
 
-from .clock_readings import SECOND, bare, revealed
-from .clock_uses import LIBRARY, module_of
+from .stand_ins import bare, revealed
+from .timeline import SECOND
+from .uses import LIBRARY, module_of
 
 CLOCKS = ("time", "monotonic", "perf_counter")
 # These read the clock unless they are given a time, after so many other arguments.
@@ -24,7 +25,7 @@ def read(program: Any, unit: int = SECOND, is_wall: bool = True, as_date: bool =
     frame: FrameType = sys._getframe(1)
     while module_of(frame).startswith(STUB_PACKAGES) and frame.f_back is not None:
         frame = frame.f_back
-    return program._loop.clock.read_for(frame, unit, is_wall, as_date)
+    return program._loop.clock.readings.read_for(frame, unit, is_wall, as_date)
 
 
 def reader(name: str, unit: int) -> Callable[[Any], Any]:
@@ -36,7 +37,7 @@ def deadline(program: Any, timer: Any) -> Any:
     """Replace the methods through which asyncio hands out a reading of its own."""
     caller = sys._getframe(2)  # beyond the stub's dispatcher
     if not module_of(caller).startswith(LIBRARY):
-        program._loop.clock.hand_out(is_wall=False)
+        program._loop.clock.readings.hand_out(is_wall=False)
     return timer._when
 
 

@@ -16,7 +16,7 @@ from os.path import basename
 from types import FrameType
 
 from roamcheck.nodes.analysis.origins import GENERAL_PACKAGES
-from roamcheck.nodes.timing import Precision
+from roamcheck.programs.runtime.precision import Precision
 
 CHECKER = tuple(f"roamcheck.{name}." for name in ("nodes", "programs", "model", "checker", "app"))
 LIBRARY = (*CHECKER, "asyncio.", "contextlib.")
@@ -33,7 +33,7 @@ def module_of(frame: FrameType) -> str:
 def caller() -> FrameType:
     """Return the frame that is using a reading or the clock."""
     frame = sys._getframe(1)
-    helpers = ("abc.", "roamcheck.programs.runtime.clock")
+    helpers = ("abc.", "roamcheck.programs.runtime.time.")
     while frame.f_back is not None and module_of(frame).startswith(helpers):
         frame = frame.f_back
     return frame

@@ -28,16 +28,9 @@ from typing import Any, NamedTuple, Protocol
 from roamcheck.nodes.class_node import CURRENT
 from roamcheck.nodes.runtime import runtime_of
 
-from .clock_uses import CHECKER, LIBRARY, Uses, caller, is_harmless, module_of
+from .timeline import EPOCH, LATEST, MICROSECOND, SECOND, UPTIME, Timeline
+from .uses import CHECKER, LIBRARY, Uses, caller, is_harmless, module_of
 
-SECOND = 1_000_000_000  # times are whole nanoseconds
-MICROSECOND = 1_000
-EPOCH = 1_704_110_400 * SECOND  # noon on 1 January 2024, UTC
-UPTIME = 100_000_000 * SECOND  # what the monotonic clock shows then
-YEAR = 366 * 24 * 3600 * SECOND
-# Every reading lies between half its clock's origin and this, so a comparison with a number outside
-# them reveals nothing.
-LATEST = EPOCH * 1_000
 # These modules do the same with a reading as with a float, or nothing that matters.
 INDIFFERENT = (*LIBRARY, "abc.", "copy.", "logging.", "importlib.", "_frozen_importlib")
 GLOBALS = globals()
@@ -45,10 +38,9 @@ Comparison = Callable[[Any, Any], bool]
 
 
 class Source(Protocol):
-    """The clock, as its readings see it."""
+    """What hands out readings. Each `need_` method restarts the search, if states hold less."""
 
-    now: int
-    step: int  # changes between any two steps
+    time: Timeline
     memory: int  # the greatest age that is compared
     reach: float  # readings that lie further ahead are not compared
 
@@ -119,8 +111,8 @@ class Moment:
     __slots__ = ("era", "is_wall", "number", "rank", "step", "time")
 
     def __init__(self, clock: Source, number: int, era: object, is_wall: bool) -> None:
-        self.time = clock.now
-        self.step = clock.step
+        self.time = clock.time.now
+        self.step = clock.time.step
         self.number = number  # in the order of the calls
         self.era = era  # only timers lie between the calls of one era; None for that of the start
         self.is_wall = is_wall
@@ -145,7 +137,7 @@ def note_use_of_class() -> None:
     program = getattr(CURRENT.value, "node", None)
     loop = getattr(program, "_loop", None) if runtime_of(type(program)).has_event_loop else None
     if loop is not None and not module_of(sys._getframe(2)).startswith(INDIFFERENT):
-        loop.clock.need_plainer()
+        loop.clock.readings.need_plainer()
 
 
 class StandIn(type):
@@ -283,8 +275,8 @@ class Instant(ClockReading):
         self.value = value
         self.unit = unit
         self.bound = bound
-        self.step = clock.step  # until that ends, its distance from now is known
-        self.is_distant = is_distant = bound is None and value - clock.now > clock.reach
+        self.step = clock.time.step  # until that ends, its distance from now is known
+        self.is_distant = is_distant = bound is None and value - clock.time.now > clock.reach
         if not is_distant:
             clock.latest = max(clock.latest, value if bound is None else bound)
 
@@ -293,7 +285,7 @@ class Instant(ClockReading):
         if self.is_distant:
             return ("beyond the horizon",)
         bound = self.known_bound(is_fresh=False)
-        distance = in_unit((self.value if bound is None else bound) - clock.now, self.unit)
+        distance = in_unit((self.value if bound is None else bound) - clock.time.now, self.unit)
         text = f"{'' if bound is None else 'before '}now{f' {distance:+}' if distance else ''}"
         text += "" if self.unit == SECOND else " (ns)"
         text += " (wall clock)" if self.moment.is_wall and clock.tells_kinds else ""
@@ -306,14 +298,14 @@ class Instant(ClockReading):
 
     def known_bound(self, is_fresh: bool) -> int | None:
         """Return the time before which the state says that this lies; None if it says exactly."""
-        oldest = self.clock.now - self.clock.memory
+        oldest = self.clock.time.now - self.clock.memory
         if self.bound is not None:
             return max(self.bound, oldest)
         return None if is_fresh or self.value >= oldest else oldest
 
     def used(self) -> int | None:
         """Return `known_bound` for a computation."""
-        is_fresh = self.step == self.clock.step
+        is_fresh = self.step == self.clock.time.step
         if self.is_distant and not is_fresh:
             self.clock.need_reach()
         return self.known_bound(is_fresh)
@@ -367,7 +359,7 @@ class Instant(ClockReading):
     def order_calls(self, other: Instant) -> None:
         """Have states record which of the two was read first, unless one was read in this step."""
         steps = self.moment.step, other.moment.step
-        if self.moment is not other.moment and self.clock.step not in steps:
+        if self.moment is not other.moment and self.clock.time.step not in steps:
             self.clock.need_order()
 
     def order_against(self, other: Instant) -> None:
@@ -392,7 +384,7 @@ class Instant(ClockReading):
         if offset < 0:  # so that nothing forgotten can drift below half the origin
             self.exact()
         bound = self.used()
-        distance = (self.value if bound is None else bound) + offset - self.clock.now
+        distance = (self.value if bound is None else bound) + offset - self.clock.time.now
         if not -self.moment.origin / 2 < distance < LATEST / 2:
             return self.revealed() + amount
         self.clock.need_resolution(offset)
@@ -779,3 +771,6 @@ def stamp(clock: Source, moment: Moment, value: float, unit: int) -> Any:
     result._moment = moment
     result._unit = unit
     return result
+
+
+STAND_INS = (Instant, Elapsed, Timestamp, IntTimestamp, FloatDuration, IntDuration)

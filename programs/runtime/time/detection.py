@@ -24,19 +24,9 @@ from typing import Any
 
 from roamcheck.nodes.recording import ACTIVE, MONITORING, claim_tool
 
-from .clock_readings import (
-    INDIFFERENT,
-    Elapsed,
-    FloatDuration,
-    Instant,
-    IntDuration,
-    IntTimestamp,
-    Source,
-    Timestamp,
-)
-from .clock_uses import module_of
+from .stand_ins import INDIFFERENT, STAND_INS, Source
+from .uses import module_of
 
-STAND_INS = (Instant, Elapsed, Timestamp, IntTimestamp, FloatDuration, IntDuration)
 NAMED = re.compile(rf"\b({'|'.join(kind.__name__ for kind in STAND_INS)})\b")
 # C code raises these all the time, and not for the type of a number. Any other error may be.
 UNRELATED_ERRORS = (

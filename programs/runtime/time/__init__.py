@@ -1,0 +1,17 @@
+"""A program's time: virtual, and as little of it in the state as the program can notice.
+
+If states held the absolute time, a heartbeat would make new ones forever. If they held none,
+`now - last_seen > 5` could differ between two equal states. So a search begins by comparing only
+how far away each timer is, watches what the program does with the time, and starts again with more
+when that turns out to matter.
+
+    timeline   the current time, which the other parts share
+    timers     the callbacks that wait for a deadline
+    bounds     the settings that keep timers from firing
+    readings   what `time.time()` returns, and how much of the time a state holds
+    clock      moves the time, and joins those four in each step
+    stand_ins  the numbers that report how they are used
+    detection  notices code that tells those from real numbers
+    uses       warns of code that could notice that no time passes between timers
+    functions  the stubs for the modules `time` and `datetime`
+"""

@@ -1,0 +1,50 @@
+"""Silence the timers that `clock_limit` and `dormant_timers` cut off.
+
+Housekeeping, such as a loop that counts its rounds, makes new states forever. Silencing its timers
+ends the search. That leaves out executions, and adds some that real time forbids, so the verdict
+must say if anything was cut off, and a trace if it relies on the silence.
+
+A silenced timer never fires, but stays in the state until it is cancelled.
+"""
+
+from __future__ import annotations
+
+import math
+
+from roamcheck.programs.runtime.frames import is_any_named
+from roamcheck.programs.runtime.settings import NO_BOUNDS
+
+from .timers import Timer
+
+
+class ClockBounds:
+    def __init__(self) -> None:
+        self.settings = NO_BOUNDS
+        self.end = math.inf  # the time at which `clock_limit` stops the clock
+        self.late: list[Timer] = []  # beyond the end
+        self.dormant: list[Timer] = []  # set within a function that `dormant_timers` names
+        self.overtaken: Timer | None = None  # for a trace: the first dormant one that became due
+
+    def silence(self, timers: list[Timer]) -> list[Timer]:
+        """Keep the timers that are cut off, and return those that may still fire."""
+        allowed = []
+        self.late = [timer for timer in self.late if not timer.handle.cancelled()]
+        self.dormant = [timer for timer in self.dormant if not timer.handle.cancelled()]
+        for timer in timers:
+            if is_any_named(timer.functions, self.settings.dormant_timers):
+                self.dormant.append(timer)
+            elif timer.deadline > self.end:
+                self.late.append(timer)
+            else:
+                allowed.append(timer)
+        return allowed
+
+    def note_overtaken(self, now: int) -> None:
+        """Remember the first dormant timer that would really have fired by now."""
+        if self.dormant and self.overtaken is None:
+            self.overtaken = next((t for t in self.dormant if t.deadline <= now), None)
+
+    def compared(self, now: int) -> tuple[object, ...]:
+        """Return what tells states apart. The deadline of a timer that never fires does not."""
+        silent = [tuple(timer.handle for timer in each) for each in (self.late, self.dormant)]
+        return self.settings, None if self.end == math.inf else self.end - now, *silent

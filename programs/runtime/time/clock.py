@@ -1,0 +1,266 @@
+"""Move a program's time, and show the search its many timers as one timer of the node.
+
+The search knows only a node's named timers, which fire in any order. A program's must fire in the
+order of their deadlines. So the node has one timer for all of them, whose timeout calls `advance`.
+
+Without `latency`, the program moves its own clock: to the next deadline, or by one `tick`. With it,
+the model is *timed*: its ticks move all clocks together, and a timeout only releases what is due.
+
+* The time moves only in `elapse`, never while the program's code runs, nor beyond `bounds.end`.
+* A state holds only what `compared` returns. Below the level ABSOLUTE that lacks the time itself,
+  and a reading that is older than `readings.memory` is *forgotten*: its age no longer counts.
+* Times are in nanoseconds. Only `precision.tick`, the tick of a timed model, is in microseconds.
+
+`precision` is shared by the whole search, and collects the warnings and assumptions of its verdict.
+"""
+
+from __future__ import annotations
+
+import math
+from asyncio import TimerHandle
+from collections.abc import Iterator
+
+from roamcheck.nodes.class_node import Effects, Node
+from roamcheck.nodes.timing import CLOCK, PATIENT_CLOCK, PAUSED, RESUMING
+from roamcheck.programs.runtime.precision import Precision
+from roamcheck.programs.runtime.settings import NO_BOUNDS, Bounds
+
+from .bounds import ClockBounds
+from .readings import ABSOLUTE, PHASE, RELATIVE, Readings
+from .stand_ins import nanoseconds
+from .timeline import EPOCH, LATEST, MICROSECOND, SECOND, YEAR, Timeline
+from .timers import Timer, Timers
+
+LONG = 50  # steps of one node, after which its time may never stop
+
+
+class Clock:
+    """The time of one node. It survives a crash, since a durable attribute may hold a reading."""
+
+    def __init__(self, name: str, precision: Precision) -> None:
+        self.name = name
+        self.precision = precision
+        self.time = Timeline()
+        self.timers = Timers(name, precision, self.time)
+        self.readings = Readings(name, precision, self.time)
+        self.bounds = ClockBounds()
+        self.tick: int | None = None  # the program's own setting
+        self.is_patient = False  # whether timers wait until no message is in flight
+        self.is_still = False  # whether the last step has only aged readings that were forgotten
+        self.last_run = EPOCH  # of the loop
+        self.awaited: Timer | None = None  # the `deciding_timer` when this step began
+
+    def configure(
+        self, tick: float | None, horizon: float | None, patient: bool, bounds: Bounds
+    ) -> None:
+        self.time.step += 1
+        self.bounds.settings = bounds
+        if bounds.clock_limit is not None and bounds.clock_limit * SECOND < LATEST:
+            self.bounds.end = EPOCH + nanoseconds(bounds.clock_limit)
+        self.is_still = False
+        self.is_patient = patient and not self.is_timed
+        if patient and self.is_timed:
+            self.precision.warnings.setdefault(
+                "patient", f"{self.name}.patient has no effect: with latency, durations decide"
+            )
+        self.tick = None if tick is None else max(MICROSECOND, nanoseconds(tick))
+        self.time.horizon = math.inf if horizon in (None, math.inf) else nanoseconds(horizon or 0)
+        self.timers.apply_horizon()
+        self.readings.reach = (
+            math.inf if self.readings.limit("reach") else min(self.time.horizon, YEAR)
+        )
+        self.readings.dormant_functions = bounds.dormant_timers
+        self.readings.uses.has_tick = self.tick is not None
+        if self.tick is not None:
+            self.readings.need_tick(self.tick)
+
+    def compared(self) -> tuple[object, ...]:
+        time = self.time.now if self.readings.level >= ABSOLUTE else self.readings.phase()
+        idle = self.time.now - self.last_run if self.may_stop else None
+        if self.tick is not None and not self.is_timed and self.readings.level < ABSOLUTE:
+            idle = self.idle_time_left()
+        due, distant = tuple(self.timers.due), tuple(self.timers.distant)
+        pending = [(timer.deadline - self.time.now, timer.handle) for timer in self.timers.pending]
+        parts: tuple[object, ...] = time, idle, due, tuple(pending), distant
+        if self.readings.drift:
+            parts += self.readings.drift, self.readings.drifting_steps
+        if self.bounds.settings == NO_BOUNDS:
+            return parts
+        # If these were left out, one state could hide the warning that another is due.
+        on_time = self.time.is_on_time, *(timer.is_on_time for timer in self.timers.pending)
+        may_warn = self.tick is None and not self.is_timed
+        return *parts, *self.bounds.compared(self.time.now), may_warn and on_time
+
+    @property
+    def is_timed(self) -> bool:
+        return self.precision.tick is not None
+
+    def schedule(self, handle: TimerHandle) -> None:
+        when = handle.when()
+        if when <= self.readings.read():
+            self.timers.due.append(handle)
+            self.timers.due.sort(key=TimerHandle.when)  # stable: ties run in order of creation
+        else:
+            self.timers.add_timer(handle, self.readings.deadline_of(when))
+
+    def forget_timers(self) -> None:
+        self.timers = Timers(self.name, self.precision, self.time)
+        self.bounds.late = []
+        self.bounds.dormant = []
+        self.time.is_on_time = not self.time.step  # a restart may come at any time
+        self.time.delays += 1
+
+    # ---- the passing of time ---------------------------------------------------------------------
+
+    def silence_timers(self) -> None:
+        """Set aside the timers that the bounds cut off. None can fire in the step that sets it."""
+        self.timers.pending = self.bounds.silence(self.timers.pending)
+        for setting, _ in self.silenced():
+            self.precision.cuts.add(f"{setting} of {self.name}")
+
+    def silenced(self) -> Iterator[tuple[str, Timer | None]]:
+        """Yield each setting that holds the clock back now, with its first timer if it has one."""
+        if self.bounds.late or self.has_ended():
+            first = min(self.bounds.late, key=lambda timer: timer.deadline, default=None)
+            yield "clock_limit", first
+        if self.bounds.dormant:
+            yield "dormant_timers", self.bounds.dormant[0]
+
+    def has_ended(self) -> bool:
+        """Return whether the limit stops a tick that would make a difference."""
+        tick = (self.precision.tick or 0) * MICROSECOND or self.tick
+        if tick is None or self.timers.pending or self.time.now + tick <= self.bounds.end:
+            return False
+        return bool(self.bounds.late or self.readings.level >= ABSOLUTE or self.idle_time_left())
+
+    @property
+    def may_stop(self) -> bool:
+        """Whether only the horizon keeps an idle clock from making new states forever."""
+        is_running = self.is_timed or self.tick is not None
+        return is_running and self.readings.level >= ABSOLUTE and self.time.horizon < math.inf
+
+    def idle_time_left(self) -> int:
+        """Return for how long ticks make a difference to a state without the absolute time."""
+        end = self.readings.latest + self.readings.memory + 1  # then every reading is forgotten
+        if self.readings.level == PHASE:
+            end = max(end, self.last_run + math.lcm(self.tick or SECOND, SECOND))
+        return max(0, end - self.time.now)
+
+    def is_ticking(self) -> bool:
+        """Return whether `tick` keeps the clock going. It ends, so that the node can terminate."""
+        if self.tick is None or self.is_timed or self.has_ended():
+            return False
+        if self.timers.pending or self.bounds.late:
+            return True
+        return (
+            self.idle_time_left() > 0 if self.readings.level < ABSOLUTE else not self.has_stopped()
+        )
+
+    def ignores_ticks(self) -> bool:
+        """Return whether the next tick of a timed model would leave the state as it is."""
+        if self.time.now + (self.precision.tick or 0) * MICROSECOND > self.bounds.end:
+            return True
+        if self.readings.level >= ABSOLUTE:
+            return self.has_stopped()
+        is_waiting = self.timers.pending or self.bounds.end < math.inf or self.idle_time_left()
+        return self.readings.level == RELATIVE and not is_waiting
+
+    def has_stopped(self) -> bool:
+        idle = self.time.now - self.last_run
+        if not self.may_stop or self.timers.pending or idle <= self.time.horizon:
+            return False
+        self.precision.warnings.setdefault(
+            "stopped",
+            f"the clock of {self.name} stopped whenever the node had been idle for longer than its"
+            " horizon; raise horizon to explore longer waits",
+        )
+        return True
+
+    def elapse(self, duration: int) -> None:
+        """Let time pass, without firing a timer."""
+        is_forgotten = self.time.now > self.readings.latest + self.readings.memory
+        is_absolute = self.readings.level >= ABSOLUTE
+        self.is_still = not self.timers.pending and (is_forgotten or is_absolute)
+        if self.time.now + duration > self.bounds.end or self.has_stopped():
+            return
+        self.time.now += duration
+        self.readings.drifting_steps = 0
+        self.bounds.note_overtaken(self.time.now)
+        may_go_on = self.time.step > LONG or (not self.timers.pending and not self.may_stop)
+        if is_absolute and may_go_on and self.bounds.end == math.inf:
+            self.precision.endless.add(self.name)
+
+    def advance(self) -> None:
+        """Handle a timeout: move the clock, unless the model does, and release what is due."""
+        first = self.timers.next_timer()
+        if not self.is_timed:
+            wait = math.inf if first is None else first.deadline - self.time.now
+            self.elapse(int(min(wait, self.tick or math.inf)))
+        if first is not None and first.deadline <= self.time.now:
+            self.time.era = first.era
+            self.timers.release()
+            if self.readings.drift:
+                self.readings.catch_up(handle.when() for handle in self.timers.due)
+
+    def pass_tick(self, microseconds: int) -> None:
+        """Handle a tick of a timed model."""
+        self.elapse(microseconds * MICROSECOND)
+        self.time.step += 1
+        if self.bounds.end < math.inf:
+            self.silence_timers()
+
+    # ---- steps -----------------------------------------------------------------------------------
+
+    def begin_step(self, effects: Effects) -> None:
+        self.is_still = False
+        self.awaited = self.deciding_timer()
+        if effects.event not in ("start", "timeout"):  # it could come at any time
+            self.time.era = self.time.eras = self.time.eras + 1
+
+    def begin_iteration(self) -> list[TimerHandle]:
+        """Return the timers that the loop runs next."""
+        self.is_still = False
+        self.last_run = self.time.now
+        due = self.timers.due
+        self.timers.due = []
+        return due
+
+    def deciding_timer(self) -> Timer | None:
+        """Return the timer whose end restarts the node's own timer.
+
+        In a timed model that is the next one. Otherwise a restart only lifts the obligation to fire
+        in the end. That is right for timeouts that are renewed forever, unless an older one waits.
+        """
+        if self.is_timed:
+            return self.timers.next_timer()
+        return self.timers.pending[0] if self.timers.pending and self.tick is None else None
+
+    def finish_step(self, node: Node, effects: Effects, resume: str | None) -> None:
+        """Set the node's timers. `resume` is the one that continues a loop that is not idle."""
+        self.time.step += 1
+        self.timers.drop_cancelled()
+        if self.bounds.settings != NO_BOUNDS:
+            self.silence_timers()
+        self.time.is_on_time &= resume == PAUSED  # a pause takes no time
+        for name in RESUMING:
+            if name != resume:
+                Node.cancel_timer(node, name)
+            elif name not in effects.timers:
+                Node.set_timer(node, name)
+        self.set_clock_timer(node, effects)
+        self.awaited = None
+        self.readings.finish_step(node, effects)
+        if self.tick is None and not self.is_timed and "order" not in self.precision.warnings:
+            self.timers.warn_of_order()
+
+    def set_clock_timer(self, node: Node, effects: Effects) -> None:
+        name = PATIENT_CLOCK if self.is_patient else CLOCK
+        timer = self.deciding_timer()
+        if self.is_timed and timer is not None:
+            has_moved = self.awaited is None or self.awaited.deadline != timer.deadline
+            if has_moved or name not in effects.timers:
+                Node.set_timer(node, name, (timer.deadline - self.time.now) / SECOND)
+        elif self.is_timed or (timer is None and not self.is_ticking()):
+            Node.cancel_timer(node, name)
+        elif timer is not self.awaited or name not in effects.timers:
+            Node.set_timer(node, name)

@@ -1,0 +1,235 @@
+"""Hand out *readings*, the results of `time.time()` and the like, and learn what they reveal.
+
+Two states may count as equal only if the program cannot tell them apart by its readings. How much
+of the time a state holds for that is the node's *level*:
+
+    RELATIVE  the age of each reading, up to `memory`; older ones are *forgotten*, and all equal
+    PHASE     also the fraction of the current second, for code that rounds up to whole seconds
+    ABSOLUTE  the time itself; readings are subclasses of `float` and `int`
+    PLAIN     the same, but readings are real numbers, whose uses cannot be seen
+
+Below PLAIN a reading is a *stand-in*, which calls a `need_` method here if it is used in a way that
+the state does not determine. The need is noted in `precision`, which all copies of all nodes share,
+and the search starts again. So the level and the memory are fixed within one search, and only grow
+from one to the next. Times and durations are in nanoseconds.
+"""
+
+from __future__ import annotations
+
+import math
+import sys
+from collections.abc import Iterable
+from types import FrameType
+from typing import Any
+
+from roamcheck.nodes.class_node import Effects, Node
+from roamcheck.nodes.learned import ClockSetting
+from roamcheck.nodes.objects.freezing import freeze
+from roamcheck.programs.runtime.frames import is_any_named, running_functions
+from roamcheck.programs.runtime.precision import Precision
+
+from .detection import names_stand_in, watch
+from .stand_ins import Instant, Moment, bare, in_unit, nanoseconds, revealed, stamp
+from .timeline import EPOCH, LATEST, MICROSECOND, SECOND, UPTIME, YEAR, Timeline
+from .uses import LIBRARY, Uses, caller, module_of, place_of
+
+RELATIVE, PHASE, ABSOLUTE, PLAIN = range(4)
+MILLISECOND = 1_000 * MICROSECOND
+# Steps that read the absolute time while no timer fires. Later ones would make states forever.
+MAX_DRIFTING_STEPS = 20
+
+
+class Readings:
+    def __init__(self, name: str, precision: Precision, time: Timeline) -> None:
+        self.name = name
+        self.precision = precision
+        self.time = time
+        self.uses = Uses(name, precision)
+        # What states hold.
+        self.level = ABSOLUTE if precision.limits is None else self.limit("level")
+        self.memory = self.limit("memory")
+        self.reach: float = YEAR  # readings that lie further ahead all count as equal
+        self.tells_kinds = bool(self.limit("kinds"))  # wall clock or monotonic
+        self.tells_order = bool(self.limit("order")) and self.level < ABSOLUTE  # of the calls
+        # What has been handed out.
+        self.calls = 0
+        self.latest = EPOCH  # of the readings, and the deadlines computed from them
+        self.is_exposed = False  # whether code outside asyncio has got a stand-in
+        self.found: set[Moment] | None = None  # during `rank_readings`
+        self.dormant_functions: tuple[str, ...] = ()  # the setting `dormant_timers`
+        # With the absolute time, each reading adds a microsecond to all later ones.
+        self.drift = 0
+        self.drifting_steps = 0  # since the time has moved
+        self.has_drifted = False  # in this step
+
+    def may_be_read(self) -> bool:
+        return self.is_exposed or not self.has_stand_ins
+
+    def phase(self) -> int | None:
+        return self.time.now % SECOND if self.level == PHASE else None
+
+    def read(self, unit: int = SECOND, is_wall: bool = False, is_exact: bool = False) -> Any:
+        """Return the time in seconds, or with a `unit` of 1 in nanoseconds."""
+        moment = self.new_moment(is_wall, is_exact)
+        if self.level < ABSOLUTE and self.precision.number is None:
+            return Instant(self, moment, self.time.now, unit)
+        number = in_unit(self.time.now + self.drift - EPOCH + moment.origin, unit)
+        if self.precision.number is not None:
+            return self.precision.number(number, stamp(self, moment, number, unit))
+        return stamp(self, moment, number, unit) if self.has_stand_ins else number
+
+    def new_moment(self, is_wall: bool = False, is_exact: bool = False) -> Moment:
+        self.calls += 1
+        era = None if is_exact or self.time.is_on_time else (self.time.era, self.time.delays)
+        return Moment(self, self.calls, era, is_wall)
+
+    def read_for(
+        self, frame: FrameType, unit: int = SECOND, is_wall: bool = False, as_date: bool = False
+    ) -> Any:
+        """Return the time to the code in this frame. For a date, it is a plain number."""
+        module = module_of(frame)
+        if module.startswith("logging."):  # a record's time influences nothing
+            return in_unit(EPOCH, unit)
+        if module.startswith(LIBRARY) and not as_date:
+            return self.read(unit, is_wall)
+        is_exact = self.time.is_on_time or self.is_dormant(frame)
+        reading = self.read(unit, is_wall, is_exact)
+        self.hand_out(is_wall)
+        if as_date or not self.has_stand_ins:  # what becomes of it cannot be seen
+            if is_wall:
+                self.uses.assume_wall_clock()
+            if not is_exact:
+                self.uses.converted(frame)
+            return bare(revealed(reading))
+        if self.level >= ABSOLUTE and not is_exact:
+            self.uses.look_for_stamp(bare(reading) * unit / SECOND, frame)
+        return reading
+
+    def hand_out(self, is_wall: bool) -> None:
+        """Note that code outside asyncio gets a reading."""
+        self.expose()
+        if self.level < ABSOLUTE:
+            kinds = self.precision.kinds_read.setdefault(self.name, set())
+            kinds.add(is_wall)
+            if len(kinds) == 2:  # one variable may then hold either
+                self.need("kinds", 1)
+        elif self.drifting_steps < MAX_DRIFTING_STEPS:
+            self.drift += MICROSECOND
+            self.has_drifted = True
+        else:
+            text = (
+                f"after {MAX_DRIFTING_STEPS} steps without a timer, the clock of {{}} stands still"
+            )
+            self.precision.assume(self.name, text)
+
+    def reading_after(self, delay: Any) -> tuple[Any, int] | None:
+        """Return `read() + delay` and its deadline, if that is an ordinary time in the future."""
+        is_ordinary = type(delay) in (int, float) and 0.001 <= delay < YEAR / SECOND
+        if not is_ordinary or self.level >= ABSOLUTE or self.precision.number is not None:
+            return None
+        deadline = self.time.now + nanoseconds(delay)
+        self.latest = max(self.latest, self.time.now)
+        return Instant(self, self.new_moment(), deadline, SECOND), deadline
+
+    def deadline_of(self, when: Any) -> float:
+        """Return the value of `now` at which a timer is due. `when` is on the monotonic clock."""
+        if type(when) is Instant and when.clock is self and when.unit == SECOND:
+            return when.exact() if not when.moment.is_wall else when.value + EPOCH - UPTIME
+        if not (seconds := bare(revealed(when))) * SECOND < LATEST:
+            return math.inf
+        wait = nanoseconds(seconds) - UPTIME + EPOCH - self.time.now - self.drift
+        # A wait that is computed from readings has some of their drift, which no tick would divide.
+        rounded = round(wait / MILLISECOND) * MILLISECOND
+        if rounded > 0 and abs(wait - rounded) <= self.drift:
+            wait = rounded
+        return self.time.now + max(wait, MICROSECOND)
+
+    def catch_up(self, deadlines: Iterable[float]) -> None:
+        """Drift up to these monotonic times, so that no timer with a rounded wait seems early."""
+        latest = max(nanoseconds(bare(deadline)) for deadline in deadlines)
+        self.drift = max(self.drift, latest - UPTIME + EPOCH - self.time.now)
+
+    def finish_step(self, node: Node, effects: Effects) -> None:
+        """Bring what a state holds of the readings up to date, before the node is compared."""
+        self.drifting_steps += self.has_drifted
+        self.has_drifted = False
+        if self.tells_order:
+            self.rank_readings(node, effects)
+
+    def rank_readings(self, node: Node, effects: Effects) -> None:
+        """Number the readings that the state still has, in the order in which they were made."""
+        found: set[Any] = set()
+        self.found = found
+        try:
+            effects.unguarded(lambda: freeze(node, effects.references, lenient=True))
+        finally:
+            self.found = None
+        for rank, moment in enumerate(sorted(found, key=lambda moment: moment.number)):
+            moment.rank = rank
+
+    def is_dormant(self, frame: FrameType) -> bool:
+        names = self.dormant_functions
+        return bool(names) and is_any_named(running_functions(frame), names)
+
+    @property
+    def has_stand_ins(self) -> bool:
+        return self.level < PLAIN
+
+    def expose(self) -> None:
+        """Prepare for code that may tell a reading from a real number."""
+        if self.has_stand_ins:
+            self.is_exposed = True
+            self.precision.exposed.add(self.name)
+            watch(self)
+
+    # ---- remembering more ------------------------------------------------------------------------
+
+    def limit(self, setting: ClockSetting) -> int:
+        return (self.precision.limits or {}).get((self.name, setting), 0)
+
+    def need(self, setting: ClockSetting, limit: int) -> None:
+        self.precision.need((self.name, setting), limit)
+
+    def need_memory(self, more: float) -> None:
+        if more > 0:
+            # Doubling keeps the number of restarts logarithmic.
+            memory = max(self.memory + math.ceil(round(more, 3)), 2 * self.memory, 1)
+            self.need("memory", memory)
+
+    def need_order(self) -> None:
+        self.need("order", 1)
+
+    def need_reach(self) -> None:
+        self.need("reach", 1)
+
+    def need_phase(self) -> None:
+        self.need("level", PHASE)
+
+    def need_absolute(self) -> None:
+        self.need("level", ABSOLUTE)
+        if self.name not in self.precision.reasons:
+            self.precision.reasons[self.name] = place_of(sys._getframe(1))
+
+    def need_plainer(self) -> None:
+        """Have readings be more like real floats, since code may have told them apart."""
+        if self.level < ABSOLUTE:
+            self.need_absolute()
+        else:
+            self.need("level", PLAIN)
+
+    def need_resolution(self, duration: float) -> None:
+        """Have the model's ticks divide a duration that the program adds or compares."""
+        # What asyncio adds becomes a timer, and counts as one.
+        may_matter = self.precision.tick is not None and abs(duration) <= self.time.horizon
+        if may_matter and not module_of(caller()).startswith(LIBRARY):
+            self.need_tick(abs(duration))
+
+    def need_tick(self, duration: float) -> None:
+        microseconds = round(duration / MICROSECOND)
+        if self.precision.tick is not None and microseconds % self.precision.tick:
+            self.precision.need_tick_dividing(microseconds)
+
+    def inspect(self, errors: Iterable[BaseException | None]) -> None:
+        """Use plainer numbers if an error says that some C code did not accept a reading."""
+        if any(error is not None and names_stand_in(error) for error in errors):
+            self.need_plainer()

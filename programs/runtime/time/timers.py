@@ -1,0 +1,95 @@
+"""The callbacks that a program has scheduled, in place of asyncio's heap.
+
+The layout of a heap depends on its history, and it keeps cancelled timers. Both would tell equal
+states apart. So timers are kept in lists, in order of creation. Each is in one list only, and
+between steps none is cancelled.
+"""
+
+from __future__ import annotations
+
+import math
+import sys
+from asyncio import TimerHandle
+from typing import NamedTuple
+
+from roamcheck.programs.runtime.frames import running_functions
+from roamcheck.programs.runtime.precision import Precision
+
+from .timeline import YEAR, Timeline
+from .uses import place_of
+
+
+class Timer(NamedTuple):
+    deadline: int  # in nanoseconds, like `duration`
+    handle: TimerHandle
+    era: int  # numbers the input that led to it, directly or through other timers
+    place: str  # the file and line that set it
+    duration: int
+    functions: tuple[str, ...]  # that were running when it was set, the innermost first
+    is_on_time: bool  # whether only the start and timers led to it, so that its deadline is exact
+
+
+class Timers:
+    def __init__(self, name: str, precision: Precision, time: Timeline) -> None:
+        self.name = name
+        self.precision = precision
+        self.time = time
+        self.due: list[TimerHandle] = []  # these run in the loop's next iteration
+        self.pending: list[Timer] = []  # these wait for their deadlines
+        self.distant: list[TimerHandle] = []  # beyond the horizon: these never fire
+
+    def add_timer(self, handle: TimerHandle, deadline: float) -> None:
+        functions = running_functions(sys._getframe(1))
+        self.precision.timer_functions.setdefault(self.name, set()).update(functions)
+        if YEAR < deadline - self.time.now < math.inf and self.time.horizon > YEAR:
+            self.precision.assume(self.name, "a timer of {} that is over a year away never fires")
+        if deadline - self.time.now > min(self.time.horizon, YEAR):
+            self.distant.append(handle)
+        else:
+            self.pending.append(
+                Timer(
+                    deadline=int(deadline),
+                    handle=handle,
+                    era=self.time.era,
+                    place=place_of(sys._getframe(1)),
+                    duration=int(deadline) - self.time.now,
+                    functions=functions,
+                    is_on_time=self.time.is_on_time,
+                )
+            )
+
+    def next_timer(self) -> Timer | None:
+        return min(self.pending, key=lambda timer: timer.deadline, default=None)
+
+    def has_due(self) -> bool:
+        return not all(map(TimerHandle.cancelled, self.due))
+
+    def apply_horizon(self) -> None:
+        """Set aside the distant timers of the program's `__init__`, which ran without a horizon."""
+        last = self.time.now + self.time.horizon
+        self.distant += [timer.handle for timer in self.pending if timer.deadline > last]
+        self.pending = [timer for timer in self.pending if timer.deadline <= last]
+
+    def release(self) -> None:
+        """Make the timers due whose deadline has come. The time is exact if all of theirs are."""
+        reached = [timer for timer in self.pending if timer.deadline <= self.time.now]
+        self.time.is_on_time = all(timer.is_on_time for timer in reached)
+        self.due += [timer.handle for timer in reached]
+        self.pending = [timer for timer in self.pending if timer.deadline > self.time.now]
+
+    def drop_cancelled(self) -> None:
+        self.due = [handle for handle in self.due if not handle.cancelled()]
+        self.pending = [timer for timer in self.pending if not timer.handle.cancelled()]
+        self.distant = [handle for handle in self.distant if not handle.cancelled()]
+
+    def warn_of_order(self) -> None:
+        """Warn if a later arrival of some input could have swapped two timers."""
+        for early in self.pending:
+            for late in self.pending:
+                if early.era > late.era and early.deadline < late.deadline:
+                    self.precision.warnings["order"] = (
+                        f"{self.name}'s timer at {early.place} fires before the one at"
+                        f" {late.place} only because no time passes between timers; set tick to"
+                        " explore both orders"
+                    )
+                    return

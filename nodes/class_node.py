@@ -25,13 +25,13 @@ from typing import TYPE_CHECKING, Any, ClassVar, NoReturn, TypeVar
 
 from .errors import ModelError
 from .handlers import HANDLERS, MAY_BRANCH, QUERIES, fits_handler, has_method, never_called
+from .learned import Caveats
 from .outcomes import LATER, HandlerCall, take_bounded
 from .per_thread import PerThread
 from .recording import traced
 from .runtime import PLAIN_RUNTIME, Runtime, Surroundings
 from .sends import Close, Note, Open, ResetTimer, Send, connection_error
 from .snapshot import Packet
-from .timing import Precision
 from .values.identity import attributes, canonical, is_atomic
 
 T = TypeVar("T")
@@ -201,7 +201,7 @@ class Effects(ABC):
 
     observes_send_order = False  # whether the order of sends to different nodes can matter
     surroundings = Surroundings()
-    precision: Precision  # of the clocks of programs
+    precision: Caveats
     references: Any  # the network's `References`, whose module imports this one
 
     def __init__(self, name: str, timers: Mapping[str, Any] | Iterable[Any] = ()) -> None:

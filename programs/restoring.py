@@ -37,6 +37,7 @@ from roamcheck.nodes.handlers import QUERIES
 from roamcheck.nodes.objects.freezing import Form, Frozen, digest
 from roamcheck.nodes.outcomes import HandlerCall
 from roamcheck.nodes.values.identity import canonical
+from roamcheck.programs.runtime.precision import precision_of
 
 from .gaps import note_state
 from .globals.guards import OwningGuards
@@ -236,7 +237,7 @@ class ProgramTable(table.LocalStateTable):
         with recording_addresses() as addresses:
             self.run(definition, derivation, is_guarded=False)
         if addresses:
-            definition.precision.need((definition.name, "ids"), 1)
+            precision_of(definition).need((definition.name, "ids"), 1)
             definition.precision.verify()
         if derivation.previous is not None:
             derivation.previous.peek()  # so that only the last step runs below

@@ -31,12 +31,12 @@ from roamcheck.nodes.errors import HandlerError, ModelError, pass_interruption
 from roamcheck.nodes.guards.purity import Guards
 from roamcheck.nodes.guards.stubs import Stubs
 from roamcheck.nodes.handlers import QUERIES
+from roamcheck.nodes.learned import Caveats
 from roamcheck.nodes.objects.freezing import Frozen, freeze
 from roamcheck.nodes.objects.references import References
 from roamcheck.nodes.outcomes import HandlerCall
 from roamcheck.nodes.recording import untraced
 from roamcheck.nodes.runtime import Surroundings
-from roamcheck.nodes.timing import Precision
 from roamcheck.nodes.values.identity import attributes, is_atomic
 from roamcheck.nodes.values.set_order import order_error
 from roamcheck.nodes.values.sets import ORDERS, ScriptedOrders
@@ -69,7 +69,7 @@ class NodeDefinition(NamedTuple):
     guards: Guards
     observes_send_order: bool  # whether the order of sends to different nodes can matter
     surroundings: Surroundings
-    precision: Precision
+    precision: Caveats
     argument_guard: ArgumentGuard | None = None  # if a change to an argument would be lost
     freeze: Callable[..., Frozen] = freeze  # copies the node, or parts of it
 

@@ -24,11 +24,10 @@ from roamcheck.nodes.guards.purity import Guards
 from roamcheck.nodes.guards.stubs import Stubs
 from roamcheck.nodes.guards.validation import node_class_findings, node_findings, timers_as_data
 from roamcheck.nodes.handlers import has_method
-from roamcheck.nodes.learned import Learned
+from roamcheck.nodes.learned import Caveats, Learned
 from roamcheck.nodes.objects.references import References
 from roamcheck.nodes.runtime import Surroundings
 from roamcheck.nodes.snapshot import ObjectLayer
-from roamcheck.nodes.timing import Precision
 from roamcheck.nodes.values.identity import is_atomic
 from roamcheck.nodes.values.set_order import sample_warning
 
@@ -106,7 +105,7 @@ class ClassNodes:
         # By class, the functions that are replaced while its handlers run.
         self.stubs = {kind: self.stubs_class(kind, self.references) for kind in kinds}
         self.table = self.new_table(merges_dicts)
-        self.precision = Precision()
+        self.precision = Caveats()
         self.observes_send_order = observes_send_order(network)
         self.findings = Findings(self.guards)  # warnings shared with other processes
 

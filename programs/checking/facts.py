@@ -14,9 +14,9 @@ from roamcheck.checker.core.traces.elapsed import format_seconds
 from roamcheck.model.network import ALL, Network
 from roamcheck.nodes.analysis.origins import Origin, module_origin
 from roamcheck.nodes.class_node import Blueprint
-from roamcheck.nodes.timing import Precision
 from roamcheck.programs.disk.tree import NEVER_LOST
 from roamcheck.programs.gaps import start_orders
+from roamcheck.programs.runtime.precision import Precision
 from roamcheck.programs.runtime.settings import Bounds, Settings
 from roamcheck.programs.runtime.sockets.sizes import REAL_SIZES, Sizes
 

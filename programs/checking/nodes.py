@@ -25,12 +25,12 @@ from roamcheck.nodes.guards.stubs import Stubs
 from roamcheck.nodes.learned import Learned
 from roamcheck.nodes.objects.freezing import freeze
 from roamcheck.nodes.runtime import Surroundings
-from roamcheck.nodes.timing import Precision
 from roamcheck.programs.globals.guards import OwningGuards
 from roamcheck.programs.kinds import is_program_class
 from roamcheck.programs.restoring import ProgramTable
 from roamcheck.programs.runtime.frames import is_any_named
 from roamcheck.programs.runtime.jobs import ANYIO_3_STUBS, ANYIO_STUBS
+from roamcheck.programs.runtime.precision import Precision
 from roamcheck.programs.runtime.settings import Bounds, Settings
 from roamcheck.programs.runtime.sockets.sizes import Sizes
 from roamcheck.programs.sqlite_threads import AIOSQLITE_STUBS
@@ -95,9 +95,11 @@ class ProgramNodes(ClassNodes):
     stubs_class = LibraryStubs
     guards: OwningGuards
     table: ProgramTable
+    precision: Precision
 
     def __init__(self, network: Network, merges_dicts: bool) -> None:
         super().__init__(network, merges_dicts)
+        self.precision = Precision()
         programs = {name for name, kind in node_classes(network) if is_program_class(kind)}
         self.surroundings = Surroundings((*sorted(programs, key=str),), network.transport == "tcp")
 

@@ -31,7 +31,7 @@ class OwningGuards(ProgramGuards):
         super().__init__(kinds, harmless, references, roots)
         self.properties = PropertyGlobals(self.shared, self.kinds, [*filter(callable, roots)])
         self.suspects: list[Watch] | None = None  # all that may still differ after the last call
-        self.live_watch = LiveWatch(self, self.shared)
+        self.live_watch = LiveWatch(self, self.shared, self.finish_call)
         references.globals = self.shared
         references.property_globals = self.properties
         references.step_classes = StepClasses(references)

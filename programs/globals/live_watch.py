@@ -58,7 +58,10 @@ class VoidRun(RebuildModel):
 class LiveWatch:
     """Guards the live runs of one network."""
 
-    def __init__(self, guards: Guards, shared: OwnGlobals) -> None:
+    def __init__(
+        self, guards: Guards, shared: OwnGlobals, finish_call: Callable[[Any], bool]
+    ) -> None:
+        self.finish_call = finish_call  # gives a program the globals that its step has changed
         self.guards = guards
         self.shared = shared
         self.is_watching = False  # the present step
@@ -179,7 +182,7 @@ class LiveWatch:
         if self.is_watching:
             self.watched_steps += 1
             owned = len(shared.owned)
-            self.guards.finish_call(node)
+            self.finish_call(node)
             self.guards.after_call(where)
             self.is_void |= len(shared.owned) > owned
         elif touched(self.likeliest):

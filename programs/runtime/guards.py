@@ -22,6 +22,7 @@ from roamcheck.nodes.guards.purity import Guards, skip_frame
 from roamcheck.nodes.guards.stubs import Stubs
 from roamcheck.nodes.guards.watches import Watch
 from roamcheck.programs.kinds import is_program_class
+from roamcheck.programs.runtime.precision import precision_of
 
 from .environment import INSTALLATION_MODULES
 from .frames import is_program_code
@@ -86,6 +87,11 @@ class ProgramGuards(Guards):
         return False
 
     def enter(self, frame: FrameType) -> None:
+        """Inspect a function that is about to run, before the ordinary guards do.
+
+        Its calls of `type` get watched, for clock readings. If it may use a set, the verdict says
+        that only one order is tried. Code that only reads the installation is not guarded.
+        """
         prepare(frame)
         effects: Any = RUNNING.effects
         is_open = effects and not (self.names_sets and ONE_ORDER in effects.precision.assumed)
@@ -123,10 +129,11 @@ class ProgramGuards(Guards):
     # ---- addresses -------------------------------------------------------------------------------
 
     def note_address_use(self, frame: FrameType) -> None:
+        """Allow `id()` in a program, and have the verdict say that one numbering was tried."""
         if (effects := RUNNING.effects) is None:
             super().note_address_use(frame)
         else:
-            effects.precision.assume(effects.name, ONE_NUMBERING)
+            precision_of(effects).assume(effects.name, ONE_NUMBERING)
 
     # ---- shared state ----------------------------------------------------------------------------
 
@@ -145,6 +152,7 @@ class ProgramGuards(Guards):
 
 
 def names_real_files(harmless: str) -> bool:
+    """Return whether a function that the model declares harmless opens files or databases."""
     return uses_files(harmless) or harmless.startswith("sqlite3.")
 
 

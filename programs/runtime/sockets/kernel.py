@@ -21,6 +21,7 @@ from roamcheck.programs.runtime.addresses import (
     is_group,
     with_port,
 )
+from roamcheck.programs.runtime.precision import precision_of
 from roamcheck.programs.runtime.refusals import refuse
 
 from .endpoint import FIRST_FD, Connection, Socket, lowest, may_happen
@@ -58,6 +59,7 @@ class Kernel(selectors._BaseSelectorImpl):
         self.has_reset_in_flight = False
 
     def set_hosts(self, hosts: Mapping[str, str], effects: Effects) -> None:
+        """Apply the setting `hosts`, such as {"db.example.com": "db"}. Refuse an unknown node."""
         programs = [*self.resolver.addresses]
         for host, node in hosts.items():
             if node not in programs:
@@ -70,10 +72,11 @@ class Kernel(selectors._BaseSelectorImpl):
         No write was split then, no window filled, and no state had closed ports.
         """
         effects = CURRENT.value  # a finalizer may close a socket outside any step
-        return effects is not None and FORMER_SOCKETS in (effects.precision.limits or ())
+        return effects is not None and FORMER_SOCKETS in (precision_of(effects).limits or ())
 
     def assume(self, assumption: str) -> None:
-        handler_effects("socket").precision.assume(self.name, assumption)
+        """Have the verdict state an assumption, in which "{}" stands for this node."""
+        precision_of(handler_effects("socket")).assume(self.name, assumption)
 
     # ---- the loop's side -------------------------------------------------------------------------
 
@@ -98,6 +101,7 @@ class Kernel(selectors._BaseSelectorImpl):
         )
 
     def _ready_events(self, fd: int) -> int:
+        """Return the mask of the events that the loop waits for and the socket has."""
         return self._fd_to_key[fd].events & self.sockets[fd].events() if fd in self.sockets else 0
 
     def register(self, fileobj: Any, events: int, data: Any = None) -> selectors.SelectorKey:
@@ -155,6 +159,7 @@ class Kernel(selectors._BaseSelectorImpl):
         return lowest(FIRST_PORT, used | self.dials.keys())
 
     def release_port(self, sock: Socket) -> None:
+        """Keep the next `free_port` from returning the assigned port of a socket that closes."""
         is_assigned = 0 <= sock.port - FIRST_PORT < ASSIGNED_PORTS
         if is_assigned and not self.bound(sock.type, sock.port) and not self.is_former():
             self.closed_ports = tuple(sorted({*self.closed_ports, (int(sock.type), sock.port)}))
@@ -165,11 +170,13 @@ class Kernel(selectors._BaseSelectorImpl):
         return next((each for each in found if each.phase == "listening"), None)
 
     def route(self, host: str) -> str | None:
+        """Return the node that has this numeric address, if any."""
         if is_group(host):
             refuse("socket.sendto", "broadcast and multicast are not modelled; send to each node")
         return self.resolver.node_at(host)
 
     def dial(self, sock: Socket, node: str, port: int) -> None:
+        """Begin to connect a stream. Within this node, it succeeds or is refused at once."""
         if node != self.name:
             if not self.is_tcp:
                 refuse("socket.connect", 'a stream to another node needs Network(transport="tcp")')
@@ -207,6 +214,7 @@ class Kernel(selectors._BaseSelectorImpl):
             self.emit(connection, Segment("data", b"".join(merged.values())))
 
     def probe(self, peer: str) -> None:
+        """Retransmit to a node that has silently given up. One probe serves all its sockets."""
         if peer not in self.probed:
             self.probed = tuple(sorted([*self.probed, peer]))
             self.outbox.append(Post(peer, Segment("probe")))
@@ -226,12 +234,14 @@ class Kernel(selectors._BaseSelectorImpl):
         return b"" if size == getattr(REAL_SIZES, name) else str(size).encode()
 
     def _establish(self, sock: Socket, connection: Connection, handshake: Segment) -> None:
+        """Attach a socket to its connection. The handshake has the peer's window, if it set one."""
         sock.connection = connection
         self.streams[connection] = sock
         if handshake.data:
             sock.peer_window = float(handshake.data)
 
     def hang_up(self, connection: Connection) -> None:
+        """Close this end of a connection, unless the network has already ended it."""
         if self.streams.pop(connection, None):
             self.outbox.append(Close(*connection))
 
@@ -258,12 +268,14 @@ class Kernel(selectors._BaseSelectorImpl):
             self._receive_on_stream((peer, number or 0), segment)
 
     def _receive_reset(self) -> None:
+        """Break each socket that has written to a closed peer. `flush` has sent this reminder."""
         self.has_reset_in_flight = False
         for sock in self.sockets.values():
             if sock.awaits_reset:
                 sock._break(errno.EPIPE)
 
     def _receive_probe_answer(self, peer: str, answer: Segment) -> None:
+        """Break the sockets that retransmit to a peer: by a timeout, or else by its reset."""
         if others := tuple(each for each in vars(self).pop("probed") if each != peer):
             self.probed = others
         for sock in self.sockets.values():
@@ -271,6 +283,7 @@ class Kernel(selectors._BaseSelectorImpl):
                 sock.arrive(Segment("timeout" if answer.kind == "probe lost" else "disconnect"))
 
     def _receive_dial(self, connection: Connection, segment: Segment) -> None:
+        """Play the server in a handshake: answer "connect", or make a socket on "confirm"."""
         listener = self.listener(segment.target)
         is_first = segment.kind == "connect"
         if listener is None:
@@ -298,6 +311,7 @@ class Kernel(selectors._BaseSelectorImpl):
         return sock
 
     def _receive_answer(self, connection: Connection, answer: Segment) -> None:
+        """Play the client in a handshake: confirm it, or fail. The socket may have closed since."""
         sock = self.dials.pop(answer.target)
         if sock and answer.kind == "accept":
             sock.phase = "connected"
@@ -312,6 +326,7 @@ class Kernel(selectors._BaseSelectorImpl):
             self.outbox.append(Close(*connection))
 
     def _receive_on_stream(self, connection: Connection, segment: Segment) -> None:
+        """Hand a segment to its socket. Data for one that has closed is answered by a reset."""
         sock = self.streams.get(connection)
         if sock is None:
             if segment.kind in DATA:
@@ -322,6 +337,12 @@ class Kernel(selectors._BaseSelectorImpl):
         sock.arrive(segment)
 
     def _receive_datagram(self, peer: str, host: str, segment: Segment) -> None:
+        """Queue a datagram at its port. A connected socket takes only those of its peer.
+
+        If nobody takes one from a connected sender, "undeliverable" goes back, like ICMP's "port
+        unreachable". That may become the sender's ECONNREFUSED.
+        """
+
         def takes(sock: Socket) -> bool:
             if sock.peer is None:
                 return segment.kind != "undeliverable"

@@ -53,6 +53,7 @@ class Clock:
     def configure(
         self, tick: float | None, horizon: float | None, patient: bool, bounds: Bounds
     ) -> None:
+        """Apply the program's settings, in seconds. They are known only after its `__init__`."""
         self.time.step += 1
         self.bounds.settings = bounds
         if bounds.clock_limit is not None and bounds.clock_limit * SECOND < LATEST:
@@ -75,6 +76,11 @@ class Clock:
             self.readings.need_tick(self.tick)
 
     def compared(self) -> tuple[object, ...]:
+        """Return all that a state holds of this clock. Deadlines count from now.
+
+        So a heartbeat is in the same state after each beat. The time since the loop last ran counts
+        only where it decides when the ticks end.
+        """
         time = self.time.now if self.readings.level >= ABSOLUTE else self.readings.phase()
         idle = self.time.now - self.last_run if self.may_stop else None
         if self.tick is not None and not self.is_timed and self.readings.level < ABSOLUTE:
@@ -93,9 +99,11 @@ class Clock:
 
     @property
     def is_timed(self) -> bool:
+        """Whether the network has a `latency`, so that the model moves all clocks together."""
         return self.precision.tick is not None
 
     def schedule(self, handle: TimerHandle) -> None:
+        """Take a timer from `call_at`. One whose time has come runs in the next iteration."""
         when = handle.when()
         if when <= self.readings.read():
             self.timers.due.append(handle)
@@ -104,6 +112,7 @@ class Clock:
             self.timers.add_timer(handle, self.readings.deadline_of(when))
 
     def forget_timers(self) -> None:
+        """Drop all timers, because the process starts, restarts or exits. The time goes on."""
         self.timers = Timers(self.name, self.precision, self.time)
         self.bounds.late = []
         self.bounds.dormant = []
@@ -113,7 +122,10 @@ class Clock:
     # ---- the passing of time ---------------------------------------------------------------------
 
     def silence_timers(self) -> None:
-        """Set aside the timers that the bounds cut off. None can fire in the step that sets it."""
+        """Set aside the timers that the bounds cut off, and have the verdict name those bounds.
+
+        The end of a step is early enough, since no timer fires in the step that sets it.
+        """
         self.timers.pending = self.bounds.silence(self.timers.pending)
         for setting, _ in self.silenced():
             self.precision.cuts.add(f"{setting} of {self.name}")
@@ -127,7 +139,10 @@ class Clock:
             yield "dormant_timers", self.bounds.dormant[0]
 
     def has_ended(self) -> bool:
-        """Return whether the limit stops a tick that would make a difference."""
+        """Return whether `clock_limit` stops a tick that would make a difference.
+
+        It would if a timer lies beyond the limit, or if states hold the time or a reading's age.
+        """
         tick = (self.precision.tick or 0) * MICROSECOND or self.tick
         if tick is None or self.timers.pending or self.time.now + tick <= self.bounds.end:
             return False
@@ -166,6 +181,10 @@ class Clock:
         return self.readings.level == RELATIVE and not is_waiting
 
     def has_stopped(self) -> bool:
+        """Return whether the node has been idle beyond its horizon, and warn if so.
+
+        With the absolute time each tick makes a new state, so the clock then waits for an input.
+        """
         idle = self.time.now - self.last_run
         if not self.may_stop or self.timers.pending or idle <= self.time.horizon:
             return False
@@ -177,7 +196,10 @@ class Clock:
         return True
 
     def elapse(self, duration: int) -> None:
-        """Let time pass, without firing a timer."""
+        """Let time pass, without firing a timer, unless the clock has ended or stopped.
+
+        If nothing seems to limit an absolute time, note that: the search may then never end.
+        """
         is_forgotten = self.time.now > self.readings.latest + self.readings.memory
         is_absolute = self.readings.level >= ABSOLUTE
         self.is_still = not self.timers.pending and (is_forgotten or is_absolute)
@@ -212,6 +234,10 @@ class Clock:
     # ---- steps -----------------------------------------------------------------------------------
 
     def begin_step(self, effects: Effects) -> None:
+        """Remember the awaited timer, and begin a new *era* unless a timer causes this step.
+
+        An unknown time may really have passed between two eras, which some warnings point out.
+        """
         self.is_still = False
         self.awaited = self.deciding_timer()
         if effects.event not in ("start", "timeout"):  # it could come at any time
@@ -236,7 +262,11 @@ class Clock:
         return self.timers.pending[0] if self.timers.pending and self.tick is None else None
 
     def finish_step(self, node: Node, effects: Effects, resume: str | None) -> None:
-        """Set the node's timers. `resume` is the one that continues a loop that is not idle."""
+        """Tidy up for the comparison of states, and set the node's timers.
+
+        If the loop is not idle, `resume` names the timer that continues it: PAUSED if it has
+        stopped to let an input overlap, or the other one of RESUMING if it has run for too long.
+        """
         self.time.step += 1
         self.timers.drop_cancelled()
         if self.bounds.settings != NO_BOUNDS:
@@ -254,6 +284,11 @@ class Clock:
             self.timers.warn_of_order()
 
     def set_clock_timer(self, node: Node, effects: Effects) -> None:
+        """Set, keep or cancel the one timer of the node that stands for all of the program's.
+
+        Setting it again restarts it, so it is kept while the same timer is awaited. It has a
+        duration only in a timed model. The methods are those of `Node`, since a program's refuse.
+        """
         name = PATIENT_CLOCK if self.is_patient else CLOCK
         timer = self.deciding_timer()
         if self.is_timed and timer is not None:

@@ -63,13 +63,19 @@ class Readings:
         self.has_drifted = False  # in this step
 
     def may_be_read(self) -> bool:
+        """Return whether the program may hold a reading. Of real numbers, no record is kept."""
         return self.is_exposed or not self.has_stand_ins
 
     def phase(self) -> int | None:
+        """Return the fraction of the current second, if states hold just that of the time."""
         return self.time.now % SECOND if self.level == PHASE else None
 
     def read(self, unit: int = SECOND, is_wall: bool = False, is_exact: bool = False) -> Any:
-        """Return the time in seconds, or with a `unit` of 1 in nanoseconds."""
+        """Return the time in seconds, or with a `unit` of 1 in nanoseconds.
+
+        The level decides its type. An audit sets `precision.number` to choose between the real
+        number and its stand-in, and so tests that the program treats both alike.
+        """
         moment = self.new_moment(is_wall, is_exact)
         if self.level < ABSOLUTE and self.precision.number is None:
             return Instant(self, moment, self.time.now, unit)
@@ -79,6 +85,11 @@ class Readings:
         return stamp(self, moment, number, unit) if self.has_stand_ins else number
 
     def new_moment(self, is_wall: bool = False, is_exact: bool = False) -> Moment:
+        """Record one call of the clock: its number, and its *era* unless its time is exact.
+
+        The era changes with each input that could have come later, such as a message. So the time
+        between two readings is exact only if their eras are equal.
+        """
         self.calls += 1
         era = None if is_exact or self.time.is_on_time else (self.time.era, self.time.delays)
         return Moment(self, self.calls, era, is_wall)
@@ -86,7 +97,11 @@ class Readings:
     def read_for(
         self, frame: FrameType, unit: int = SECOND, is_wall: bool = False, as_date: bool = False
     ) -> Any:
-        """Return the time to the code in this frame. For a date, it is a plain number."""
+        """Return the time to the code in this frame. For a date, it is a plain number.
+
+        What asyncio does with a reading is known. Any other code is watched from now on, and `uses`
+        warns if it relies on a time that could really have been later.
+        """
         module = module_of(frame)
         if module.startswith("logging."):  # a record's time influences nothing
             return in_unit(EPOCH, unit)
@@ -106,7 +121,11 @@ class Readings:
         return reading
 
     def hand_out(self, is_wall: bool) -> None:
-        """Note that code outside asyncio gets a reading."""
+        """Note that code outside asyncio gets a reading.
+
+        Real clocks never stand still. With the absolute time, the next reading is therefore a
+        microsecond later, but only for some steps, since each such drift makes a new state.
+        """
         self.expose()
         if self.level < ABSOLUTE:
             kinds = self.precision.kinds_read.setdefault(self.name, set())
@@ -157,7 +176,11 @@ class Readings:
             self.rank_readings(node, effects)
 
     def rank_readings(self, node: Node, effects: Effects) -> None:
-        """Number the readings that the state still has, in the order in which they were made."""
+        """Number the readings that the state still has, in the order in which they were made.
+
+        Ranks repeat, unlike the count of calls. Freezing visits all of the node, and each reading
+        that it meets adds itself to `found`.
+        """
         found: set[Any] = set()
         self.found = found
         try:
@@ -168,6 +191,7 @@ class Readings:
             moment.rank = rank
 
     def is_dormant(self, frame: FrameType) -> bool:
+        """Return whether this code is housekeeping whose timers the user has silenced."""
         names = self.dormant_functions
         return bool(names) and is_any_named(running_functions(frame), names)
 
@@ -176,7 +200,7 @@ class Readings:
         return self.level < PLAIN
 
     def expose(self) -> None:
-        """Prepare for code that may tell a reading from a real number."""
+        """Until the step ends, watch for code that recognizes a stand-in, as by `type(t)`."""
         if self.has_stand_ins:
             self.is_exposed = True
             self.precision.exposed.add(self.name)
@@ -185,27 +209,34 @@ class Readings:
     # ---- remembering more ------------------------------------------------------------------------
 
     def limit(self, setting: ClockSetting) -> int:
+        """Return how much of something this node has needed in earlier searches; at first 0."""
         return (self.precision.limits or {}).get((self.name, setting), 0)
 
     def need(self, setting: ClockSetting, limit: int) -> None:
+        """Have the search start again after this step, if its limit is lower than this."""
         self.precision.need((self.name, setting), limit)
 
     def need_memory(self, more: float) -> None:
+        """Have states hold the ages of readings for `more` nanoseconds longer."""
         if more > 0:
             # Doubling keeps the number of restarts logarithmic.
             memory = max(self.memory + math.ceil(round(more, 3)), 2 * self.memory, 1)
             self.need("memory", memory)
 
     def need_order(self) -> None:
+        """Have states hold which of two readings of the same time was made first."""
         self.need("order", 1)
 
     def need_reach(self) -> None:
+        """Have states hold how far ahead a deadline is, even beyond the horizon."""
         self.need("reach", 1)
 
     def need_phase(self) -> None:
+        """Have states hold the fraction of the current second."""
         self.need("level", PHASE)
 
     def need_absolute(self) -> None:
+        """Have states hold the time itself. That is costly, so remember which line to blame."""
         self.need("level", ABSOLUTE)
         if self.name not in self.precision.reasons:
             self.precision.reasons[self.name] = place_of(sys._getframe(1))
@@ -225,6 +256,7 @@ class Readings:
             self.need_tick(abs(duration))
 
     def need_tick(self, duration: float) -> None:
+        """If the model has ticks (with `latency`), have them be a divisor of this duration."""
         microseconds = round(duration / MICROSECOND)
         if self.precision.tick is not None and microseconds % self.precision.tick:
             self.precision.need_tick_dividing(microseconds)

@@ -39,6 +39,10 @@ class Timers:
         self.distant: list[TimerHandle] = []  # beyond the horizon: these never fire
 
     def add_timer(self, handle: TimerHandle, deadline: float) -> None:
+        """Add a timer for a future deadline. One beyond the horizon, or a year, never fires.
+
+        The functions that are setting it are noted, since `dormant_timers` selects by their names.
+        """
         functions = running_functions(sys._getframe(1))
         self.precision.timer_functions.setdefault(self.name, set()).update(functions)
         if YEAR < deadline - self.time.now < math.inf and self.time.horizon > YEAR:
@@ -83,7 +87,11 @@ class Timers:
         self.distant = [handle for handle in self.distant if not handle.cancelled()]
 
     def warn_of_order(self) -> None:
-        """Warn if a later arrival of some input could have swapped two timers."""
+        """Warn if a later arrival of some input could have swapped two timers.
+
+        Say a 5 s timer is running, and a message sets one of 1 s. That always fires first here, but
+        would not if the message came after 4.5 s.
+        """
         for early in self.pending:
             for late in self.pending:
                 if early.era > late.era and early.deadline < late.deadline:

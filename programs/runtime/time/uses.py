@@ -27,6 +27,7 @@ NEVER_SET_BACK = "the wall clock of {} is never set back"
 
 
 def module_of(frame: FrameType) -> str:
+    """Return the module's name and a dot, so that the prefix "abc." does not match `abcd`."""
     return f"{frame.f_globals.get('__name__')}."
 
 
@@ -79,6 +80,10 @@ class Uses:
         self.precision.assume(self.name, NEVER_SET_BACK)
 
     def compared(self, outcome: bool, may_change: bool) -> None:
+        """Note the outcome of a comparison of readings, by the instruction that made it.
+
+        Warn if passing time could change it, and take that back once both outcomes have been seen.
+        """
         if self.has_tick or is_harmless(frame := caller()):
             return
         key = self.name, frame.f_code.co_filename, frame.f_code.co_firstlineno, frame.f_lasti
@@ -98,6 +103,7 @@ class Uses:
             self.record(key, f"at {place_of(frame)} as a date or a plain number")
 
     def look_for_stamp(self, seconds: float, frame: FrameType) -> None:
+        """Remember how an inexact time would look in a message: digits, H:M:S or a double."""
         if not self.has_tick:
             digits = str(int(seconds))[:-2]  # also of milliseconds, and of a near deadline
             time_of_day = time.strftime("%H:%M:%S", time.gmtime(seconds))
@@ -106,10 +112,12 @@ class Uses:
             self.stamps |= dict.fromkeys(forms, place_of(frame))
 
     def look_for_duration(self, text: str) -> None:
+        """Remember the text of an inexact duration, in case this step sends it."""
         if not self.has_tick and not is_harmless(frame := caller()):
             self.durations.setdefault(text, place_of(frame))
 
     def finish_step(self, sent: Iterable[bytes]) -> None:
+        """Warn, once for each node, if the data sent in this step has an inexact reading."""
         key = self.name, "sent"
         if (self.stamps or self.durations) and key not in self.precision.readings:
             data = b"\n".join(sent)
@@ -126,6 +134,7 @@ class Uses:
         self.update_warning()
 
     def update_warning(self) -> None:
+        """Have the verdict warn of the first use that still needs a tick, if there is any."""
         use = next(iter(self.precision.readings.values()), None)
         if use is None:
             del self.precision.warnings["reading"]

@@ -1,0 +1,77 @@
+"""What the steps of programs find out about the model in which they run.
+
+A clock that remembered everything would make every state new. So the first build of a model
+remembers little, and a step that turns out to depend on more records a *need*. No result of that
+build is then used: the search starts again with higher `limits`, which only ever grow.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Mapping
+from typing import TYPE_CHECKING, Any, cast
+
+from roamcheck.nodes.learned import NOTHING_LEARNED, Caveats, ClockSetting, Learned
+
+if TYPE_CHECKING:
+    from roamcheck.model.classes.calls import NodeDefinition
+    from roamcheck.nodes.class_node import Effects
+
+
+class Precision(Caveats):
+    """How much of their clocks the nodes of one build remember, and what they turn out to need.
+
+    Without `limits`, nothing can be rebuilt, so each clock remembers everything. `reasons` has, by
+    node, the place that first needed its absolute time.
+    """
+
+    def __init__(
+        self,
+        limits: Mapping[tuple[str, ClockSetting], int] | None = None,
+        reasons: Mapping[str, str] = {},
+    ) -> None:
+        super().__init__()
+        self.limits = limits
+        self.reasons = dict(reasons)
+        self.tick: int | None = None  # of a timed model, in microseconds
+        # For an audit: picks a reading, given a plain number and its stand-in.
+        self.number: Callable[[float, float], float] | None = None
+        self.exposed: set[str] = set()  # the nodes whose own code has got a stand-in for a float
+        # See `programs/runtime/time/uses.py`. Each key begins with a node.
+        self.readings: dict[tuple[object, ...], str] = {}  # the uses that need a `tick`, in words
+        self.comparisons: dict[tuple[object, ...], set[bool]] = {}  # the outcomes at each place
+        self.kinds_read: dict[str, set[bool]] = {}  # by node; True stands for the wall clock
+        self.endless: set[str] = set()  # the nodes whose absolute time never stops
+        self.assumed: dict[str, set[str]] = {}  # the nodes that have relied on each assumption
+        self.first_answers: set[Any] = set()  # to dials; see `programs/gaps.py`
+        self.timer_functions: dict[str, set[str]] = {}  # by node, those that have set a timer
+
+    def assume(self, node: str, assumption: str) -> None:
+        """Have the verdict state an assumption. "{}" in it stands for the nodes that rely on it."""
+        self.assumed.setdefault(assumption, set()).add(node)
+
+    def need(self, key: tuple[str, ClockSetting], limit: int) -> None:
+        """Ask for a build in which this (node, setting) is at least `limit`, unless it is now."""
+        if self.limits is not None and limit > self.limits.get(key, 0):
+            needed = self.needed or NOTHING_LEARNED
+            if limit > needed.clocks.get(key, 0):  # a property may ask in every state
+                self.needed = needed | Learned(clocks={key: limit})
+
+    def need_tick_dividing(self, microseconds: int) -> None:
+        """Ask for a timed model in which this duration is a whole number of ticks."""
+        needed = self.needed or NOTHING_LEARNED
+        if self.limits is not None and microseconds not in needed.durations:
+            self.needed = needed | Learned(durations=frozenset({microseconds}))
+
+    def cost_notes(self) -> Iterator[str]:
+        """Yield advice for each node whose states never repeat, since they include the time."""
+        for name in sorted(self.endless):
+            place = f" at {self.reasons[name]}" if name in self.reasons else ""
+            yield (
+                f"{name} uses a clock reading as a plain number{place}, so its absolute time is"
+                " part of the state; if the search does not end, set clock_limit"
+            )
+
+
+def precision_of(owner: Effects | NodeDefinition) -> Precision:
+    """Return the build's record, which is a `Precision` in every network that has programs."""
+    return cast(Precision, owner.precision)

@@ -19,7 +19,7 @@ class Settings(NamedTuple):
 
 
 class Bounds(NamedTuple):
-    """The settings that silence timers. Stored digests cover `Settings`, so the clock has these."""
+    """The settings that silence timers. The clock keeps them."""
 
     clock_limit: float | None = None
     dormant_timers: tuple[str, ...] = ()
@@ -68,6 +68,7 @@ RULES: dict[str, tuple[Callable[[Any], bool], str]] = {
 
 
 def setting_errors(program: object) -> Iterator[str]:
+    """Yield a message for each invalid setting. A method may have such a name by accident."""
     for name, (is_valid, expected) in RULES.items():
         if not is_valid(value := getattr(program, name)):
             found = "a method; rename it" if callable(value) else repr(value)

@@ -94,7 +94,7 @@ def relabellings(
     start = model.initial_states[header.initial]
     # Each entry has the steps so far, the state after them, and the state where the cycle began.
     stack: list[tuple[tuple[RecordedStep, ...], State, State | None]] = [((), start, None)]
-    seen = set()
+    seen: set[tuple[int, str, str]] = set()
     while stack and not (is_lenient and len(seen) > header.length + MAX_DETOURS):
         steps, state, cycle_start = stack.pop()
         if len(steps) == header.length:

@@ -17,7 +17,7 @@ LOW_WATER = 16_384  # `drain` returns once its transport has no more than this m
 
 
 class Sizes(NamedTuple):
-    """Settings of a `Program`. Stored digests cover `Settings`, so the kernel has these."""
+    """The settings of a `Program` that limit TCP, in bytes. Its kernel keeps them."""
 
     tcp_segment: float = 1_448  # Ethernet's 1,500 bytes, less the headers of IP and TCP
     tcp_window: float = 65_536

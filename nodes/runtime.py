@@ -66,10 +66,6 @@ class Runtime:
         """
         return None
 
-    def waits(self, node: Any) -> Mapping[Any, float]:
-        """Return the seconds until each timer of a node's event loop is due, by a lasting key."""
-        return {}
-
     def outline(self, node: object) -> object:
         """Return what traces show of a node."""
         return node

@@ -21,9 +21,7 @@ from .runtime.hashes import ORDERED_FUNCTIONS, ConstantHashes
 from .runtime.jobs import EXECUTOR_STUBS
 from .runtime.readers import READERS, reader_layout
 from .runtime.refusals import REFUSED_FUNCTIONS
-from .runtime.time.clock import Clock
 from .runtime.time.functions import TIME_STUBS
-from .runtime.time.timeline import SECOND
 from .wording.outline import outline
 
 if TYPE_CHECKING:
@@ -75,28 +73,22 @@ class ProgramRuntime(Runtime):
         return ProgramLockstep
 
     def uncollected(self) -> AbstractContextManager[None]:
+        """Hold back garbage collection, whose finalizers would change a live program."""
         return COPIES.uncollected()
 
     @contextmanager
     def stepping(self) -> Iterator[None]:
+        """As `uncollected`, and keep file and random functions redirected across many steps."""
         with COPIES.uncollected(), REDIRECTIONS.held(), BOUND_METHODS.redirections.held():
             yield
 
     def holding_rest(self, node: Any, met: Container[int]) -> AbstractContextManager[None] | None:
-        """`all_tasks` can still wake a task that nothing refers to."""
+        """Attach to the loop, while it is frozen, the tasks whose addresses are not in `met`.
+
+        Nothing refers to them, but they are state, since `all_tasks` can still wake them.
+        """
         parked = [task for address, task in COPIES.tasks_of(node).items() if address not in met]
         return node._loop.holding(parked) if parked else None
-
-    def waits(self, node: Any) -> dict[object, float]:
-        clock: Clock = node._loop.clock
-        # A timeout that is renewed while the clock stands still differs only in its era.
-        waits: dict[object, float] = {
-            (timer.deadline, timer.era): (timer.deadline - clock.time.now) / SECOND
-            for timer in clock.timers.pending
-        }
-        if clock.tick is not None and clock.is_ticking():
-            waits[clock.time.now] = clock.tick / SECOND
-        return waits
 
     def outline(self, node: object) -> object:
         """Return a copy with the user's attributes, and without the loop, for traces to show."""

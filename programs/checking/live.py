@@ -19,13 +19,13 @@ from roamcheck.model.classes.live import LiveNode
 from roamcheck.model.classes.lowering import ClassNodes
 from roamcheck.nodes.interface import NodeState
 from roamcheck.nodes.outcomes import HandlerCall
-from roamcheck.nodes.runtime import PLAIN_RUNTIME, runtime_of
 from roamcheck.nodes.snapshot import node_class
+from roamcheck.programs.kinds import is_program_class
 
 
 def is_program(node: object) -> bool:
     """Tell a program, or a state of one, from the plain nodes of its network."""
-    return runtime_of(node_class(node)) is not PLAIN_RUNTIME
+    return is_program_class(node_class(node))
 
 
 class ProgramState(LiveState):

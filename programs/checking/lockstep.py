@@ -1,7 +1,10 @@
-"""The lockstep of a network with programs.
+"""Audit a search of programs: run real ones in *lockstep* with it, and compare after each step.
 
 The search restores a program by running the first history that reached its state. The live program
 has a random history. So comparing the two tests the claim that both histories lead to one state.
+
+A *history* is the list of a program's inputs, and a *snapshot* is one of its states in the search.
+No garbage collection may happen during an execution, since it could finalize a suspended task.
 """
 
 from __future__ import annotations
@@ -37,6 +40,7 @@ class ProgramLockstep(NetworkLockstep):
         self.unrepeated: dict[Hashable, tuple[Any, InputLog]] = {}  # with floats; by their inputs
 
     def run(self, budget: int, max_length: int) -> Disagreement | None:
+        """Audit `budget` steps, in batches between which the discarded programs can be freed."""
         for spent in range(0, budget, STEPS_PER_COLLECTION):
             found = self.run_confirmed(min(STEPS_PER_COLLECTION, budget - spent), max_length)
             if found is not None:
@@ -46,8 +50,9 @@ class ProgramLockstep(NetworkLockstep):
         return None
 
     def repeat_with_floats(self, budget: int) -> None:
-        """Raise RebuildModel if a program that has got stand-ins needs real floats.
+        """Raise RebuildModel if a program behaves differently when its clock gives real floats.
 
+        The search gives it *stand-ins*, which hide the absolute time so that states can repeat.
         Each program's longest history is run, and then others while the budget lasts.
         """
         left = budget // STEPS_PER_FLOAT_STEP
@@ -82,6 +87,7 @@ class ProgramLockstep(NetworkLockstep):
         return self.run_uncollected(budget, max_length)
 
     def run_uncollected(self, budget: int, max_length: int) -> Disagreement | None:
+        """Audit a batch without garbage collection, and without the objects of earlier ones."""
         self.thawed.clear()  # a collection may change them
         self.current = {}
         self.disabled_on.clear()
@@ -89,9 +95,14 @@ class ProgramLockstep(NetworkLockstep):
             return super().run(budget, max_length)
 
     def are_alike(self, live: Any, searched: Any) -> bool:
+        """A class that is defined in a function exists once per copy, which is no difference."""
         return are_redefined(live, searched)
 
     def compare_object(self, name: str, live: Any, snapshot: Any) -> Difference | None:
+        """Return how a live node differs from its snapshot; for a program, once per history.
+
+        If the program has been given stand-ins, the history is kept for `repeat_with_floats`.
+        """
         if not is_program(live):
             return super().compare_object(name, live, snapshot)
         definition = live.live.definition
@@ -106,4 +117,5 @@ class ProgramLockstep(NetworkLockstep):
 
 
 def inputs_of(history: InputLog | None) -> tuple[Hashable, ...]:
+    """Return a key for a history: each call with the options that it chose, the latest first."""
     return tuple((call_key(entry.call), entry.script) for entry in entries_of(history))

@@ -61,10 +61,12 @@ class LongRun:
         self.deliveries: dict[tuple[str, str], None] = {}  # sender and receiver
 
     def local_state(self, name: str) -> LocalState:
+        """Return a program's present state. Its variants differ only in the order of dicts."""
         state: LocalState = self.state[self.slots[name]].node.variants[0]
         return state
 
     def program(self, name: str) -> Any:
+        """Return a real object in the program's present state, which must only be read."""
         return self.local_state(name).peek()
 
     def clock(self, name: str) -> Clock:
@@ -72,7 +74,11 @@ class LongRun:
         return clock
 
     def advance(self, rounds: int, deadline: Deadline) -> bool:
-        """Go on until there have been so many rounds. Return False if the run ends sooner."""
+        """Go on until there have been so many rounds. Return False if the run ends sooner.
+
+        It notes who was active, which timers fired and who got messages, to explain what keeps the
+        run going. Steps in which only time passes do not count.
+        """
         self.active = set()
         self.fired = {}
         self.deliveries = {}
@@ -100,7 +106,7 @@ class LongRun:
         return True
 
     def take_step(self) -> Step | None:
-        """Return None at the end of the run, or if it has closed a cycle."""
+        """Take the first enabled step by `rank`. Return None if there is none, or at a cycle."""
         for step in sorted(self.steps, key=lambda s: (self.rank(s), self.last_turn.get(id(s), 0))):
             after = fire(self.model, step, self.state)
             if isinstance(after, Disabled) or not self.model.satisfies_constraints(after):
@@ -154,6 +160,7 @@ def next_timers(state: LocalState) -> list[Timer] | None:
 
 
 def is_in_loop(frame: FrameType) -> bool:
+    """Return whether a frame waits in a `for` or `while`: a later jump leads back over it."""
     # Each `await` is a small loop too, whose jump is not interrupted.
     return any(
         each.argval <= frame.f_lasti < each.offset

@@ -1,7 +1,8 @@
 """Run a program's inputs again with real floats as clock readings, and compare what it does.
 
-This catches code that treats a stand-in differently without any sign of it, such as a serializer in
-C with a fallback. It does not rely on `detection.py`.
+In a search, the clock returns *stand-ins*: objects that act as numbers but hide the absolute time.
+This catches code that treats one differently without any sign of it, such as a serializer in C with
+a fallback. It does not rely on `detection.py`.
 """
 
 from __future__ import annotations
@@ -20,7 +21,7 @@ from roamcheck.programs.runtime.time.stand_ins import ClockReading, bare, is_num
 
 from .structure import program_shape
 
-Pick = Callable[[float, float], float]  # see `Precision.number`
+Pick = Callable[[float, float], float]  # makes a reading, given the real number and its stand-in
 
 
 class Unrounded(float):
@@ -37,12 +38,19 @@ def entries_of(history: InputLog | None) -> Iterator[InputLog]:
 
 
 def unpacked(send: Any) -> Any:
-    """Only a note may hold a reading, on whose class it depends whether the word is packed."""
+    """Return a send in a form that is the same with stand-ins and with floats.
+
+    Only a note may hold a reading. Whether its word is serialized depends on the reading's class.
+    """
     return (send.to, unpack(send.word)) if isinstance(send, Note) else send
 
 
 def behaviour(definition: NodeDefinition, history: InputLog, number: Pick | None) -> list[Any]:
-    """Return what a program sends in each step, and its final state. `number` makes readings."""
+    """Give a new program these inputs. Return what it sends in each step, and its final state.
+
+    `number` makes the readings; None gives those of the search. If the program raises, the
+    exception's class takes the place of its state.
+    """
     precision = Precision(precision_of(definition).limits)
     precision.tick = precision_of(definition).tick
     precision.number = number
@@ -63,6 +71,7 @@ def behaviour(definition: NodeDefinition, history: InputLog, number: Pick | None
 
 
 def are_same_number(left: Any, right: Any) -> bool:
+    """Return whether two values, which may be stand-ins, are numbers within a microsecond."""
     left, right = (
         v.number() if issubclass(type(v), ClockReading) else bare(v) for v in (left, right)
     )

@@ -2,6 +2,10 @@
 
 These readers are written apart from the freezer's, which they test. They share only those that
 define what counts as the same state, such as the distance of a clock reading from now.
+
+The audit compares two objects part by part. A *reader* returns, by name, parts that are no ordinary
+attributes. The names appear in the report of a difference. A class's *shape* lists its readers. The
+*freezer* is what turns objects into the states of the search.
 """
 
 from __future__ import annotations
@@ -29,6 +33,7 @@ HELPERS = ("TaskStepMethWrapper", "FutureIter", "coroutine_wrapper", "async_gene
 
 
 def read_frame(frame: FrameType | None, awaited: object) -> dict[str, Any]:
+    """Return where a coroutine is suspended, and its variables. A finished one has no frame."""
     if frame is None:
         return {}
     position = {"(code)": frame.f_code, "(line)": frame.f_lineno, "(instruction)": frame.f_lasti}
@@ -36,6 +41,7 @@ def read_frame(frame: FrameType | None, awaited: object) -> dict[str, Any]:
 
 
 def read_future(future: Any) -> dict[str, Any]:
+    """Return a future's outcome, its callbacks, and any attributes that were set on it."""
     parts = {name: getattr(future, name) for name in FUTURE_FIELDS}
     # A C future has no `__dict__`, yet it takes attributes.
     state = object.__getstate__(future)
@@ -44,6 +50,7 @@ def read_future(future: Any) -> dict[str, Any]:
 
 
 def read_task(task: Any) -> dict[str, Any]:
+    """Return what a task has beyond a future. In Python 3.11, only `gc` shows its context."""
     contexts = [part for part in gc.get_referents(task) if type(part) is Context]
     return {
         "_coro": task._coro,
@@ -55,10 +62,12 @@ def read_task(task: Any) -> dict[str, Any]:
 
 
 def read_helper(helper: object) -> dict[str, Any]:
+    """One of HELPERS has no attributes, so ask the garbage collector what it refers to."""
     return {"(parts)": gc.get_referents(helper)}
 
 
 def read_whole(reader: Reader, value: object) -> dict[str, Any]:
+    """Reduce a value to what the freezer's `reader` defines as its state."""
     return {"(compared as)": tuple(reader.read(value))}
 
 

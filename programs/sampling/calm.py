@@ -5,6 +5,9 @@ nodes restart. Messages take no time, and then the timer fires that is due first
 
 Each program has a time of its own, which only its timers move. To order the timers of all nodes,
 the phase keeps one more clock: a timer is due its duration after the phase has first seen it.
+
+A step is an index into the model's steps. Its *script* has the option that it takes at each choice,
+such as which timer fires. A property has *settled* once it has stayed true for a while.
 """
 
 from __future__ import annotations
@@ -16,10 +19,10 @@ from typing import Any, NamedTuple
 from roamcheck.checker.core.traces.elapsed import is_tick, tick_seconds
 from roamcheck.model.compiler.durations import timer_range
 from roamcheck.model.interface import Property, PropertyKind, StepKind
-from roamcheck.nodes.runtime import runtime_of
-from roamcheck.nodes.snapshot import node_class
 from roamcheck.nodes.timing import CLOCK, PATIENT_CLOCK
 from roamcheck.programs.checking.live import is_program
+from roamcheck.programs.runtime.time.clock import Clock
+from roamcheck.programs.runtime.time.timeline import SECOND
 
 from .replays import LiveRun
 
@@ -66,6 +69,7 @@ class CalmPhase:
 
     @property
     def length(self) -> int:
+        """The steps that the phase has added to the run."""
         return len(self.run.taken) - self.start
 
     @property
@@ -86,7 +90,7 @@ class CalmPhase:
 
     @property
     def most_inputs(self) -> int:
-        """The most inputs that one node has had."""
+        """The most inputs that one node has had. A node with too many cannot be rebuilt."""
         states: Any = self.run.state[: len(self.executor.names)]
         histories = (getattr(state.node, "history", None) for state in states)
         return max((history.length for history in histories if history), default=0)
@@ -107,6 +111,10 @@ class CalmPhase:
     # ---- properties ------------------------------------------------------------------------------
 
     def watch(self) -> None:
+        """Note which properties are false in the present state, and since when a response is due.
+
+        Termination counts as false for as long as the run goes on.
+        """
         observer = self.run.observer
         for prop in self.properties:
             is_state = prop.kind is PropertyKind.EVENTUALLY_ALWAYS
@@ -118,7 +126,12 @@ class CalmPhase:
         self.awaited_since = {each: since.get(each, self.length) for each in observer.awaiting}
 
     def unsettled(self, recently: float = 1 / SETTLED_FACTOR) -> list[str]:
-        """Return the properties that were false after this share of the phase, or wait long."""
+        """Return the properties that were false after this share of the phase, or wait long.
+
+        With 0.75 and 400 steps, those are the ones that were false after step 300, and each
+        `leads_to` that has awaited a response since step 200. A run that is over has none, since
+        its last state has been judged.
+        """
         names = {name for name, last in self.last_false.items() if last > recently * self.length}
         names |= {key[0] for key, since in self.awaited_since.items() if 2 * since <= self.length}
         return [] if self.is_over else [p.name for p in self.properties if p.name in names]
@@ -126,6 +139,7 @@ class CalmPhase:
     # ---- the order of steps ----------------------------------------------------------------------
 
     def advance(self) -> bool:
+        """Take the first enabled step of `options`, and move the clock. Return False if none is."""
         for step, script, seconds in self.options():
             if self.run.take(step, script):
                 self.last_taken[step] = self.length
@@ -140,7 +154,12 @@ class CalmPhase:
         return False
 
     def options(self) -> Iterator[tuple[int, tuple[int, ...], float | None]]:
-        """Yield the fair steps in order, with their scripts, and the new time if they wait."""
+        """Yield the fair steps in order, with their scripts, and the new time if they wait.
+
+        The end of a fault comes first. Next is whatever takes no time, such as a delivery, with the
+        step first that has waited longest. Then come the timers, and last the ticks of a timed
+        model.
+        """
         steps = self.executor.model.steps
         immediate: list[tuple[int, tuple[int, ...]]] = []
         timers: list[tuple[float, int, tuple[int, ...]]] = []
@@ -169,16 +188,19 @@ class CalmPhase:
         yield from ticks
 
     def timers_of(self, name: str) -> Iterator[tuple[tuple[int, ...], float | None]]:
-        """Yield the script that fires each timer of a node, and when it is due; None for now."""
+        """Yield the script that fires each timer of a node, and when it is due; None for now.
+
+        The model sees one timer, CLOCK or PATIENT_CLOCK, for all those of a program's loop. It is
+        due with the first of them. A timer that has been seen before keeps its due time.
+        """
         layout = self.executor.layout
         state: Any = self.run.state[layout.slot[name]]
         timers = layout.timers(state)
-        runtime = runtime_of(node_class(state.node))
         seen, known = self.timers.get(name, (None, {}))
         if seen is not state.node:
             waits: Mapping[Any, float]
             if is_program(state.node):
-                waits = runtime.waits(state.node.restore())
+                waits = loop_waits(state.node.restore())
             else:
                 waits = {timer: timer_range(timer, timers[timer])[0] for timer in timers}
             fired = [timer.duration for timer in known.values() if timer.due <= self.seconds]
@@ -196,3 +218,17 @@ class CalmPhase:
                 yield script, min(known.values()).due if known else self.seconds
             else:  # a job, or a loop that is still busy
                 yield script, None
+
+
+def loop_waits(program: Any) -> dict[object, float]:
+    """Return the seconds until each timer of a program is due, by a key that outlasts a step."""
+    clock: Clock = program._loop.clock
+    # A timeout that is renewed while the clock stands still differs only in its *era*, which
+    # numbers the input that led to it.
+    waits: dict[object, float] = {
+        (timer.deadline, timer.era): (timer.deadline - clock.time.now) / SECOND
+        for timer in clock.timers.pending
+    }
+    if clock.tick is not None and clock.is_ticking():
+        waits[clock.time.now] = clock.tick / SECOND
+    return waits

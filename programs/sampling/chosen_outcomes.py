@@ -3,6 +3,9 @@
 That makes a long run quadratic on the guarded model. But the live run knows its choices, so the
 guarded model can compute only the outcome that they select. It then memoizes less than it should:
 every path is still real, but another run may be missing, and a cycle may only seem fair.
+
+The *guarded model* is the one that `check` searches. Its *table* memoizes the outcomes of each call
+in each state of a node. A *script* has the index of the option taken at each choice of a call.
 """
 
 from __future__ import annotations
@@ -27,6 +30,7 @@ class ChosenOutcomes:
 
     @classmethod
     def of(cls, merger: Merger) -> ChosenOutcomes:
+        """Return the instance through which `merger` calls handlers; install one on first use."""
         handler: object = merger.run_handler
         if isinstance(handler, cls):
             return handler
@@ -34,7 +38,10 @@ class ChosenOutcomes:
         return installed
 
     def expect(self, before: Any, after: Any) -> None:
-        """Take the choices from the calls that lie between two states of live nodes."""
+        """Note the scripts of the calls that took live programs from `before` to `after`.
+
+        Both list the nodes' states. A history is a linked list of inputs, the latest first.
+        """
         for old, new in zip(before, after, strict=True):
             if is_program(new.node):
                 entry = getattr(new.node, "history", None)
@@ -47,6 +54,10 @@ class ChosenOutcomes:
                     entry = entry.earlier
 
     def __call__(self, state: LocalState, call: HandlerCall, key: str) -> tuple[Any, ...]:
+        """Return the outcomes of a call: the expected one if there is a script, or else all.
+
+        `key` identifies the call. An incomplete answer is kept apart from the table's memo.
+        """
         if (state, key) in self.chosen:
             return self.chosen[state, key]
         script = self.scripts.get((call.name, key))
@@ -54,7 +65,7 @@ class ChosenOutcomes:
             return self.table.react(state, call)
         effects, result = self.table.run_twice(state.definition, state, call, script)
         results = () if result is None else (result,)
-        if effects.widths:
+        if effects.widths:  # the call has made choices, so it has other outcomes
             self.has_omitted = self.table.has_branched = True
             self.chosen[state, key] = results
         else:

@@ -3,6 +3,16 @@
 A step of a program on the guarded model costs about a hundred on live objects. So a failure is
 shrunk on live objects first, and the guarded model takes only the steps that remain. Nothing is
 reported that it has not confirmed.
+
+The *guarded model* is the state graph that `check` searches, and *live objects* are real programs
+that only run forward. A live run is repeated from its *origin*, the state of the random numbers,
+and its *turns*: steps, each with the options that it chose. A *calm phase* continues a run without
+faults and with punctual timers, to see whether liveness properties *settle*, that is, stay true.
+One that does not is only a *suspicion*, unless the graph shows a cycle. A *lead* is a failure or a
+suspicion that awaits confirmation.
+
+Any step may ask for a *rebuild* of the model, after which the search makes a new *attempt* with the
+same seeds. Only `Leads` survives that.
 """
 
 from __future__ import annotations
@@ -66,7 +76,7 @@ class Calm(NamedTuple):
 
     steps: int
     seconds: float
-    awaited_seconds: float  # as in `CalmPhase`
+    awaited_seconds: float  # how long it would have to be to outlast the pending timers
 
     @classmethod
     def of(cls, phase: CalmPhase) -> Calm:
@@ -90,12 +100,12 @@ class Lead:
     """A shrunk failure of the property `name`, which outlives a rebuild of the model."""
 
     name: str
-    origin: Any  # as in `LiveRun`
+    origin: Any
     turns: Sequence[Turn]
     steps: Sequence[Step]  # to which the turns refer
     layout: object  # of the model in which it was found
     sampled_length: int  # of the run, without its calm phase
-    found_length: int
+    found_length: int  # before shrinking
     counts: tuple[int, int, int]  # the runs, their steps and the longest, when it was found
     calm: Calm | None = None  # for a suspicion, the phase that follows the turns
 
@@ -106,16 +116,18 @@ class Leads:
 
     by_seed: dict[int, list[Lead]] = field(default_factory=dict)
     interrupted_at: float | None = None
-    needs_all_outcomes: bool = False  # see `ChosenOutcomes`
+    needs_all_outcomes: bool = False  # of each confirmed step, and not only that of the live run
 
     @property
     def is_interrupted(self) -> bool:
         return self.interrupted_at is not None
 
     def note_interrupt(self) -> None:
+        """Keep the time of the first Ctrl-C, from which GRACE_SECONDS count."""
         self.interrupted_at = self.interrupted_at or monotonic()
 
     def poll_interrupt(self) -> None:
+        """Note a pending Ctrl-C without raising it, so that a short lead is still confirmed."""
         try:
             check_interrupt()
         except KeyboardInterrupt:
@@ -140,12 +152,18 @@ class ProgramFindings:
         self.deadline = inf  # for the present work on live objects, in the sampler's seconds
 
     def judge(self, run: LiveRun, seed: int) -> bool:
-        """End a run that has been counted. Return whether it has given a lead."""
+        """End a run that has been counted, and return whether it has given a lead.
+
+        One that has not failed gets a calm phase, if a liveness property is still open. The run is
+        then shrunk once for each property that fails or does not settle.
+        """
         unsettled: list[str] = []
         length = len(run.taken)
         phase = None
         if not run.failures and (watched := self.watched()):
-            runs = chain([run], map(partial(self.repeated, run), repeat([*run.turns])))
+            # If the guards ask for a second try, the objects have moved on, so it needs a replay.
+            replay = partial(LiveRun.replay, run.observer, run.origin, name="")
+            runs = chain([run], map(replay, repeat([*run.turns])))
             self.deadline = self.sampler.seconds or inf
             phase, unsettled = self.guarded(lambda: self.run_calmly(next(runs), watched))
             run = phase.run
@@ -157,7 +175,10 @@ class ProgramFindings:
         return bool(names)
 
     def guarded(self, execute: Callable[..., T], *arguments: object) -> T:
-        """Call a function that takes steps on live objects. It may be called again."""
+        """Call a function that takes steps on live objects, without garbage collections.
+
+        The guards against impure code may call it a second time, so it must start its run afresh.
+        """
         guards = self.executor.objects.classes.guards
         with self.runtime.stepping():
             return guards.live_run(partial(execute, *arguments))
@@ -170,22 +191,25 @@ class ProgramFindings:
             raise OutOfTime
 
     def on_calm_step(self, length: int) -> None:
+        """Keep a long calm phase visible, and within the reach of Ctrl-C and the time limit."""
         self.heed(f"calm step {length:,}")
 
-    def repeated(self, run: LiveRun, turns: Sequence[Turn]) -> LiveRun:
-        return LiveRun.replay(run.observer, run.origin, turns, name="")
-
     def indices(self, name: str) -> set[int]:
-        """Return those of a property that has no trace yet. `no_exception` may have two."""
+        """Return the sampler's numbers for a property; none once it has a trace.
+
+        `no_exception` may have two: for a step that raises, and for a task's unretrieved error.
+        """
         return {index for index in self.sampler.pending if self.sampler.names[index] == name}
 
     # ---- the calm phase --------------------------------------------------------------------------
 
     def watched(self) -> list[Property]:
+        """Return the liveness properties without a trace, which a calm phase must watch."""
         properties = self.properties.values()
         return [prop for prop in properties if prop.kind in CYCLE_KINDS and self.indices(prop.name)]
 
     def run_calmly(self, run: LiveRun, watched: list[Property]) -> tuple[CalmPhase, list[str]]:
+        """Add a calm phase. Return it and what has not settled; nothing, if time runs out."""
         phase = CalmPhase(run, watched, self.on_calm_step)
         with suppress(OutOfTime):
             return phase, self.unsettled(phase)
@@ -208,6 +232,11 @@ class ProgramFindings:
     # ---- shrinking -------------------------------------------------------------------------------
 
     def shrunk(self, run: LiveRun, name: str, length: int, phase: CalmPhase | None) -> Lead:
+        """Return the lead for a run that fails the property `name`, as short as time allows.
+
+        `length` is that of its random part. For a suspicion, `phase` is the calm phase that has not
+        settled. A failure that does not repeat stays as it is, for `confirm` to explain.
+        """
         sampler = self.sampler
         lead = Lead(
             name,
@@ -227,22 +256,20 @@ class ProgramFindings:
             if phase is not None:
                 self.shrink_suspicion(run.observer, lead)
             elif self.guarded(self.failing, run.observer, lead, lead.turns)[1] is not None:
-                self.shrink_failure(run.observer, lead)
+                attempt = partial(self.guarded, self.failing, run.observer, lead)
+                shrinker = LiveShrinker(lead.turns, attempt, self.nodes_of)
+                try:
+                    shrinker.shrink()
+                finally:
+                    lead.turns = shrinker.best
         except OutOfTime:  # the lead is still confirmed, as short as it is by now
             pass
         except KeyboardInterrupt:
             self.leads.note_interrupt()
         return lead
 
-    def shrink_failure(self, observer: ProgramObserver, lead: Lead) -> None:
-        attempt = partial(self.guarded, self.failing, observer, lead)
-        shrinker = LiveShrinker(lead.turns, attempt, self.nodes_of)
-        try:
-            shrinker.shrink()
-        finally:
-            lead.turns = shrinker.best
-
     def failing(self, observer: ProgramObserver, lead: Lead, turns: Sequence[Turn]) -> Attempt:
+        """Try other turns for a lead. Return the steps spent, and the turns taken if it fails."""
         self.heed(f"shrinking, trying {len(turns):,} steps")
         prop = self.properties.get(lead.name)
         with suppress(Unrepeatable, HandlerError):
@@ -272,6 +299,7 @@ class ProgramFindings:
     def long_phase(
         self, observer: ProgramObserver, lead: Lead, turns: Sequence[Turn]
     ) -> tuple[CalmPhase, list[str]]:
+        """Replay turns with a full calm phase. Return it, and the lead's property if unsettled."""
         run = LiveRun.replay(observer, lead.origin, turns, lead.name)
         phase = CalmPhase(run, [self.properties[lead.name]], self.on_calm_step)
         return phase, lengthen(phase)
@@ -279,6 +307,10 @@ class ProgramFindings:
     def unsettling(
         self, observer: ProgramObserver, lead: Lead, length: int, turns: Sequence[Turn]
     ) -> Attempt:
+        """Try other turns for a suspicion, with a calm phase of only `length` steps.
+
+        Return the steps spent and, if the property stays unsettled, the turns before the phase.
+        """
         self.heed(f"shrinking, trying {len(turns):,} steps")
         with suppress(Unrepeatable, HandlerError):
             run = LiveRun.replay(observer, lead.origin, turns, lead.name)
@@ -290,6 +322,7 @@ class ProgramFindings:
         return len(turns), None
 
     def nodes_of(self, step: int) -> set[str]:
+        """Return the nodes that a step names, such as the sender and receiver of a delivery."""
         arguments = self.executor.model.steps[step].arguments
         return {value for _, value in arguments if value in self.executor.layout.nodes}
 
@@ -297,15 +330,17 @@ class ProgramFindings:
 
     @cached_property
     def lockstep(self) -> NetworkLockstep:
+        """What matches the steps and states of live objects with those of the guarded model."""
         return make_lockstep(self.builder, self.executor, self.sampler.graph)
 
     @property
     def chosen(self) -> ChosenOutcomes:
+        """What lets the guarded model compute only the outcome of a step that the live run took."""
         assert self.builder.lowering is not None
         return ChosenOutcomes.of(self.builder.lowering.merger)
 
     def require_all_outcomes(self) -> None:
-        """Rebuild the model if it has left some out."""
+        """Rebuild the model if `chosen` has left outcomes out, and leave none out from then on."""
         if self.chosen.has_omitted:
             self.leads.needs_all_outcomes = True
             raise RebuildWith(NOTHING_LEARNED)
@@ -318,6 +353,10 @@ class ProgramFindings:
             raise NeedsGraph from None
 
     def confirm_leads(self, seed: int, observer: ProgramObserver) -> None:
+        """Confirm what the run with this seed has found.
+
+        Each lead is first marked as unconfirmed, so that the result mentions it even after Ctrl-C.
+        """
         self.examined.add(seed)
         leads = self.leads.by_seed.get(seed, ())
         for lead in leads:
@@ -333,6 +372,7 @@ class ProgramFindings:
             raise
 
     def leave_unconfirmed(self, lead: Lead, obstacle: str) -> None:
+        """Give the lead's property an `unknown` verdict that says what was seen."""
         finding = "fails" if lead.calm is None else "does not settle"
         self.unconfirmed[lead.name] = Unknown(
             f"run {lead.counts[0]} {finding} on live objects after {len(lead.turns):,} steps, but"
@@ -340,6 +380,7 @@ class ProgramFindings:
         )
 
     def on_confirmed_step(self, total: int, number: int) -> None:
+        """Show progress. After Ctrl-C, give up a long confirmation once its grace is over."""
         self.sampler.show_progress(f"confirming step {number:,} of {total:,}")
         self.leads.poll_interrupt()
         since = self.leads.interrupted_at
@@ -360,7 +401,13 @@ class ProgramFindings:
                     self.leads.note_interrupt()
 
     def confirm(self, lead: Lead, observer: ProgramObserver) -> str | None:
-        """Record a lead as a trace or an error, or else return what prevents that."""
+        """Record a lead as a trace or an error, or else return what prevents that.
+
+        The lead is replayed on live objects, and that run is followed on the guarded model. A
+        violation there gives a trace. A suspicion stands if the property is false there too. A
+        failure that the model lacks, for no known reason, is a disagreement, which `reject`
+        reports.
+        """
         sampler = self.sampler
         name = lead.name
         indices = self.indices(name)
@@ -414,7 +461,10 @@ class ProgramFindings:
         return live.raising_step is not None or (prop is not None and prop.kind in STATE_KINDS)
 
     def replayed(self, lead: Lead, observer: ProgramObserver) -> tuple[LiveRun, int]:
-        """Return the run of a lead, and its length before the calm phase."""
+        """Return the run of a lead, and its length before the calm phase.
+
+        A rebuild may have renumbered the steps, so they are matched by action and arguments.
+        """
         indices = {(s.action, s.arguments): n for n, s in enumerate(self.executor.model.steps)}
         keys = [(step.action, step.arguments) for step in lead.steps]
         turns = [Turn(indices[keys[n]], script) for n, script in lead.turns if keys[n] in indices]
@@ -425,7 +475,10 @@ class ProgramFindings:
         return live, length
 
     def false_at(self, run: Run, name: str, calm_start: int) -> int | None:
-        """Return the length for the trace of a suspicion, which ends where the property fails."""
+        """Return the length for the trace of a suspicion, which ends where the property fails.
+
+        It shows SHOWN_CALM_STEPS of the calm phase if it can, else fewer, else more.
+        """
         prop = self.properties[name]
         shown = min(calm_start + SHOWN_CALM_STEPS, len(run.steps))
         ends: list[int] = [*range(shown, calm_start - 1, -1), *range(shown + 1, len(run.nodes))]

@@ -104,7 +104,10 @@ class StepFollower:
     def outcomes_towards(
         self, run: Run, position: Position, index: int, state: State
     ) -> dict[Row, int] | None:
-        """As `outcomes`, for the step that takes the live run from `position` to `state`."""
+        """As `outcomes`, for the step that takes the live run from `position` to `state`.
+
+        A trace numbers the outcome of each early step, so only a late one may leave the others out.
+        """
         if self.chosen is None or len(run.steps) < NUMBERED_STEPS:
             return self.outcomes(run, index)
         count = len(self.lockstep.names)
@@ -129,7 +132,11 @@ class StepFollower:
         return outcomes
 
     def matching(self, before: Position | None, state: State, rows: Sequence[Row]) -> Row:
-        """Return the one of `rows` that is most like `state`. Raises Disagrees."""
+        """Return the one of `rows` that is most like `state`. Raises Disagrees.
+
+        Each slot narrows the rows down. Where they differ in a node, its latest input usually
+        decides. Only if that fails are the values compared.
+        """
         lockstep = self.lockstep
         values = lockstep.tables.values
         for slot, live in enumerate(state):

@@ -35,10 +35,16 @@ class ProgramObserver(Observer):
         self.readers = executor.objects.classes.references.property_globals.readers
 
     def reset(self) -> None:
+        """Prepare for a new run, whose first state is evaluated properly."""
         super().reset()
         self.visits = 0
 
     def visit(self, state: Any, is_node_step: bool = False) -> list[str]:
+        """Return the properties that the run's next state, or the step to it, violates.
+
+        A goal that is met counts too. A suspect that passes is noted in `asserting`, so that
+        screening no longer takes its result of None for a failure.
+        """
         executor = self.executor
         before = self.state
         self.state = state
@@ -56,8 +62,10 @@ class ProgramObserver(Observer):
     def screen(self, before: Any, state: Any) -> list[str]:
         """Return the properties that need a proper evaluation, with the programs' own globals.
 
-        To find out whose globals a property of several programs reads takes many times its call.
-        So one that has never been seen to read any is first called as it is.
+        To find out whose globals a property of several programs reads takes many times its call. So
+        one that has never been seen to read any is first called as it is. A *group* has the calls
+        of properties that read the same nodes, and is skipped unless one of those has changed. The
+        `general` properties are in no group, and are always suspects.
         """
         if self.kinds != tuple([state[slot].node.kind for slot in self.slots]):
             self.begin(state)
@@ -74,6 +82,7 @@ class ProgramObserver(Observer):
         return [name for name in self.of_states if name in suspects]
 
     def suspects_at_rest(self, state: Any) -> list[str]:
+        """Return what fails if the run rests here, such as a task whose error nobody retrieved."""
         nodes = (state[slot].node for slot in self.slots if state[slot].up)
         has_error = any(is_snapshot(n) and n.restore()._unretrieved_error() for n in nodes)
         return super().suspects_at_rest(state) + [NO_EXCEPTION] * (has_error and self.seeks_errors)

@@ -1,7 +1,10 @@
 """Take the steps of a live run again, with some left out, to find a shorter run that fails.
 
-`shrinking.py` does that on the graph, where a repeated step is a lookup, so it tries every edit.
+Plain nodes are shrunk on the state graph, where a repeated step is a lookup, by trying every edit.
 Here each attempt runs its programs from the start. So this is plain delta debugging, with a budget.
+
+Any list of turns can be replayed, since one that is not enabled is skipped. The *observer*
+evaluates the properties, and its *executor* takes the steps.
 """
 
 from __future__ import annotations
@@ -76,6 +79,7 @@ class LiveRun:
 
     @property
     def raising_step(self) -> int | None:
+        """The step that has ended the run by raising, if any. It has a turn, but no next state."""
         return self.turns[-1].step if len(self.turns) > len(self.taken) else None
 
     def take(self, step: int, script: tuple[int, ...] = ()) -> bool:
@@ -123,9 +127,15 @@ class LiveShrinker:
         self.total = TOTAL_FACTOR * self.budget
 
     def patience(self) -> int:
+        """Return how many steps may be spent on attempts in a row that shorten nothing."""
         return PATIENCE + PATIENCE_PER_STEP * len(self.best)
 
     def shrink(self) -> None:
+        """Shorten `best` until no edit helps or the budget is spent.
+
+        The boldest edits come first: no steps at all, then none of one node, then ever smaller
+        parts.
+        """
         self.adopts([])
         for name in sorted({name for turn in self.best for name in self.nodes_of(turn.step)}):
             self.adopts([turn for turn in self.best if name not in self.nodes_of(turn.step)])
@@ -136,7 +146,7 @@ class LiveShrinker:
                 return
 
     def adopts(self, turns: Sequence[Turn]) -> bool:
-        """Keep the turns if they fail sooner."""
+        """Spend budget on trying the turns. Keep them, and return True, if they fail sooner."""
         if self.budget <= 0 or not self.best or (key := hash((*turns,))) in self.tried:
             return False
         self.tried.add(key)

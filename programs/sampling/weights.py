@@ -6,6 +6,10 @@ budget would be spent before a cluster has even formed. So each run draws the pa
 No weights for the nodes' steps suit all bugs. In raftos, uniform runs elect two leaders most often,
 but commands are committed only while messages are faster than timers, and they differ only if a
 node has stalled meanwhile. So runs mix these with the weights of swarm testing.
+
+A run draws each step among the enabled ones, in proportion to its *weight*. A *period* is a part of
+a run: the length at which it ends, and its weights by step. A *plan* is the list of digits that
+Hypothesis has drawn for a run.
 """
 
 from __future__ import annotations
@@ -50,7 +54,11 @@ class ProgramPlanner(Planner):
         return constant(dict(enumerate(self.paced(drawn, rng))))
 
     def paced(self, weights: Sequence[float], rng: Random) -> list[float]:
-        """Return the weights with new ones for faults and moves. A fair one ends a fault."""
+        """Return the weights with new ones for faults and moves.
+
+        Each kind, such as "crash", draws after about how many steps it happens, and its steps share
+        that weight. A fair step, such as a restart, ends a fault, and waits at most LONGEST_STALL.
+        """
         rates: dict[str, float] = {}
         paced = [*weights]
         for index, step in enumerate(self.steps):
@@ -88,12 +96,14 @@ class ProgramPlanner(Planner):
 
 
 def choice_rates(rng: Random, length: int) -> tuple[float, float]:
-    """Return a run's `SamplingExecutor.rates`.
+    """Draw how often a run's choices are random: those of the runtime, and the user's.
 
-    A run in which every dial or write meets its rare case would not get far either.
+    The others take the usual option. A run in which every dial or write meets its rare case would
+    not get far.
     """
     return 1 / log_uniform(rng, 1, length), rng.choice((1, 1, 1 / 4, 1 / 16))
 
 
 def log_uniform(rng: Random, low: float, high: float) -> float:
+    """Draw a number such that each order of magnitude is as likely: 1 to 10 as 10 to 100."""
     return float(low * (high / low) ** rng.random())

@@ -61,3 +61,4 @@ class Post(Open):
     """A request to deliver a segment for which there is no connection, such as a datagram."""
 
     segment: Segment
+    is_idempotent = False

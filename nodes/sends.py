@@ -34,6 +34,7 @@ class Open:
     """A request, listed among the sends, to open a link. It takes effect in a separate step."""
 
     other: str
+    is_idempotent = True  # so it is dropped while enough equal requests are pending
 
 
 @record(frozen=True, slots=True)

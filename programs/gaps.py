@@ -8,13 +8,17 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Collection, Iterator
-from typing import Any, NamedTuple
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 from roamcheck.nodes.class_node import reachable
 from roamcheck.nodes.segments import Segment
 
 from .runtime.discarded import COPIES
 from .runtime.hashes import ONE_ORDER
+from .runtime.precision import precision_of
+
+if TYPE_CHECKING:
+    from roamcheck.model.classes.calls import NodeDefinition
 
 
 class FirstAnswer(NamedTuple):
@@ -26,11 +30,11 @@ class FirstAnswer(NamedTuple):
     is_refusal: bool
 
 
-def note_state(definition: Any, program: Any) -> None:
+def note_state(definition: NodeDefinition, program: Any) -> None:
     """Record the gaps that show in the state of a program, which has just been frozen."""
     note_unreferenced_tasks(program)
-    if definition.references.hashes.has_met_order:
-        definition.precision.assume(definition.name, ONE_ORDER)
+    if (hashes := definition.references.hashes) and hashes.has_met_order:
+        precision_of(definition).assume(definition.name, ONE_ORDER)
 
 
 def note_unreferenced_tasks(program: Any) -> None:

@@ -40,6 +40,8 @@ MAX_ITERATIONS = 100  # of the loop in one step; a busy program continues in the
 
 
 def unavailable(method: str, advice: str) -> Any:
+    """Return a replacement for a method of `Node`, whose call is an error with this advice."""
+
     def refuse(program: Program, *arguments: object, **options: object) -> None:
         handler_effects(method).refuse(f"a Program cannot use self.{method}(): {advice}")
 
@@ -89,6 +91,12 @@ class Program(Node):
     def _construct(
         self, effects: Effects, run_init: Callable[[], T], crashed: Mapping[str, Any] | None
     ) -> T:
+        """Build the loop, kernel and clock, run the user's `__init__` on them, and read settings.
+
+        On a restart, `crashed` has the earlier attributes. The clock, the disk and the record of
+        random draws carry over. Tasks and globals do not, but `remains` keeps them alive, so that
+        their finalizers cannot run in the new life.
+        """
         require_program_class(type(self))
         if crashed is None:  # on a restart, a finalizer could change a durable attribute
             effects.unguarded(COPIES.collect_if_due)
@@ -136,6 +144,7 @@ class Program(Node):
                 effects.refuse(f"self.{name} has a name that Program uses; rename it")
 
     def note(self, to: str, word: Any) -> None:
+        """Tell the monitor `to` a value. Clock readings in it become plain numbers."""
         if self._loop.clock.readings.is_exposed:
             word = handler_effects("note").unguarded(with_plain_numbers, word)
         try:
@@ -145,12 +154,14 @@ class Program(Node):
             raise
 
     def _has_only_waited(self) -> bool:
+        """Return whether the last step only let time pass, and ran none of the program's code."""
         return self._loop.clock.is_still
 
     def _ignores_ticks(self) -> bool:
         return self._loop.clock.ignores_ticks()
 
     def _unretrieved_error(self) -> BaseException | None:
+        """Return the exception of a task that has failed, and that nobody has awaited so far."""
         return next((task._exception for task in self._loop.failed), None)
 
     # The kernel and the clock own the node's messages and timers.
@@ -167,10 +178,12 @@ class Program(Node):
         self._step(lambda: self._loop.start(self.main()), may_pause=False)
 
     def receive(self, sender: str, message: Any, *, connection: int) -> None:
+        """Hand a segment from the network to the kernel, and run whatever that wakes."""
         note_first_answer(self, sender, message)
         self._step(partial(self._loop.kernel.deliver, sender, connection, message))
 
     def timeout(self, name: str) -> None:
+        """Resume a busy loop, run an executor's job, or advance the clock, as `name` says."""
         if name in RESUMING:
             self._step(lambda: None, may_pause=False)
         elif name.startswith(JOB):
@@ -180,11 +193,17 @@ class Program(Node):
             self._step(self._loop.clock.advance)
 
     def _elapse(self, microseconds: int) -> None:
+        """Let one tick pass. Only a network with a `latency` calls this."""
         self._loop.clock.pass_tick(microseconds)
 
     # ---- steps -----------------------------------------------------------------------------------
 
     def _step(self, apply_input: Callable[[], object], may_pause: bool = True) -> None:
+        """Apply one input and run the loop, with this program's own globals, disk and randomness.
+
+        Afterwards, raise what its tasks and callbacks have raised. Otherwise record in `effects`,
+        which the checker reads, what its sockets have written and which timers it waits for.
+        """
         loop = self._loop
         settings = self._settings
         effects = handler_effects("step")

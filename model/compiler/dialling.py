@@ -15,7 +15,6 @@ from typing import Any
 from roamcheck.model.interface import Value
 from roamcheck.model.network import Change
 from roamcheck.nodes.interface import Close, Open
-from roamcheck.nodes.segments import Post
 
 from .channels import payload, with_payload
 
@@ -133,7 +132,7 @@ def is_repeat(queue: Queue, request: Request, connections: float) -> bool:
     peers = set(peers_of(request))
     related = [payload(other) for other in queue if not peers.isdisjoint(peers_of(other))]
     closes, opens, _ = parts_of(request)
-    if any(isinstance(each, Post) for each in opens):  # a program means each one
+    if any(isinstance(each, Open) and not each.is_idempotent for each in opens):
         return False
     # A connection can be closed only once, whatever is requested in between.
     if not opens and all(isinstance(each, Close) and each.connection != DIALLED for each in closes):

@@ -172,7 +172,7 @@ class ProgramNodes(ClassNodes):
         return state
 
     def idle_settings(self) -> Iterator[str]:
-        """A misspelt name in `dormant_timers` leaves its timers running."""
+        """Warn of each name in `dormant_timers` that matched nothing: it is probably misspelt."""
         # Programs may share a class, of whose functions each runs only some.
         seen: dict[str, set[str]] = {}
         for nodes in self.network.initial_nodes():
@@ -187,7 +187,10 @@ class ProgramNodes(ClassNodes):
 
 
 def unmatched_warning(name: str, functions: Collection[str]) -> str:
+    """Say that `name` is none of the `functions` that have set timers, and suggest the closest."""
+
     def likeness(function: str) -> float:
+        """Compare as many dotted parts as `name` has: "ping" with the end of "a.Client.ping"."""
         end = ".".join(function.split(".")[-1 - name.count(".") :])
         return SequenceMatcher(None, name, end).ratio()
 

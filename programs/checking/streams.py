@@ -134,6 +134,7 @@ class StreamExecution(TcpExecution):
     # ---- requests --------------------------------------------------------------------------------
 
     def request_links(self, node: str, dials: Sequence[Open | Close]) -> None:
+        """Queue a step's dials and closes. A program's are served singly, never as a hand-over."""
         if node in self.layout.diallers:
             self.append(("wish", node, ""), *(make_request([dial]) for dial in dials))
             return
@@ -178,23 +179,29 @@ class StreamExecution(TcpExecution):
         yield from outcomes or [Disabled(f"the minimum latency of {node}'s segment has passed")]
 
     def in_flight(self, channel: Channel, segment: Segment, request: Request) -> Any:
-        """Return a segment as the channel would hold it, had it been sent instead of `request`."""
+        """Return a segment as the channel would hold it, had it been sent instead of `request`.
+
+        With a latency, an item is `Timed`: it has the ticks until it may arrive, and until it must.
+        The ticks that the request has waited already count towards both.
+        """
         timed: object = request
         if not isinstance(timed, Timed):
             return segment
-        layout: Any = self.layout  # only that of a network has time, and `slot_specs`
+        layout: Any = self.layout  # the compiler, which has `slot_specs`
         (new,) = layout.slot_specs[layout.slot[channel]].append((), (segment,))
         age = new.latest - timed.latest
         return Timed(segment, max(0, new.earliest - age), timed.latest)
 
     def has_travelled(self, channel: Channel, request: Request) -> bool:
+        """Return whether a request has waited for the channel's minimum latency, if it has one."""
         return not getattr(self.in_flight(channel, CLOSE, request), "earliest", 0)
 
     def is_cut(self, u: str, v: str) -> bool:
+        """Return whether a partition blocks either direction."""
         return bool(self.values.get(("blocked", u, v)) or self.values.get(("blocked", v, u)))
 
     def has_traffic(self, channel: Channel) -> bool:
-        """A program's requests stand for segments in flight."""
+        """Return whether anything is in flight, counting a program's requests as segments."""
         sender, receiver = channel
         requests = self.requests(sender) if sender in self.layout.diallers else ()
         is_pending = any(send.other == receiver for each in requests for send in sends_of(each))
@@ -204,6 +211,11 @@ class StreamExecution(TcpExecution):
     # ---- opening ---------------------------------------------------------------------------------
 
     def post(self, node: str, post: Post) -> Iterator[StepExecution]:
+        """Yield the outcomes of sending a segment that belongs to no open connection.
+
+        A "probe" is a write on a connection that has ended unnoticed, so the network answers it. A
+        datagram arrives or vanishes. A "connect" fails, or creates both ends of a connection.
+        """
         peer = post.other
         segment = post.segment
         if segment.kind == "probe":
@@ -238,6 +250,7 @@ class StreamExecution(TcpExecution):
         last = self.in_flight((node, peer), CLOSE, request)
 
         def variants(ended: Ended) -> list[Ended]:
+            """Return what the peer may still read: some of what was in flight, then "close"."""
             if not live or ended.number != live[0].peer_number:
                 return [ended]
             if is_awaited:
@@ -265,9 +278,11 @@ class StreamExecution(TcpExecution):
                     self.release(node, peer, end.number)
 
     def is_closing(self, node: str, peer: str, number: int) -> bool:
+        """Return whether the node has closed this connection, in a request that still waits."""
         return make_request([Close(peer, number)]) in map(payload, self.requests(node))
 
     def take_message(self, channel: Channel, connection: Ended) -> None:
+        """Consume the next segment of an ended connection. After "close", its number is free."""
         super().take_message(channel, connection)
         sender, receiver = channel
         if receiver in self.layout.diallers and payload(connection.messages[0]) == CLOSE:
@@ -280,17 +295,19 @@ class StreamExecution(TcpExecution):
         return any(payload(each).kind not in ACKNOWLEDGEMENTS for each in self.in_lane(side))
 
     def in_lane(self, side: Connection) -> Sequence[object]:
+        """Return the segments in flight from `side.node` on this connection."""
         lane = self.lane(side.node, side.other, side.number)
         return () if lane is None else self.values[lane_slot((side.node, side.other), lane)]
 
     def sends_probes(self, side: Connection) -> bool:
+        """Return whether this side's socket sends even while idle, as with TCP keepalive."""
         with COPIES.uncollected():
             streams = self.values[side.node].node.restore()._loop.kernel.streams
             sock = streams.get((side.other, side.number))
             return sock is not None and sock.sends_probes()
 
     def expiring(self, a: str, b: str) -> list[Connection]:
-        """An idle connection sends nothing, so it outlasts any partition."""
+        """Return the connections that a partition can time out. An idle one outlasts it."""
         connections = super().expiring(a, b)
         if a not in self.layout.diallers:
             return connections
@@ -305,6 +322,7 @@ class StreamExecution(TcpExecution):
     def end_connections(
         self, ending: Sequence[Connection], has_left: bool, is_graceful: bool = False
     ) -> Iterator[Self]:
+        """Before the lanes are emptied, note for `remnants` which sides await an answer."""
         sides = [side for each in ending for side in (each, each.reversed())]
         self.unanswered = [
             side
@@ -322,6 +340,7 @@ class StreamExecution(TcpExecution):
             return
 
         def noticed(ended: Ended) -> Ended:
+            """Return the connection with the cause that its end has, given this write."""
             if ended.number == connection and self.is_cut(node, peer):
                 return Broken(ended.number, ended.messages, "timeout")
             if ended.number == connection and getattr(ended, "cause", None) == "silence":
@@ -334,6 +353,11 @@ class StreamExecution(TcpExecution):
     def remnants(
         self, side: Connection, messages: tuple[object, ...], has_left: bool, is_graceful: bool
     ) -> list[Ended]:
+        """Return each possibility for what still arrives from `side.node` on an ending connection.
+
+        `messages` were in flight. Unless it was closed (`is_graceful`), each gets the cause that
+        the reader will be told. `has_left` then means a crash.
+        """
         remnants = super().remnants(side, messages, has_left, is_graceful)
         if is_graceful or side.node not in self.layout.diallers:
             return remnants
@@ -345,6 +369,7 @@ class StreamExecution(TcpExecution):
         return [Broken(each.number, each.messages, cause) for each in kept]
 
     def notice(self, node: str, other: str, connection: Ended) -> Iterator[StepExecution]:
+        """Tell a program, by one last segment, how a connection has ended, and free its number."""
         if node not in self.layout.diallers:
             yield from super().notice(node, other, connection)
             return
@@ -382,4 +407,5 @@ def survivors(messages: tuple[Any, ...]) -> Iterator[tuple[Any, ...]]:
 
 
 def begins_with_answer(messages: Sequence[object]) -> bool:
+    """Return whether the first segment in flight answers a dial, which is thus still waiting."""
     return bool(messages) and payload(messages[0]).kind in ANSWERS

@@ -8,6 +8,7 @@ from typing import Any, TypeVar
 
 from roamcheck.nodes.guards.watches import Watch
 from roamcheck.nodes.learned import NOTHING_LEARNED, RebuildWith
+from roamcheck.programs.kinds import is_program_class
 from roamcheck.programs.runtime.guards import ProgramGuards
 from roamcheck.programs.runtime.refusals import RUNNING
 
@@ -48,7 +49,7 @@ class OwningGuards(ProgramGuards):
         return self.live_watch.run(execute)
 
     def finish_call(self, node: Any) -> bool:
-        if not node.__runtime__.has_event_loop:
+        if not is_program_class(type(node)):
             return False
         shared = self.shared
         shared.recover()

@@ -28,6 +28,7 @@ from roamcheck.nodes.guards.watches import Watch, read_opaque, touched
 from roamcheck.nodes.learned import NOTHING_LEARNED, RebuildWith
 from roamcheck.nodes.objects.freezing import freeze
 from roamcheck.programs.gaps import note_state
+from roamcheck.programs.kinds import is_program_class
 from roamcheck.programs.runtime.discarded import COPIES
 from roamcheck.programs.runtime.refusals import RUNNING, Refused
 
@@ -172,7 +173,7 @@ class LiveWatch:
         self.compare(effects.node, where)
         if len(self.guards.executed) > executed:
             self.watch_until = max(self.watch_until, self.steps + self.watch_length())
-        if self.is_watching and effects.node.__runtime__.has_event_loop:
+        if self.is_watching and is_program_class(type(effects.node)):
             self.inspect(effects)
         return result
 

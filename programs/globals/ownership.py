@@ -35,7 +35,7 @@ from roamcheck.nodes.guards.watches import (
     native_base,
     touched,
 )
-from roamcheck.nodes.runtime import runtime_of
+from roamcheck.programs.kinds import is_program_class
 from roamcheck.programs.runtime.discarded import COPIES
 from roamcheck.programs.runtime.refusals import RUNNING
 
@@ -68,7 +68,7 @@ class OwnGlobals(SharedState):
     """
 
     def __init__(self, kinds: list[object], *arguments: Any) -> None:
-        are_programs = all(runtime_of(kind).has_event_loop for kind in kinds)
+        are_programs = all(is_program_class(kind) for kind in kinds)
         self.modelled = ASYNCIO | SERVED_MODULES if are_programs else ASYNCIO
         self.owned: dict[str, Global] = {}  # by label
         self.keys: set[tuple[int, str | None]] = set()  # the targets' addresses, and the names

@@ -23,6 +23,7 @@ from roamcheck.nodes.guards.reachability import Scan
 from roamcheck.nodes.guards.watches import ATOMS
 from roamcheck.nodes.snapshot import PropertyCall
 from roamcheck.nodes.values.identity import attributes
+from roamcheck.programs.kinds import is_program_class
 from roamcheck.programs.runtime.discarded import COPIES
 
 from .ownership import OwnGlobals
@@ -269,7 +270,7 @@ def has_globals(found: Found) -> bool:
 
 
 def is_program(node: object) -> bool:
-    return isinstance(node, Node) and node.__runtime__.has_event_loop
+    return isinstance(node, Node) and is_program_class(type(node))
 
 
 def shown(owned: Global) -> str:

@@ -41,11 +41,9 @@ class Harness(Generic[N]):
     def __init__(self, node: N, name: str = "node", *, stubs: bool = False) -> None:
         if isinstance(node, type):
             raise UsageError(f"expected a node, got a class; write Harness({node.__name__}())")
-        if isinstance(node, Blueprint) and (runtime := node.kind.__runtime__).has_event_loop:
-            raise UsageError(
-                f"Harness cannot take a {runtime.name}, such as {node.kind.__name__}: it has no"
-                " handlers to call; put it in a Network, and use `check`"
-            )
+        if isinstance(node, Blueprint):
+            advice = "it has no handlers to call; put it in a Network, and use `check`"
+            node.kind.__runtime__.require_plain(node.kind, "Harness", advice)
         self.name = name
         # Calling a `Node` subclass returns a `Blueprint`, from which the mutable node is built. Any
         # other node is immutable, and its handlers return its next state.

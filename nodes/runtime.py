@@ -9,14 +9,18 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Container, Iterable, Mapping, Sequence
 from contextlib import AbstractContextManager, nullcontext
-from typing import TYPE_CHECKING, Any, NamedTuple, Protocol, TypeVar
+from typing import TYPE_CHECKING, Any, NamedTuple, Protocol
+
+from .learned import Learned
 
 if TYPE_CHECKING:
     from .objects.forms import Form
     from .objects.portable import Summarizer
     from .objects.references import References
 
-T = TypeVar("T")
+# A runtime adds its own code to these, so that stack frames can be attributed.
+RUNTIME_PACKAGES: set[str] = set()  # each ends in a dot; what they call counts as the model's code
+STEP_MODULES: set[str] = set()  # a frame of these lasts for one step, unlike a coroutine's
 
 
 class Hashes(Protocol):
@@ -34,16 +38,7 @@ class Runtime:
     """What the checker must know about the nodes of a class. The defaults are for plain nodes."""
 
     name = "Node"  # of the base class, for messages
-    # Its state cannot be copied, stored or renamed. It is restored by repeating its inputs, which
-    # makes each step slow, and a garbage collection may change it.
-    is_opaque = False
-    # It sends and receives the `Segment`s of sockets, and knows nothing of links.
-    uses_sockets = False
-    # It has a clock and tasks. Its handlers and timers belong to the loop, not to the user.
-    has_event_loop = False
-    # It runs libraries that were not written to be checked, with their caches, sets and I/O.
-    runs_libraries = False
-
+    deeper_engine = ""  # to suggest when a limit has stopped an exhaustive search
     own_handlers: Collection[str] = ()  # those that it implements, and the user does not
     cut_refusal = ""  # if set, it ends "atomic_handlers=False cannot be combined with"
     entry_points: Sequence[str] = ()  # the user's methods that it calls
@@ -88,13 +83,28 @@ class Runtime:
         """Return what replaces a state's exact digest in files, if its form has private names."""
         return None
 
-    def subclass(self, base: type[T]) -> type[T]:
-        """Return the class that does the job of `base` in a network with such nodes.
+    def require_plain(self, kind: type, feature: str, advice: str) -> None:
+        """Raise UsageError unless `feature` can call a node's handlers, and copy its state."""
 
-        The checker asks this for `ClassNodes`, `TcpExecution`, `RuntimeFacts`, `NodePresenter`,
-        `NetworkLockstep`, `Check` and `RuntimeDiagnosis`.
-        """
-        return base
+    def running(self) -> AbstractContextManager[object]:
+        """Return the context for anything that may run the model's code."""
+        return nullcontext()
+
+    def searching(self) -> AbstractContextManager[object]:
+        """Return the context in which models are built, searched and discarded."""
+        return nullcontext()
+
+    def spill_limit(self, max_memory: int | None) -> int | None:
+        """Return the bytes beyond which states go to disk, or None if they never do."""
+        return max_memory
+
+    def widened(self, learned: Learned) -> Learned:
+        """Return `learned`, with the permission to use coarser ticks if that is sound."""
+        return learned | Learned(may_widen=True)
+
+    def as_released(self, version: str | None, learned: Learned) -> Learned:
+        """Return `learned`, with what makes the nodes behave as in the traces of a release."""
+        return learned
 
 
 PLAIN_RUNTIME = Runtime()

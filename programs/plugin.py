@@ -4,11 +4,14 @@ from __future__ import annotations
 
 from collections.abc import Container, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, contextmanager
-from functools import cache, partial
-from typing import TYPE_CHECKING, Any, TypeVar
+from functools import partial
+from typing import TYPE_CHECKING, Any
+from warnings import catch_warnings
 
+from roamcheck.nodes.errors import UsageError
 from roamcheck.nodes.guards import barrier, watches
-from roamcheck.nodes.runtime import Runtime
+from roamcheck.nodes.learned import FORMER_SOCKETS, Learned
+from roamcheck.nodes.runtime import RUNTIME_PACKAGES, STEP_MODULES, Runtime
 
 from .certificates import CERTIFICATE_STUBS, CONTEXT_READERS
 from .disk.libraries import DISK_STUBS
@@ -25,30 +28,31 @@ from .runtime.time.functions import TIME_STUBS
 from .wording.outline import outline
 
 if TYPE_CHECKING:
+    from roamcheck.checker.core.networks.system import NetworkSystem
     from roamcheck.model.network import Network
     from roamcheck.nodes.objects.forms import Form
     from roamcheck.nodes.objects.portable import Summarizer
     from roamcheck.nodes.objects.references import References
 
+    from .checking.diagnosis import ProgramDiagnosis
+    from .checking.facts import ProgramFacts
     from .checking.lockstep import ProgramLockstep
     from .checking.nodes import ProgramNodes
+    from .checking.overlaps_last import OverlapsLast
     from .checking.patience import PatientTimeouts
     from .checking.streams import Sockets
     from .sampling.runs import ProgramSampling
-
-T = TypeVar("T")
+    from .wording.presenter import ProgramPresenter, ProgramWording
 
 barrier.MODEL_PACKAGES += (f"{__package__}.",)  # whatever this package calls is under test
+RUNTIME_PACKAGES.add(f"{__package__}.")
+STEP_MODULES.add(f"{__package__}.program")
 watches.STAND_IN_MODULES.add(ConstantHashes.__module__)  # its patches are no change of state
 
 
 class ProgramRuntime(Runtime):
     name = "Program"
-    is_opaque = True
-    uses_sockets = True
-    has_event_loop = True
-    runs_libraries = True
-
+    deeper_engine = "search"
     own_handlers = ("start", "receive", "timeout")
     cut_refusal = "a Program, which crashes at an await"
     entry_points = ("main",)
@@ -137,22 +141,65 @@ class ProgramRuntime(Runtime):
 
         return DetailedSummarizer(form, references).summary()
 
-    def subclass(self, base: type[T]) -> type[T]:
-        return subclasses().get(base, base)
+    def require_plain(self, kind: type, feature: str, advice: str) -> None:
+        """Always refuse: a suspended coroutine cannot be copied, stored or renamed."""
+        raise UsageError(f"{feature} cannot take a Program, such as {kind.__name__}: {advice}")
 
+    def running(self) -> AbstractContextManager[object]:
+        """Hide output: a program runs again for nearly every question, and logs each time."""
+        from roamcheck.checker.core.support.output import output_hidden
 
-@cache
-def subclasses() -> dict[type, type[Any]]:
-    """Return the classes for programs by their base. To define a program needs none of them."""
-    from .checking.diagnosis import ProgramDiagnosis
-    from .checking.facts import ProgramFacts
-    from .checking.overlaps_last import OverlapsLast
-    from .wording.presenter import ProgramPresenter
+        return output_hidden()
 
-    kinds = (
-        ProgramFacts,
-        ProgramPresenter,
-        ProgramDiagnosis,
-        OverlapsLast,
-    )
-    return {kind.__bases__[0]: kind for kind in kinds}
+    def searching(self) -> AbstractContextManager[object]:
+        """Silence the streams that libraries leave unclosed, which any collection may find.
+
+        Each copy of a node would warn again, and fail a test that runs with `-W error`.
+        """
+        return catch_warnings(action="ignore", category=ResourceWarning)
+
+    def spill_limit(self, max_memory: int | None) -> None:
+        """Live programs cannot go to disk, so `max_memory` stops their search instead.
+
+        The engine that spills would also be slower: it repeats a program's inputs for each
+        property, whenever the model is rebuilt.
+        """
+
+    def widened(self, learned: Learned) -> Learned:
+        """Permit no coarser ticks: a program reads its clock, so they must be real."""
+        return learned
+
+    def as_released(self, version: str | None, learned: Learned) -> Learned:
+        """Sockets have changed since 0.3.0, whose traces replay only on the former ones."""
+        return learned | Learned(clocks={FORMER_SOCKETS: 1}) if version == "0.3.0" else learned
+
+    def check(self) -> type[OverlapsLast]:
+        """Return the class that runs an exhaustive search, and says early if it may not end."""
+        from .checking.overlaps_last import OverlapsLast
+
+        return OverlapsLast
+
+    def diagnosis(self) -> ProgramDiagnosis:
+        """Return what tells why a search does not end, such as a counter that grows in a task."""
+        from .checking.diagnosis import ProgramDiagnosis
+
+        return ProgramDiagnosis()
+
+    def facts(self, system: NetworkSystem) -> ProgramFacts:
+        """Return the settings and assumptions that head the verdicts. This may build programs."""
+        from .checking.facts import ProgramFacts
+
+        with system.imports():
+            return ProgramFacts(system.network)
+
+    def presenter(self) -> type[ProgramPresenter]:
+        """Return the class that words the steps of traces in terms of sockets and tasks."""
+        from .wording.presenter import ProgramPresenter
+
+        return ProgramPresenter
+
+    def wording(self) -> ProgramWording:
+        """Return what words the difference between two states of one program."""
+        from .wording.presenter import ProgramWording
+
+        return ProgramWording()

@@ -367,10 +367,10 @@ def check_target(
 def search_command(
     result: Result, target: str, options: CheckOptions, params: Sequence[str]
 ) -> list[str] | None:
-    """Return the `search` of the same model, if a limit or Ctrl-C stopped a check of programs."""
+    """Return a command that goes deeper, if there is one and a limit or Ctrl-C ended the check."""
     stats = result.stats
     is_stopped = not stats.complete and (stats.interrupted or stats.diagnosis is not None)
-    if not is_stopped or not result.system.runtime.has_event_loop:
+    if not is_stopped or not (engine := result.system.runtime.deeper_engine):
         return None
     values = {
         "--set": params,
@@ -379,7 +379,7 @@ def search_command(
         "--losses": [] if options["losses"] is None else [str(options["losses"])],
     }
     flags = (word for flag, given in values.items() for value in given for word in (flag, value))
-    return ["roamcheck", "search", target, *flags]
+    return ["roamcheck", engine, target, *flags]
 
 
 def is_violated_by_loss(result: Result) -> bool:

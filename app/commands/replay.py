@@ -14,7 +14,6 @@ from roamcheck.app.options import (
     reject_options,
     warn_unused,
 )
-from roamcheck.app.results import print_output
 from roamcheck.checker import recordings
 from roamcheck.checker.core.presenter import export
 from roamcheck.checker.core.results.schedule import replay_schedule
@@ -224,8 +223,9 @@ def print_trace(trace: Trace, step: int | None, form: str, path: Path) -> None:
         report.paragraphs([*trace.system.heading(), f"{summary}; every step has been replayed"])
         text = str(trace) if step is None else export.format_step(trace, step)
     report.say(text)
-    if form == "text" and step is None and trace.has_tasks:  # that of programs has been hidden
-        print_output(trace)
+    if form == "text" and step is None and (output := trace.system.presenter.hidden_output(trace)):
+        report.say("", flush=True)
+        report.warn(output)
 
 
 def interact(session: Session) -> None:

@@ -182,11 +182,13 @@ class ModelAssertions:
         limit = state_limit(self._item.config, self.system, self._engine)
         if limit is None or stats.states < limit:
             return []
-        return [
+        lines = [
             f"the search stopped at max_states={limit:,}; to raise it, pass max_states=N",
             "to the fixture or marker, or run pytest with --roamcheck-max-states N",
-            *['to sample runs instead, pass engine="search"'] * self.system.runtime.has_event_loop,
         ]
+        if engine := self.system.runtime.deeper_engine:
+            lines.append(f'to sample runs instead, pass engine="{engine}"')
+        return lines
 
     def _handler_output(self, trace: Trace | None) -> list[str]:
         """Return what the handlers print and log in a trace, if any output has been hidden."""

@@ -6,7 +6,7 @@ from contextlib import AbstractContextManager, nullcontext, suppress
 from dataclasses import field, replace
 from functools import partial
 from time import monotonic
-from typing import TYPE_CHECKING, NoReturn
+from typing import TYPE_CHECKING, NoReturn, Protocol, runtime_checkable
 
 from roamcheck.model.interface import Model
 from roamcheck.nodes.errors import RebuildModel, RoamcheckError
@@ -98,11 +98,11 @@ def check_system(
         return make_result(builder, engine.name, None, {}, Stats())
     if options.max_states is None and options.max_memory is None:
         options = replace(options, max_states=system.default_max_states)
-    check = system.runtime.subclass(Check)(builder, engine, options, progress)
+    check = check_class(system.runtime)(builder, engine, options, progress)
     if on_violation is not None and not options.first:
         check.announcer = Announcer(builder, check.findings, on_violation, engine.name)
     if diagnoses:
-        check.progress = watching(builder, options, progress)
+        check.progress = check.diagnosing(progress)
     with output_shown() if options.debug else nullcontext():
         result = check.run()
     if diagnoses and not result.stats.complete:
@@ -163,6 +163,10 @@ class Check:
     def completed(self, result: Result) -> Result:
         """Return the result with what searches on coarser time scales have decided."""
         return result if self.refinement is None else self.refinement.completed(result)
+
+    def diagnosing(self, progress: Observer | None) -> Observer | None:
+        """Return a progress callback that also says why the search takes long, if it does."""
+        return watching(self.builder, self.options, progress)
 
     def run(self) -> Result:
         """Return the result. Whatever ends a later attempt, the traces found so far are kept."""
@@ -344,3 +348,13 @@ class Check:
         return dispatch.explore(
             builder, model, self.engine, options, self.progress, builder.context
         )
+
+
+@runtime_checkable
+class HasCheck(Protocol):
+    def check(self) -> type[Check]: ...
+
+
+def check_class(runtime: object) -> type[Check]:
+    """Return the class that searches a network on this `Runtime`."""
+    return runtime.check() if isinstance(runtime, HasCheck) else Check

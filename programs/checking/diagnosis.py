@@ -40,6 +40,7 @@ from roamcheck.programs.runtime.time.clock import Clock
 from roamcheck.programs.runtime.time.readings import ABSOLUTE
 from roamcheck.programs.runtime.time.stand_ins import ClockReading
 from roamcheck.programs.runtime.time.timeline import SECOND
+from roamcheck.programs.wording.steps import programs_in
 
 from .long_runs import LongRun
 from .structure import program_shape
@@ -84,18 +85,30 @@ CLOCK = Place(False, "clock of {}")
 
 class ProgramDiagnosis(RuntimeDiagnosis):
     timer_advice = ("set patient = True in its program",)
+    # Each step of a program costs milliseconds.
+    max_effort = 4_000
+    max_rounds = 128
 
-    def grown(self, name: str, snapshots: Sequence[Any], rounds: int) -> GrownPart | None:
+    def grown(self, values: Sequence[Any], rounds: int) -> list[GrownPart]:
+        """Return what best explains the growth over three states of a program, if anything grew.
+
+        Between two of the `values`, a cycle of steps was taken `rounds` times.
+        """
+        snapshots = [value.node for value in values]
         samples = [totals(snapshot.restore()) for snapshot in snapshots]
         cause = cause_in(snapshots[-1].variants[0], samples, rounds)
         if cause is None:
-            return None
+            return []
         advice = "Make the program end, or set clock_limit or dormant_timers in it."
-        return GrownPart(cause.part, cause.adds, advice=f"{cause.reason} {advice}".lstrip())
+        return [GrownPart(cause.part, cause.adds, advice=f"{cause.reason} {advice}".lstrip())]
 
     def quick_cycle(
         self, system: NetworkSystem, deadline: Deadline, counts_queues: bool
     ) -> GrowingCycle | None:
+        """Look for growth along a few long runs, which is far cheaper than searching all states.
+
+        With `counts_queues`, a channel that fills counts as growth, unless a capacity bounds it.
+        """
         builder = replace(system, merges_dicts=False).builder()
         counts_queues &= system.network.capacity == ALL
         nodes = [*next(iter(system.network.initial_nodes()))]
@@ -116,8 +129,18 @@ class ProgramDiagnosis(RuntimeDiagnosis):
 
         return builder.with_model(try_runs)
 
-    def may_overlap(self, snapshot: Any) -> bool:
-        return bool(snapshot.restore().overlaps)
+    def size_advice(self, model: Model) -> tuple[str, ...]:
+        """Name the programs that may get an input while they are busy, which is an overlap."""
+        if not (names := overlapping_nodes(model)):
+            return ()
+        advice = "set overlaps = 0 in each program that is not under test"
+        return (f"The overlaps of {', '.join(names)} multiply the states: {advice}.",)
+
+
+def overlapping_nodes(model: Model) -> list[str]:
+    """Return the programs that an input may reach while they are still busy with another."""
+    programs = programs_in(model, model.initial_states[0])
+    return [name for name, snapshot in programs.items() if snapshot.restore().overlaps]
 
 
 class Cause(NamedTuple):

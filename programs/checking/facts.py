@@ -9,13 +9,17 @@ from functools import cache
 from importlib import metadata
 from typing import Any
 
-from roamcheck.checker.core.networks.assumptions import RuntimeFacts
+from roamcheck.checker.core.networks.assumptions import assumed as network_assumptions
+from roamcheck.checker.core.networks.system import NetworkSystem, RuntimeFacts
+from roamcheck.checker.core.support.text import ITEM
 from roamcheck.checker.core.traces.elapsed import format_seconds
+from roamcheck.model.compiler.validation import validate_keywords
 from roamcheck.model.network import ALL, Network
 from roamcheck.nodes.analysis.origins import Origin, module_origin
 from roamcheck.nodes.class_node import Blueprint
 from roamcheck.programs.disk.tree import NEVER_LOST
 from roamcheck.programs.gaps import start_orders
+from roamcheck.programs.kinds import is_program_class
 from roamcheck.programs.runtime.precision import Precision
 from roamcheck.programs.runtime.settings import Bounds, Settings
 from roamcheck.programs.runtime.sockets.sizes import REAL_SIZES, Sizes
@@ -37,7 +41,7 @@ class ProgramFacts(RuntimeFacts):
             (name, node)
             for nodes in network.initial_nodes()
             for name, node in nodes.items()
-            if isinstance(node, Blueprint) and node.kind.__runtime__.has_event_loop
+            if isinstance(node, Blueprint) and is_program_class(node.kind)
         ]
         self.is_timed = network.latency is not None
         # `__init__` may set the settings, so only a program that has been built can tell.
@@ -70,8 +74,11 @@ class ProgramFacts(RuntimeFacts):
         for name in self.exposed:
             yield "no property or C code tests the type of a clock reading of {}", name
 
-    def assumptions(self) -> list[str]:
-        return self.assumed
+    def heading(self, system: NetworkSystem) -> list[str]:
+        """Return the settings, and then a list of assumptions: too many for one sentence."""
+        validate_keywords(system.network)
+        phrases = *network_assumptions(system.network, system.learned), *self.assumed
+        return [*self.lines(), "assumes:", *(ITEM + each for each in phrases)]
 
     def lines(self) -> Iterator[str]:
         """Yield each setting once, beside the programs that have it, and then the releases."""

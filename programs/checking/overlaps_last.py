@@ -10,25 +10,30 @@ each turn is longer than the last. The handlers' results are memoized, so a turn
 
 from __future__ import annotations
 
+import logging
 from collections.abc import Iterator
 from copy import copy
 from dataclasses import replace
-from math import isqrt
+from math import inf, isqrt
+from time import monotonic
 from typing import Any
 
 from roamcheck.checker.core import dispatch
 from roamcheck.checker.core.check import Check
-from roamcheck.checker.core.diagnosis.sizes import overlapping_nodes
+from roamcheck.checker.core.diagnosis.run import diagnostician
 from roamcheck.checker.core.dispatch import Observer
 from roamcheck.checker.core.networks.builder import NetworkBuilder, place_of
+from roamcheck.checker.core.networks.system import NetworkSystem
 from roamcheck.checker.core.results.assembly import failure_of
 from roamcheck.checker.core.results.kept import aborted_search, confirm
 from roamcheck.checker.core.search.context import SearchContext
+from roamcheck.checker.core.verdicts.diagnosis import Diagnosis
 from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
 from roamcheck.checker.core.verdicts.findings import Finding
 from roamcheck.checker.core.verdicts.verdict import (
     Counterexample,
     Exploration,
+    Progress,
     Violated,
     is_outcome_decided,
 )
@@ -36,6 +41,11 @@ from roamcheck.model.interface import Model, State, Step, fire
 from roamcheck.nodes.errors import HandlerError
 from roamcheck.programs.restoring import ProgramTable
 
+from .diagnosis import overlapping_nodes
+
+LOG = logging.getLogger("roamcheck")
+SECONDS_BEFORE_NOTE = 2
+NOTE_CPU_SECONDS = 4  # to find something that grows
 FIRST_TURN = 256  # states without overlaps
 GROWTH = 4  # from one turn to the next
 # A step takes time in proportion to its depth, so a turn's depth grows with the root of its states.
@@ -52,6 +62,34 @@ class OverlapsLast(Check):
     calm: NetworkBuilder | None = None  # of the model without overlaps
     calm_for: object = None  # the compiler of the full model, whose states `calm` has
     searched: tuple[Model, Exploration] | None = None  # by `calm`, in this turn
+
+    def diagnosing(self, progress: Observer | None) -> Observer:
+        """Return a progress callback that looks once, within seconds, for something that grows.
+
+        Programs are often endless, and are searched slowly. If it finds something, its note
+        replaces the usual one, which would come much later.
+        """
+        due = monotonic() + SECONDS_BEFORE_NOTE
+        following = super().diagnosing(progress)
+        builder = self.builder
+        in_words = diagnostician(builder, self.options).note_text
+
+        def callback(reached: Progress) -> None:
+            nonlocal due, following
+            if monotonic() > due:
+                from roamcheck.checker.core.diagnosis.explain import quick_cycle
+
+                due = inf
+                assert isinstance(builder.system, NetworkSystem)
+                assert builder.class_nodes is not None
+                if cycle := quick_cycle(builder.system, NOTE_CPU_SECONDS, counts_queues=True):
+                    note = in_words(Diagnosis(cycle), *builder.class_nodes.idle_settings())
+                    LOG.warning("note: still searching: %s", note)
+                    following = progress
+            if following is not None:
+                following(reached)
+
+        return callback
 
     def explore(
         self, model: Model, progress: Observer | None, context: SearchContext

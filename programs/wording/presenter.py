@@ -1,28 +1,39 @@
-"""The presenter of a network with programs, which speaks of sockets, timers and tasks."""
+"""The presenter of a network with programs, which speaks of sockets, timers and tasks.
+
+The model sees a program as a node with handlers and links, which its author has never heard of. A
+state does not say where the tasks wait either, so the program's inputs are run again to find out.
+That happens within `rerunning`, which hides what it prints. Plain nodes keep their usual wording.
+"""
 
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from dataclasses import replace
 from typing import Any
 
+from roamcheck.checker.core.presenter.dial_text import dial_phrases
 from roamcheck.checker.core.presenter.presenter import NodePresenter, node_lines
+from roamcheck.checker.core.presenter.tcp_text import step_end
 from roamcheck.checker.core.support.collector import gc_disabled
 from roamcheck.checker.core.traces.connection_events import served_request
 from roamcheck.checker.core.traces.connection_names import ConnectionNames
 from roamcheck.checker.core.traces.trace import Trace, TraceStep
-from roamcheck.checker.core.wording.changes import SlotChange
+from roamcheck.checker.core.verdicts.failures import INDENT
+from roamcheck.checker.core.wording.changes import NodeWording, SlotChange
+from roamcheck.checker.core.wording.object_diff import diff_objects
 from roamcheck.model.compiler.dialling import sends_of
-from roamcheck.model.compiler.layout import slot_runtime, state_runtime
 from roamcheck.model.interface import State, Value
 from roamcheck.nodes.errors import HandlerError
 from roamcheck.nodes.interface import Close, NodeState
 from roamcheck.nodes.outcomes import HandlerCall
-from roamcheck.nodes.segments import Post
+from roamcheck.nodes.segments import Post, Segment
+from roamcheck.nodes.snapshot import Snapshot
 from roamcheck.programs.runtime.describe import segment_text
 
 from .folding import folded
 from .silence import silence_notes
 from .steps import (
+    holds_program,
     is_loop_timeout,
     programs_in,
     task_changes,
@@ -32,15 +43,62 @@ from .steps import (
 )
 
 
+class ProgramWording(NodeWording):
+    def changes(self, old: Snapshot, new: Snapshot, is_stored: bool) -> Iterable[str]:
+        """List the changed attributes only: nearly every step also changes the hidden loop."""
+        return diff_objects(old, new, otherwise=())
+
+    def link_changes(self, old: NodeState, new: NodeState) -> Iterable[str]:
+        """Say nothing of links: a program knows only its sockets."""
+        return ()
+
+    def clocks(self, node: NodeState) -> Iterable[tuple[Any, ...]]:
+        """Show no deadlines of timers: each task says how long it waits."""
+        return ()
+
+
 class ProgramPresenter(NodePresenter):
+    def following(self, previous: TraceStep | None, step: TraceStep) -> TraceStep:
+        """Chain the steps, since tasks are described by running all earlier inputs again."""
+        return replace(step, previous=previous)
+
+    def hidden_output(self, trace: Trace) -> str:
+        """Run the trace once more for what it prints, which is hidden in all other runs."""
+        from roamcheck.checker.core.audit.rerun import output_of
+
+        return output_of(trace)
+
+    def start_lines(self, trace: Trace) -> list[str]:
+        """List where each task first waits. Several initial states have a heading already."""
+        tasks = [f"{INDENT}{t['node']}: {t['task']} {t['text']}" for t in trace.tasks(0)]
+        needs_heading = tasks and len(trace.model.initial_states) == 1
+        return ["   0  the programs start", *tasks] if needs_heading else tasks
+
+    def action_text(self, step: TraceStep) -> str:
+        """Word the steps that only sockets have, such as "client dials server:80"."""
+        match step.action, step.arguments:
+            case "relink", {"node": node} if request := served_request(step):
+                phrases = served_phrase(step, node, request), *dial_phrases(step, node)
+                return f"{node} {' and '.join(phrases)}"
+            case "notice", {"node": node, "of": peer, "connection": number}:
+                if any(arguments[-1:] == (Segment("silence"),) for _, _, arguments in step.events):
+                    connection = step.names_before.text(node, peer, int(number))
+                    return f"{node} hears no more from {peer} on {connection}"
+            case (("deliver" | "deliver ended"), _) if text := handshake_headline(step):
+                return text
+        return super().action_text(step)
+
     def description(self, message: Any) -> str | None:
+        """Prefer the text of the user's `describe=`; otherwise show what the socket has sent."""
         text = super().description(message)
         return segment_text(message) if text is None else text
 
     def describes_messages(self, state: State) -> bool:
-        return super().describes_messages(state) or state_runtime(state).uses_sockets
+        """What a socket sends always has a text, even without the user's `describe=`."""
+        return super().describes_messages(state) or any(map(holds_program, state))
 
     def headline(self, step: TraceStep) -> str:
+        """Return the step as a sentence. For a loop's timer, only a rerun tells what it wakes."""
         if not is_loop_timeout(step):
             return super().headline(step)
         with self.rerunning():
@@ -61,13 +119,14 @@ class ProgramPresenter(NodePresenter):
         return f"{call.name} {'restarts' if step.action == 'restart' else 'starts'}"
 
     def timer_label(self, step: TraceStep) -> str:
+        """Return a few words for the chart if a timer of a loop fires, and otherwise ""."""
         if not is_loop_timeout(step):
             return ""
         with self.rerunning():
             return timeout_badge(step)
 
     def task_changes(self, step: TraceStep) -> list[SlotChange]:
-        if not state_runtime(step.before).has_event_loop:
+        if not any(map(holds_program, step.before)):
             return []
         with self.rerunning():
             return [*task_changes(step)]
@@ -78,13 +137,14 @@ class ProgramPresenter(NodePresenter):
             return super().join(trace, [*folded(trace, steps)])
 
     def tasks(self, trace: Trace, position: int) -> Sequence[Mapping[str, Any]]:
-        if not trace.has_tasks:
+        """Return where each task waits after `position` steps, and for what, as JSON."""
+        if not any(map(holds_program, trace.model.initial_states[trace.initial_index])):
             return ()
         with self.rerunning():
             return [*wait_records(trace, position)]
 
     def silenced_timers(self, trace: Trace) -> Sequence[str]:
-        if not trace.has_tasks:
+        if not any(map(holds_program, trace.model.initial_states[trace.initial_index])):
             return ()
         with self.rerunning():
             return [*silence_notes(trace)]
@@ -98,7 +158,8 @@ class ProgramPresenter(NodePresenter):
         return super().request_changes(step, slot, old, new)
 
     def slot_lines(self, value: Value) -> list[str]:
-        if isinstance(value, NodeState) and slot_runtime(value).has_event_loop:
+        """Show a program's attributes, without the links and timers that a plain node has."""
+        if isinstance(value, NodeState) and holds_program(value):
             return [*node_lines(value.node), *([] if value.up else ["crashed"])]
         return super().slot_lines(value)
 
@@ -108,6 +169,37 @@ class ProgramPresenter(NodePresenter):
         if label.startswith("(links of ") and not isinstance(value, NodeState):
             return [*pending_requests(value, self.format_message)]
         return super().labelled_slot_lines(label, value, connection_text)
+
+
+def served_phrase(step: TraceStep, node: str, request: Post | Close) -> str:
+    """Say how the network carries out a close, dial or send that `node` asked for earlier."""
+    peer = request.other
+    if isinstance(request, Close):
+        assert request.connection is not None
+        name = step.names_before.name(node, peer, request.connection)
+        return f"closes connection {name} to {peer}"
+    receivers = [name for name, event, _ in step.events if event == "receive"]
+    address = f"{peer}:{request.segment.target}"
+    if request.segment.kind == "connect":
+        return f"dials {address}{'' if peer in receivers else ', which is unreachable'}"
+    if request.segment.kind == "probe":
+        answers = (arguments[-1] for _, event, arguments in step.events if event == "receive")
+        return f"retransmits to {peer}, and gets {step.presenter.format_message(next(answers))}"
+    datagram = step.presenter.format_message(request.segment)
+    return f"{'delivers' if receivers else 'fails to deliver'} its {datagram} to {peer}"
+
+
+def handshake_headline(step: TraceStep) -> str | None:
+    """Return the sentence for a step that tells a program of a new connection."""
+    if not isinstance(step.consumed, Segment) or (end := step_end(step)) is None:
+        return None
+    node, peer, _ = end
+    name = step.names_before.name(*end)
+    return {
+        "accept": f"{node} learns that its dial to {peer} has made connection {name}",
+        "refuse": f"{node} learns that {peer} has refused connection {name}",
+        "confirm": f"{node} accepts connection {name} from {peer}",
+    }.get(step.consumed.kind)
 
 
 def program_requests(step: TraceStep, node: str, old: Any, new: Any) -> Iterator[SlotChange]:

@@ -11,10 +11,12 @@ from roamcheck.checker.core.traces.trace import Trace, TraceStep
 from roamcheck.checker.core.wording.changes import OVERLAP, PAUSE, SlotChange
 from roamcheck.model.classes.merging import MergedSnapshot
 from roamcheck.model.compiler.layout import slot_runtime
-from roamcheck.model.interface import Model, State
+from roamcheck.model.interface import Model, State, Value
 from roamcheck.nodes.interface import NodeState
 from roamcheck.nodes.outcomes import HandlerCall
+from roamcheck.nodes.runtime import PLAIN_RUNTIME
 from roamcheck.nodes.timing import JOB, PAUSED, RESUMING
+from roamcheck.programs.kinds import is_program_class
 from roamcheck.programs.runtime.describe import Scene, Timer, bytes_text
 from roamcheck.programs.runtime.jobs import job_position
 
@@ -23,12 +25,17 @@ from .reruns import Life
 Lives = Mapping[str, Life]
 
 
+def holds_program(value: Value) -> bool:
+    """Return whether this part of a state is a program, and not a plain node or a channel."""
+    return slot_runtime(value) is not PLAIN_RUNTIME
+
+
 def programs_in(model: Model, state: State, only_up: bool = False) -> dict[str, MergedSnapshot]:
     return {
         spec.name: value.node
         for spec, value in zip(model.layout.slots, state, strict=True)
         if isinstance(value, NodeState) and (value.up or not only_up)
-        if isinstance(value.node, MergedSnapshot) and value.node.kind.__runtime__.has_event_loop
+        if isinstance(value.node, MergedSnapshot) and is_program_class(value.node.kind)
     }
 
 
@@ -76,7 +83,7 @@ def firing_text(timer: Timer, early: str = "") -> str:
 def is_loop_timeout(step: TraceStep) -> bool:
     if EVENTS.get(step.action) != "timeout" or step.step.serves is None:
         return False
-    return slot_runtime(step.before[step.step.serves]).has_event_loop
+    return holds_program(step.before[step.step.serves])
 
 
 def timeout_scene(step: TraceStep) -> Scene | None:

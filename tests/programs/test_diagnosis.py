@@ -8,8 +8,9 @@ import zlib
 import pytest
 
 from roamcheck import Network, Program, check
-from roamcheck.checker.core.diagnosis import diagnostician, quick_note
+from roamcheck.checker.core.diagnosis import diagnostician
 from roamcheck.checker.core.search import reference
+from roamcheck.programs.checking import overlaps_last
 
 pytestmark = pytest.mark.integration
 
@@ -149,7 +150,7 @@ class Misspelt(ThroughHelper):
     ],
 )
 def test_only_an_endless_search_gets_an_early_note(program, texts, monkeypatch, caplog):
-    monkeypatch.setattr(quick_note, "SECONDS_BEFORE_NOTE", -1)
+    monkeypatch.setattr(overlaps_last, "SECONDS_BEFORE_NOTE", -1)
     monkeypatch.setattr(reference, "PROGRESS_INTERVAL", 0)
     monkeypatch.setattr(diagnostician.Diagnostician, "explained", lambda self, result: result)
     check(Network({"a": program()}), max_states=10)

@@ -21,7 +21,7 @@ from time import thread_time
 from typing import Any
 
 from roamcheck.checker.core.engines.memoized.memo_tables import MemoTables, Row
-from roamcheck.checker.core.presenter.presenter import NodePresenter
+from roamcheck.checker.core.presenter.presenter import NodePresenter, presenter_class
 from roamcheck.checker.core.results.replay import Execution, execute_step
 from roamcheck.checker.core.traces.elapsed import is_tick
 from roamcheck.checker.core.traces.trace import TraceStep
@@ -33,7 +33,7 @@ from roamcheck.nodes.errors import RebuildModel
 from roamcheck.nodes.values.identity import identity, is_same
 
 from .deadline import Deadline, OutOfTime
-from .growth import GrownPart, RuntimeDiagnosis
+from .growth import GrownPart, diagnosis_of
 from .parts import Parts, message_kind
 from .sizes import fault_of
 
@@ -43,7 +43,6 @@ MAX_RANDOM_START = 24  # steps
 CHECKPOINTS = (16, 32, 64, 128, 256, 512, 1024)  # the lengths at which a run is tested for a period
 FIRST_ROUNDS = 12
 MAX_ROUNDS = 1_024  # above 1,000, which is a likely bound
-OPAQUE_ROUNDS = 128  # in place of that, since each step of an opaque node costs milliseconds
 MIN_ROUNDS = 100  # fewer are no evidence, unless the state has become too large to go on
 MAX_ADDED_SIZE = 20_000  # a value that doubles in every step must not exhaust the memory
 STEPS_PER_SIZE_TEST = 4  # measuring is slow
@@ -100,9 +99,7 @@ class BriefPresenter(NodePresenter):
     def headline(self, step: TraceStep) -> str:
         if step.action == "act" and not isinstance(step.message, str):
             return f"{step.arguments['node']} performs action {message_kind(step.consumed)}"
-        if step.action.startswith("timeout"):  # the runtime may know which timer it is
-            return state_runtime(step.before).subclass(NodePresenter)().headline(step)
-        return super().headline(step)
+        return presenter_class(state_runtime(step.before))(describe=message_kind).headline(step)
 
 
 class CycleSearch:
@@ -288,7 +285,7 @@ class CycleSearch:
             # This has its own allowance, so that the sample runs cannot leave it without steps.
             granted = max(4 * MAX_ROUNDS, 2 * MIN_ROUNDS * len(candidate.steps))
             allowance = replace(self.budget, steps=granted)
-            most = OPAQUE_ROUNDS if network_runtime(self.network).is_opaque else MAX_ROUNDS
+            most = min(MAX_ROUNDS, diagnosis_of(network_runtime(self.network)).max_rounds)
             try:
                 goes_on = self.pump(candidate.steps, states, most, allowance)
             except OutOfSteps:
@@ -361,7 +358,7 @@ class CycleSearch:
             fixes.append("bound it in the model")
         elif "timeout" in actions:
             fixes.append("limit the retries or rounds of the timer")
-            fixes += network_runtime(self.network).subclass(RuntimeDiagnosis).timer_advice
+            fixes += diagnosis_of(network_runtime(self.network)).timer_advice
         else:
             fixes.append("limit what is sent")
         if has_move and self.network.at_most == ALL:

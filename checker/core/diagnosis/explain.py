@@ -13,12 +13,11 @@ from roamcheck.checker.core.traces.widened import ImpossibleTiming
 from roamcheck.checker.core.verdicts.conflict import Conflict
 from roamcheck.checker.core.verdicts.diagnosis import Diagnosis, GrowingCycle
 from roamcheck.model.interface import Model
-from roamcheck.model.network import network_runtime
 from roamcheck.nodes.errors import RoamcheckError
 
 from .cycles import MAX_CPU_SECONDS, Budget, CycleSearch
 from .deadline import Deadline, OutOfTime
-from .growth import RuntimeDiagnosis
+from .growth import diagnosis_of
 from .sizes import CountingBuilder, count_states, factors
 
 if TYPE_CHECKING:
@@ -29,7 +28,6 @@ if TYPE_CHECKING:
 EFFORT_PER_STATE = 5
 MIN_EFFORT = 2_000
 MAX_EFFORT = 20_000
-OPAQUE_EFFORT = 4_000  # at most, since each step of an opaque node costs milliseconds
 MIN_SAMPLE_STEPS = 4_000
 
 
@@ -40,8 +38,7 @@ def diagnose(
 
     Raises OutOfTime after `seconds` of CPU time.
     """
-    if network_runtime(system.network).is_opaque:
-        max_effort = min(max_effort, OPAQUE_EFFORT)
+    max_effort = min(max_effort, diagnosis_of(system.runtime).max_effort)
     effort = min(max(EFFORT_PER_STATE * searched, MIN_EFFORT), max_effort)
     deadline = Deadline(seconds)
     # Merging dict orders is sound only once it is verified, so the sample runs do without.
@@ -63,7 +60,7 @@ def diagnose(
             states=whole.states if whole.is_complete else None,
             runs=runs,
             factors=tuple(factors(builder, whole, searched, effort, deadline)),
-            overlapping=whole.overlapping,
+            advice=whole.advice,
         )
     except OutOfTime:
         raise
@@ -72,9 +69,8 @@ def diagnose(
 
 
 def quick_cycle(system: NetworkSystem, seconds: float, counts_queues: bool) -> GrowingCycle | None:
-    diagnosis = network_runtime(system.network).subclass(RuntimeDiagnosis)()
     try:
-        return diagnosis.quick_cycle(system, Deadline(seconds), counts_queues)
+        return diagnosis_of(system.runtime).quick_cycle(system, Deadline(seconds), counts_queues)
     except (RoamcheckError, MemoryError):  # out of time, or as in `diagnose`
         return None
 

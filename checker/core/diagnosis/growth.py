@@ -4,10 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from dataclasses import dataclass
+from functools import cache
 from itertools import pairwise
-from typing import TYPE_CHECKING, Any
+from sys import maxsize
+from typing import TYPE_CHECKING, Any, Protocol, runtime_checkable
 
-from roamcheck.model.interface import Slot
+from roamcheck.model.interface import Model, Slot
 
 if TYPE_CHECKING:
     from roamcheck.checker.core.networks.system import NetworkSystem
@@ -25,12 +27,15 @@ class GrownPart:
 
 
 class RuntimeDiagnosis:
-    """What a `Runtime` can tell about the growth of its nodes, given their snapshots."""
+    """What a `Runtime` can tell about the growth of its nodes, beyond their attributes."""
 
     timer_advice: Sequence[str] = ()  # further ways to keep a timer from filling a queue
+    # Lower limits for a runtime whose steps are slow.
+    max_effort = maxsize  # states in one count
+    max_rounds = maxsize  # of a cycle, to confirm that it keeps growing
 
-    def grown(self, name: str, snapshots: Sequence[Any], rounds: int) -> GrownPart | None:
-        """Return what grew over three states of an opaque node, which are `rounds` apart."""
+    def grown(self, values: Sequence[Any], rounds: int) -> list[GrownPart] | None:
+        """Return what grew over three values of a slot, or None to have its attributes compared."""
         return None
 
     def quick_cycle(
@@ -39,9 +44,9 @@ class RuntimeDiagnosis:
         """Return a growing cycle, if there is a faster way to find one than `cycles.py`."""
         return None
 
-    def may_overlap(self, snapshot: Any) -> bool:
-        """Return whether an input may reach the node while it is busy with another."""
-        return False
+    def size_advice(self, model: Model) -> tuple[str, ...]:
+        """Return a sentence for each setting of the nodes that multiplies the states."""
+        return ()
 
 
 def is_rising(numbers: Sequence[float]) -> bool:
@@ -53,3 +58,14 @@ def per_round(amounts: Sequence[int], rounds: int) -> int | None:
     first, middle, last = amounts
     step, remainder = divmod(last - middle, rounds)
     return step if step and not remainder and middle - first == last - middle else None
+
+
+@runtime_checkable
+class HasDiagnosis(Protocol):
+    def diagnosis(self) -> RuntimeDiagnosis: ...
+
+
+@cache
+def diagnosis_of(runtime: object) -> RuntimeDiagnosis:
+    """Return what a `Runtime` adds to the diagnosis of a search that does not end."""
+    return runtime.diagnosis() if isinstance(runtime, HasDiagnosis) else RuntimeDiagnosis()

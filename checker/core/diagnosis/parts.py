@@ -23,7 +23,7 @@ from roamcheck.nodes.segments import DATA, Segment
 from roamcheck.nodes.snapshot import is_snapshot, unpack
 from roamcheck.nodes.values.identity import attributes, identity
 
-from .growth import GrownPart, RuntimeDiagnosis, is_rising, per_round
+from .growth import GrownPart, diagnosis_of, is_rising, per_round
 
 NUMBER = re.compile(r"\d+(?:\.\d+)?")
 MAX_KINDS_NAMED = 3
@@ -82,9 +82,8 @@ class Parts:
         if slot in self.queues and is_rising([*map(len, values)]):
             yield GrownPart(name, added_messages(values, rounds), slot)
             return
-        if (runtime := slot_runtime(values[-1])).is_opaque:
-            diagnosis = runtime.subclass(RuntimeDiagnosis)()
-            yield from filter(None, [diagnosis.grown(label, [v.node for v in values], rounds)])
+        if (parts := diagnosis_of(slot_runtime(values[-1])).grown(values, rounds)) is not None:
+            yield from parts
             return
         texts = [self.texts(slot, value) for value in values]
         for attribute in texts[-1]:

@@ -13,7 +13,6 @@ from roamcheck.checker.core.support.options import EngineOptions
 from roamcheck.checker.core.support.text import plural
 from roamcheck.checker.core.system.system import ModelBuilder
 from roamcheck.checker.core.verdicts.verdict import Progress
-from roamcheck.model.network import network_runtime
 
 from .deadline import OutOfTime
 
@@ -34,12 +33,7 @@ def watching(
     if not isinstance(builder.system, NetworkSystem):
         return observe
     _, outlook = limit_texts(builder, options)
-    usual = with_note(observe, outlook, lambda *given: diagnostician(builder, options).note(*given))
-    if not network_runtime(builder.system.network).has_event_loop:
-        return usual
-    from .quick_note import with_quick_note
-
-    return with_quick_note(builder, diagnostician(builder, options).note_text, usual, observe)
+    return with_note(observe, outlook, lambda *given: diagnostician(builder, options).note(*given))
 
 
 def diagnostician(builder: ModelBuilder, options: EngineOptions) -> Diagnostician:

@@ -16,14 +16,13 @@ from roamcheck.checker.core.verdicts.diagnosis import Factor
 from roamcheck.checker.core.verdicts.verdict import StepFailed
 from roamcheck.model.compiler.channels import Ended, Timed
 from roamcheck.model.compiler.durations import format_microseconds, model_tick
-from roamcheck.model.compiler.layout import slot_runtime
 from roamcheck.model.interface import Model, Step, StepKind
 from roamcheck.nodes.errors import RebuildModel
 from roamcheck.nodes.interface import NodeState
 from roamcheck.nodes.values.identity import identity
 
 from .deadline import Deadline
-from .growth import RuntimeDiagnosis
+from .growth import diagnosis_of
 
 # The keywords of `Network` whose steps have an action of their own. Other faults name their budget.
 KEYWORDS = {
@@ -56,7 +55,7 @@ class Count:
     by_depth: list[int]  # the number of states up to each depth that was fully discovered
     faults: list[str]  # the keywords of those that the model has
     clocks: Factor | None
-    overlapping: tuple[str, ...]  # the programs with a budget of overlaps
+    advice: tuple[str, ...]  # on settings of the nodes that multiply the states
 
 
 def fault_of(step: Step) -> str | None:
@@ -102,19 +101,10 @@ def count_states(
             by_depth=search.levels[1:],
             faults=sorted({*filter(None, map(fault_of, steps))}),
             clocks=None if without else clock_factor(search),
-            overlapping=overlapping_nodes(model),
+            advice=diagnosis_of(builder.system.runtime).size_advice(model),
         )
 
     return builder.with_model(count)
-
-
-def overlapping_nodes(model: Model) -> tuple[str, ...]:
-    return tuple(
-        spec.name
-        for spec, value in zip(model.layout.slots, model.initial_states[0], strict=True)
-        if isinstance(value, NodeState)
-        if slot_runtime(value).subclass(RuntimeDiagnosis)().may_overlap(value.node)
-    )
 
 
 def factors(

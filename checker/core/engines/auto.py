@@ -45,18 +45,17 @@ def explore(
     The arguments are those of `compiled.engine.explore`. Small models are never reduced. The
     kernels reduce scenarios, and `memoized.partial_order` networks. `max_memory`, `checkpoint` and
     `debug` select the compiled engine from the start, unless a short reduced search decides a
-    network. With opaque nodes, `max_memory` only limits the search in Python. Raises
+    network. If states cannot spill, `max_memory` only limits the search in Python. Raises
     EngineSetupError.
     """
     began = monotonic()
     options = replace(options, **changes)
     limits = options.max_states, options.max_depth, options.first
-    # The memory of opaque nodes cannot spill, and their steps take the time. The kernels would run
-    # those a level at a time, and repeat a node's history for each property after each rebuild.
-    is_opaque = any(state_runtime(state).is_opaque for state in model.initial_states[:1])
-    if is_opaque and options.max_memory is not None:
+    runtime = state_runtime(next(iter(model.initial_states), ()))
+    spill_limit = runtime.spill_limit(options.max_memory)
+    if spill_limit is None and options.max_memory is not None:
         context = context._replace(max_memory=options.max_memory)
-    starts_compiled = (options.max_memory is not None and not is_opaque) or options.debug
+    starts_compiled = spill_limit is not None or options.debug
     phase = PythonPhase(model, context, limits, options.reduce and is_reducible(model))
     notes: tuple[str, ...] = ()
     if (checkpoint is None and not starts_compiled) or needs_python(model):

@@ -24,10 +24,12 @@ from traceback import walk_stack
 from types import FrameType
 
 from roamcheck.nodes.errors import Interruption, ModelError, UsageError
-from roamcheck.nodes.guards.barrier import MODEL_PACKAGES, contained
+from roamcheck.nodes.guards import barrier
+from roamcheck.nodes.guards.barrier import contained
 from roamcheck.nodes.progress import PROGRESS
 from roamcheck.nodes.recording import tracer_restored
 from roamcheck.nodes.records import record
+from roamcheck.nodes.runtime import STEP_MODULES
 
 LOG = logging.getLogger("roamcheck")
 TIMEOUT_VARIABLE = "ROAMCHECK_HANDLER_TIMEOUT"
@@ -38,7 +40,6 @@ MIN_SHARE = 0.1  # of a sample, which always counts: a loop that polls uses litt
 SAMPLES_BEFORE_WARNING = 10  # after a timeout that did not end the block
 SAMPLES_AFTER_PROGRESS = 5  # left out after a program has begun a step
 MAX_FRAMES_NAMED = 4
-PROGRAM_MODULE = "roamcheck.programs.program"
 # Time spent at a breakpoint or in an import does not count.
 EXEMPT_PACKAGES = frozenset({"bdb", "pydevd", "_pydevd_bundle", "debugpy", "importlib"})
 # Ends a blocking call in the main thread. SIGALRM is taken by pytest-timeout and `interrupts`.
@@ -196,7 +197,7 @@ def identifying_frame(outermost: FrameType) -> FrameType:
     coroutine must not be: when they are dropped, a finalizer may close a connection.
     """
     callers = (frame for frame, _ in walk_stack(outermost))
-    return next((f for f in callers if f.f_globals.get("__name__") == PROGRAM_MODULE), outermost)
+    return next((f for f in callers if f.f_globals.get("__name__") in STEP_MODULES), outermost)
 
 
 def user_calls() -> dict[int, list[FrameType]]:
@@ -224,7 +225,7 @@ def user_frames(top: FrameType) -> list[FrameType]:
         module = str(frame.f_globals.get("__name__"))
         package = module.partition(".")[0]
         if package == "roamcheck":
-            is_in_model = module.startswith(MODEL_PACKAGES)
+            is_in_model = module.startswith(barrier.MODEL_PACKAGES)
         elif (is_in_model or frames) and package in EXEMPT_PACKAGES:
             return []
         elif is_in_model and package not in sys.stdlib_module_names:

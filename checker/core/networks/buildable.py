@@ -11,9 +11,6 @@ from roamcheck.checker.core.system.system import (
 )
 from roamcheck.model.compiler.network_layout import Pairing
 from roamcheck.model.network import Network, network_runtime
-from roamcheck.nodes.errors import (
-    UsageError,
-)
 from roamcheck.nodes.records import record
 from roamcheck.nodes.runtime import Runtime
 
@@ -49,6 +46,4 @@ class BuildableNetwork(System):
 
     def refuse_opaque_nodes(self, feature: str, advice: str) -> None:
         for blueprint in self.network.blueprints():
-            if (runtime := blueprint.kind.__runtime__).is_opaque:
-                example = f"a {runtime.name}, such as {blueprint.kind.__name__}"
-                raise UsageError(f"{feature} cannot take {example}: {advice}")
+            blueprint.kind.__runtime__.require_plain(blueprint.kind, feature, advice)

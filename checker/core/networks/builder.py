@@ -9,11 +9,9 @@ for the others, and `learn` lists the reasons.
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
-from contextlib import AbstractContextManager, nullcontext
 from dataclasses import replace
 from random import Random
 from typing import TYPE_CHECKING, Any, NoReturn
-from warnings import catch_warnings
 
 from roamcheck.checker.core.engines.symmetry.applicability import SymmetryUnavailable
 from roamcheck.checker.core.search.context import Cache, SearchContext
@@ -35,7 +33,7 @@ from roamcheck.model.compiler.properties import (
 )
 from roamcheck.model.effects import BranchLimitExceeded
 from roamcheck.model.interface import Layout, Model, Predicate, Step, StepContext, StepKind
-from roamcheck.model.network import ALL, Network, network_runtime
+from roamcheck.model.network import ALL, Network
 from roamcheck.nodes.errors import (
     HandlerError,
     RebuildModel,
@@ -45,7 +43,7 @@ from roamcheck.nodes.errors import (
 )
 from roamcheck.nodes.guards.barrier import keep_finalizable
 from roamcheck.nodes.handler_code import HandlerFunction, handler_functions
-from roamcheck.nodes.learned import NOTHING_LEARNED, Learned, RebuildWith
+from roamcheck.nodes.learned import NOTHING_LEARNED, RebuildWith
 from roamcheck.nodes.recording import Recorder, recorded
 from roamcheck.nodes.snapshot import Snapshot
 from roamcheck.nodes.violation import Violation
@@ -86,7 +84,7 @@ class NetworkBuilder(ModelBuilder):
         If `use` raises RebuildModel, the model is compiled again and `use` is repeated. Other
         exceptions from the user's code become a ModelError.
         """
-        with self.system.imports(), self.without_resource_warnings():
+        with self.system.imports(), self.system.runtime.searching():
             if self.lowering is not None:  # the caller may have changed globals since the last use
                 self.lowering.nodes.guards.rebase()
             if self.model is None:
@@ -117,15 +115,6 @@ class NetworkBuilder(ModelBuilder):
                     keep_finalizable(self.class_nodes.guards.shared.scan.visited)
                 if self.recorder is not None:
                     self.recorder.stop_monitoring()
-
-    def without_resource_warnings(self) -> AbstractContextManager[object]:
-        """Silence the streams that libraries leave unclosed, which any collection may find.
-
-        Each copy of a node would warn again, and fail a test that runs with `-W error`.
-        """
-        if not network_runtime(self.system.network).runs_libraries:
-            return nullcontext()
-        return catch_warnings(action="ignore", category=ResourceWarning)
 
     def learn(self, reason: RebuildModel) -> None:
         """Replace the system by one whose model will not raise `reason` again."""
@@ -236,10 +225,8 @@ class NetworkBuilder(ModelBuilder):
             )
 
     def allow_widening(self) -> None:
-        network = self.system.network
-        # An event loop reads its clock, so the ticks must be real.
-        if network.latency is not None and not network_runtime(network).has_event_loop:
-            self.system = self.system.with_learned(Learned(may_widen=True))
+        if self.system.network.latency is not None:
+            self.system = self.system.with_learned(self.system.runtime.widened(NOTHING_LEARNED))
 
     def record_reach(self) -> None:
         initial = self.system.network.initial_nodes()

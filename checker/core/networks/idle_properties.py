@@ -56,8 +56,7 @@ def idle_properties(
     if compiler.net.constraint is not None:
         yield from ignored_text(compiler, compiler.net.constraint)
     classes = [*initial_classes(compiler), *(lowering.nodes.handler_warnings if lowering else ())]
-    # The globals of a program are part of its state.
-    has_programs = lowering is not None and network_runtime(lowering.nodes.network).has_event_loop
+    runtime = network_runtime(lowering.nodes.network if lowering else compiler.net)
     checked = {prop.name: prop for prop in model.properties}
     for name, (kind, funcs) in declared_properties(compiler.net):
         if name not in checked or not funcs or not checked[name].predicates:
@@ -76,7 +75,8 @@ def idle_properties(
         absent = [s for s in selectors if not any(issubclass(each, s) for each in classes)]
         if absent and isinstance(verdict, Holds):
             yield Caveat(f"{name} holds vacuously: no node ever is a {class_name(absent[0])}")
-        if has_programs or absent:
+        # If states record the globals of a function, it can read the state without a parameter.
+        if absent or not runtime.outside_state(funcs):
             continue
         # To have a class is a condition on the state too.
         tests_class = bool(selectors and compiler.changing_nodes)

@@ -16,10 +16,10 @@ from roamcheck.checker.core.traces import network_reader
 from roamcheck.checker.core.traces.recording import Recording
 from roamcheck.model.compiler.faults.ticks import Scale
 from roamcheck.model.compiler.network_layout import Pairing
-from roamcheck.model.network import ALL, Network, network_runtime
+from roamcheck.model.network import ALL, Network
 from roamcheck.model.worlds import WORLDS
 from roamcheck.nodes.errors import ReplayMismatch, UsageError
-from roamcheck.nodes.learned import FORMER_SOCKETS, NOTHING_LEARNED, Learned
+from roamcheck.nodes.learned import NOTHING_LEARNED, Learned
 
 from .loading import load_network, without_unset
 from .system import UNNAMED, NetworkSystem
@@ -70,9 +70,7 @@ def as_recorded(system: NetworkSystem, inputs: Mapping[str, Any]) -> NetworkSyst
         system = replace(system, merges_dicts=ordered_classes is not None, excluded_failures=())
     if inputs.get("version") == "0.3.0":  # which checked `leads_to` in both ways
         system = replace(system, pairing=Pairing.DISTINCT | Pairing.SAME)
-        if network_runtime(system.network).uses_sockets:
-            learned |= Learned(clocks={FORMER_SOCKETS: 1})
-    return system.with_learned(learned)
+    return system.with_learned(system.runtime.as_released(inputs.get("version"), learned))
 
 
 def with_needed_exclusions(

@@ -7,26 +7,24 @@ from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, nullcontext
 from dataclasses import field, replace
 from functools import partial
-from typing import TYPE_CHECKING, Any, ClassVar, Self
+from typing import TYPE_CHECKING, Any, ClassVar, Protocol, Self, runtime_checkable
 
 from roamcheck.checker.core.loading.projects import Project
 from roamcheck.checker.core.loading.watchdog import watch_user_code
 from roamcheck.checker.core.storage.filenames import TraceFiles
-from roamcheck.checker.core.support.output import output_hidden
-from roamcheck.checker.core.support.text import ITEM
 from roamcheck.checker.core.system.system import json_digest
 from roamcheck.model.compiler.durations import model_tick
 from roamcheck.model.compiler.faults.registry import fault_model
 from roamcheck.model.compiler.properties import declared_properties, lambda_location
 from roamcheck.model.compiler.validation import validate_keywords
 from roamcheck.model.interface import Model, PropertyKind
-from roamcheck.model.network import ALL, AT_RANDOM, TERMINATES, Network, network_runtime
+from roamcheck.model.network import ALL, AT_RANDOM, TERMINATES, Network
 from roamcheck.nodes.errors import UsageError
 from roamcheck.nodes.learned import NOTHING_LEARNED, Learned
 from roamcheck.nodes.records import record
 from roamcheck.nodes.snapshot import Snapshot
 
-from .assumptions import RuntimeFacts, assumed
+from .assumptions import assumed
 from .buildable import BuildableNetwork
 from .builder import NetworkBuilder
 from .stored_settings import json_setting, json_value, stored_losses
@@ -127,22 +125,15 @@ class NetworkSystem(BuildableNetwork):
             f"unchecked assumption, {key}: {', '.join(names)}"
             for key, names in self.unchecked_assumptions().items()
         ]
-        facts = self.runtime_facts()
-        if type(facts) is RuntimeFacts:
-            return [call, *self.fault_model_lines(), *unchecked]
-        # A runtime has too many assumptions for one sentence.
-        validate_keywords(self.network)
-        phrases = *assumed(self.network, self.learned), *facts.assumptions()
-        return [call, *facts.lines(), "assumes:", *(ITEM + each for each in phrases), *unchecked]
+        return [call, *self.runtime_facts().heading(self), *unchecked]
 
     def describe(self) -> dict[str, Any]:
         facts: dict[str, Any] = json_value(self.runtime_facts().to_json())
         return super().describe() | facts
 
     def runtime_facts(self) -> RuntimeFacts:
-        kind = network_runtime(self.network).subclass(RuntimeFacts)
-        with nullcontext() if kind is RuntimeFacts else self.imports():
-            return kind(self.network)
+        runtime = self.runtime
+        return runtime.facts(self) if isinstance(runtime, HasFacts) else RuntimeFacts()
 
     def symmetry_notes(self) -> list[str]:
         if not self.network.symmetric or not self.symmetry_obstacle:
@@ -215,9 +206,7 @@ class NetworkSystem(BuildableNetwork):
         """Make the model's own modules importable, and keep its code from hanging or doing harm."""
         project = self.project or self.import_context
         modules = nullcontext() if project is None else project.imports()
-        # A program runs again for nearly every question, and its libraries log each time.
-        output = output_hidden() if network_runtime(self.network).is_opaque else nullcontext()
-        with modules, output, watch_user_code(self.network.harmless):
+        with modules, self.runtime.running(), watch_user_code(self.network.harmless):
             yield
 
     def builder(self) -> NetworkBuilder:
@@ -227,9 +216,9 @@ class NetworkSystem(BuildableNetwork):
 
     @property
     def presenter(self) -> NodePresenter:
-        from roamcheck.checker.core.presenter.presenter import NodePresenter
+        from roamcheck.checker.core.presenter.presenter import presenter_class
 
-        kind = network_runtime(self.network).subclass(NodePresenter)
+        kind = presenter_class(self.runtime)
         return kind(self.network.describe, self.imports, network=self.network)
 
     @property
@@ -305,3 +294,18 @@ def kept_orders(trace: Trace) -> set[str]:
 def model_of(network: Network, name: str = UNNAMED) -> Model:
     """Return the transition system of a network whose steps never branch."""
     return NetworkSystem(network, name).with_model(lambda model: model)
+
+
+class RuntimeFacts:
+    """What the verdicts on a network depend on, for their heading and their JSON."""
+
+    def heading(self, system: NetworkSystem) -> list[str]:
+        return [*system.fault_model_lines()]
+
+    def to_json(self) -> dict[str, Any]:
+        return {}
+
+
+@runtime_checkable
+class HasFacts(Protocol):
+    def facts(self, system: NetworkSystem) -> RuntimeFacts: ...

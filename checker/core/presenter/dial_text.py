@@ -14,7 +14,6 @@ from roamcheck.checker.core.traces.trace import TraceStep
 from roamcheck.checker.core.wording.changes import SlotChange, display_value
 from roamcheck.model.compiler.dialling import DIALLED, Dial, Request, sends_of
 from roamcheck.nodes.interface import Close
-from roamcheck.nodes.segments import Post
 
 DIAL_VERBS = {
     "link_down": "closes its link to",
@@ -32,8 +31,6 @@ def dial_phrases(step: TraceStep, node: str) -> Iterator[str]:
     unaware = {end[:2] for ends in opened_connections(step) for end in ends if end[2] < 0}
     # Each handler call is (node, handler, arguments), and its first argument is the peer.
     for name, event, arguments in step.events:
-        if event == "served":
-            yield served_phrase(step, node, *arguments)
         if event == "link_up" and (node, name) in unaware:
             yield f"dials {name}, which accepts before {node} has the answer"
         if name != node or event not in DIAL_VERBS:
@@ -46,24 +43,6 @@ def dial_phrases(step: TraceStep, node: str) -> Iterator[str]:
             yield f"connects to {peer}, which has yet to accept"
         else:
             yield f"{DIAL_VERBS[event]} {peer}"
-
-
-def served_phrase(step: TraceStep, node: str, request: Post | Close) -> str:
-    """Describe how a program's request is served."""
-    peer = request.other
-    if isinstance(request, Close):
-        assert request.connection is not None
-        name = step.names_before.name(node, peer, request.connection)
-        return f"closes connection {name} to {peer}"
-    receivers = [name for name, event, _ in step.events if event == "receive"]
-    address = f"{peer}:{request.segment.target}"
-    if request.segment.kind == "connect":
-        return f"dials {address}{'' if peer in receivers else ', which is unreachable'}"
-    if request.segment.kind == "probe":
-        answers = (arguments[-1] for _, event, arguments in step.events if event == "receive")
-        return f"retransmits to {peer}, and gets {step.presenter.format_message(next(answers))}"
-    datagram = step.presenter.format_message(request.segment)
-    return f"{'delivers' if receivers else 'fails to deliver'} its {datagram} to {peer}"
 
 
 def request_changes(step: TraceStep, slot: str, old: Any, new: Any) -> Iterator[SlotChange]:

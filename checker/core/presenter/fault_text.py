@@ -8,7 +8,7 @@ from roamcheck.checker.core.traces.elapsed import Microseconds, format_seconds, 
 from roamcheck.checker.core.traces.fates import CUT_OFF, FATE_TEXTS, HELD, discarded_sends
 from roamcheck.checker.core.traces.links import LinkSlots
 from roamcheck.checker.core.traces.trace import TraceStep
-from roamcheck.checker.core.wording.changes import SlotChange
+from roamcheck.checker.core.wording.changes import SlotChange, wording_of
 from roamcheck.model.compiler.durations import format_microseconds, model_tick
 from roamcheck.model.compiler.execution import CUT
 from roamcheck.model.compiler.layout import slot_runtime
@@ -96,13 +96,13 @@ def message_changes(step: TraceStep) -> Iterator[SlotChange]:
 
 
 def timer_deadlines(model: Model, node: NodeState) -> dict[str, str]:
-    """Return when each timer of a node fires, in timed mode. Tasks tell of their own."""
-    if (tick := model_tick(model)) is None or slot_runtime(node).has_event_loop:
+    """Return when each timer of a node fires, in timed mode."""
+    if (tick := model_tick(model)) is None:
         return {}
     # A clock counts the ticks until the timer may and must fire. `tick` is in microseconds.
     return {
         name: format_due(*(n if isinstance(n, Microseconds) else n * tick for n in counters))
-        for name, *counters in node.clocks
+        for name, *counters in wording_of(slot_runtime(node)).clocks(node)
     }
 
 

@@ -5,8 +5,9 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import AbstractContextManager, contextmanager, nullcontext, redirect_stdout
 from dataclasses import field, replace
+from functools import cache
 from io import StringIO
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Protocol, runtime_checkable
 
 from roamcheck.checker.core.support.output import HandlerOutput
 from roamcheck.checker.core.support.text import escape_controls
@@ -364,12 +365,15 @@ class NodePresenter(Presenter):
             message.description = self.description(message.payload)
         return messages
 
+    def start_lines(self, trace: Trace) -> list[str]:
+        """Return what the nodes are doing before the first step."""
+        return []
+
     def explain(self, trace: Trace) -> str:
-        """Return the trace as text, after its initial state if there are several, or programs."""
+        """Return the trace as text, after its initial state if there are several."""
         count = len(trace.model.initial_states)
-        tasks = [f"{INDENT}{t['node']}: {t['task']} {t['text']}" for t in trace.tasks(0)]
+        start = self.start_lines(trace)
         if count == 1:
-            start = ["   0  the programs start", *tasks] if tasks else []
             return "\n".join([*map(escape_controls, start), super().explain(trace)])
         initial = trace.vectors[0]
         names = [spec.name for spec in trace.model.layout.slots]
@@ -385,4 +389,15 @@ class NodePresenter(Presenter):
 
             with self.rerunning():
                 lines += [f"{INDENT}{choice}" for choice in initial_choices(trace)]
-        return "\n".join([*map(escape_controls, [*lines, *tasks]), super().explain(trace)])
+        return "\n".join([*map(escape_controls, [*lines, *start]), super().explain(trace)])
+
+
+@runtime_checkable
+class HasPresenter(Protocol):
+    def presenter(self) -> type[NodePresenter]: ...
+
+
+@cache
+def presenter_class(runtime: object) -> type[NodePresenter]:
+    """Return the class that words the traces of a network on this `Runtime`."""
+    return runtime.presenter() if isinstance(runtime, HasPresenter) else NodePresenter

@@ -32,19 +32,6 @@ def ended_text(step: TraceStep, a: str, b: str) -> str:
     return f"connection {min(ended)}" if ended else "a connection"
 
 
-def handshake_headline(step: TraceStep) -> str | None:
-    """Return the sentence for a step that tells a program of a new connection."""
-    if not isinstance(step.consumed, Segment) or (end := step_end(step)) is None:
-        return None
-    node, peer, _ = end
-    name = step.names_before.name(*end)
-    return {
-        "accept": f"{node} learns that its dial to {peer} has made connection {name}",
-        "refuse": f"{node} learns that {peer} has refused connection {name}",
-        "confirm": f"{node} accepts connection {name} from {peer}",
-    }.get(step.consumed.kind)
-
-
 def step_end(step: TraceStep) -> End | None:
     """Return the end of a tcp connection at which a step delivers, or notices that it has ended."""
     match step.action, step.arguments:
@@ -113,9 +100,5 @@ def tcp_headline(step: TraceStep) -> str | None:
         case "notice", {"node": node, "of": peer, "connection": number}:
             name = step.names_before.name(node, peer, int(number))
             aside = step.names_before.aside(node, peer, int(number))
-            if any(arguments[-1:] == (Segment("silence"),) for _, _, arguments in step.events):
-                return f"{node} hears no more from {peer} on connection {name}{aside}"
             return f"{node} detects that its connection {name} to {peer} has ended{aside}"
-        case (("deliver" | "deliver ended"), _):
-            return handshake_headline(step)
     return None

@@ -10,15 +10,10 @@ from importlib.resources.abc import Traversable
 
 from roamcheck import __version__
 from roamcheck.native.sources import is_source as is_native_source
+from roamcheck.nodes.analysis.origins import OWN_PACKAGES
 
-VERDICT_PACKAGES = (
-    "roamcheck.native",
-    "roamcheck.nodes",
-    "roamcheck.spec",
-    "roamcheck.model",
-    "roamcheck.checker",
-    "roamcheck.programs",
-)
+WITHOUT_VERDICTS = ("roamcheck.app.", "roamcheck.server.", "roamcheck.simulator.")
+VERDICT_PACKAGES = tuple(name.rstrip(".") for name in OWN_PACKAGES if name not in WITHOUT_VERDICTS)
 
 
 @cache

@@ -21,8 +21,8 @@ from typing import Any
 
 from roamcheck.nodes.analysis.origins import OWN_PROGRAMS, Origin, module_origin, origin_of
 from roamcheck.nodes.class_node import CURRENT
+from roamcheck.nodes.runtime import RUNTIME_PACKAGES
 
-PROGRAM_RUNTIME = "roamcheck.programs."  # it writes nothing, but calls asyncio, which logs
 LOG_FORMAT = logging.Formatter("%(levelname)s %(name)s: %(message)s")
 EMIT = logging.StreamHandler.emit.__code__
 ACTIVE: list[HandlerOutput | None] = []  # the last one takes the output; None lets it pass
@@ -38,7 +38,8 @@ def is_called_by_model(frame: FrameType | None) -> bool:
             return False
         origin = origin_of(frame.f_globals)
         is_own_program = module.startswith(OWN_PROGRAMS) and CURRENT.value is not None
-        if origin.is_checked or is_own_program or module.startswith(PROGRAM_RUNTIME):
+        # A runtime writes nothing itself, but calls libraries that log, such as asyncio.
+        if origin.is_checked or is_own_program or module.startswith(tuple(RUNTIME_PACKAGES)):
             return True
         if origin is Origin.CHECKER and frame.f_globals is not globals():
             return False

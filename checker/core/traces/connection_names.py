@@ -87,7 +87,6 @@ UNNAMED = ConnectionNames()
 
 def reads_numbers(kind: type) -> bool:
     """Return whether a handler of this class has the parameter `connection`."""
-    if runtime_of(kind).uses_sockets:  # only its kernel sees them
-        return False
-    events = (event for event in CONNECTION_EVENTS if has_method(kind, event))
+    own = runtime_of(kind).own_handlers  # the user never sees their arguments
+    events = (event for event in CONNECTION_EVENTS if has_method(kind, event) and event not in own)
     return any(connection_passing(getattr(kind, event), 0, event) for event in events)

@@ -27,11 +27,11 @@ from roamcheck.checker.core.wording.published import message_data, message_kind
 from roamcheck.checker.core.wording.readable import fold, readable
 from roamcheck.model.compiler.durations import model_tick
 from roamcheck.model.compiler.execution import Event
-from roamcheck.model.compiler.layout import slot_runtime, state_runtime
 from roamcheck.model.interface import Model, PropertyKind, State, Step, Value
 from roamcheck.model.network import TERMINATES
 from roamcheck.model.text import stable_str
 from roamcheck.nodes.errors import HandlerError
+from roamcheck.nodes.interface import NodeState
 from roamcheck.nodes.learned import Learned
 from roamcheck.nodes.records import record
 from roamcheck.nodes.snapshot import Snapshot, unpack
@@ -113,7 +113,7 @@ class TraceStep:
     ticks: tuple[TraceStep, ...] = field(default=(), compare=False)  # those that lead to `before`
     real_states: tuple[State, State] | None = field(default=None, compare=False)
     names: ConnectionNames | None = field(default=None, compare=False)  # set by `Trace`
-    # If nodes have tasks, `Trace` sets the step before this one. Their presenter fills `lives`.
+    # A presenter that needs the history sets the step before this one, and fills `lives`.
     previous: TraceStep | None = field(default=None, compare=False)
     lives: list[Any] = field(default_factory=list, init=False, compare=False)
 
@@ -210,21 +210,17 @@ class Trace:
 
     def __post_init__(self) -> None:
         """Give each step what depends on those before it, such as the names of connections."""
-        if not (LinkSlots.of(self.model).live or self.has_tasks):
-            return
+        has_connections = LinkSlots.of(self.model).live
         steps: list[TraceStep] = []
         for step in self.steps:
-            steps.append(self.following(steps[-1] if steps else None, step))
+            follow = self.following if has_connections else step.presenter.following
+            steps.append(follow(steps[-1] if steps else None, step))
         object.__setattr__(self, "steps", tuple(steps))
 
     def following(self, previous: TraceStep | None, step: TraceStep) -> TraceStep:
         """Return a step as it reads after one of this trace, or at its start."""
         names = self.connection_names(0) if previous is None else previous.names_after
-        return replace(step, names=names, previous=previous if self.has_tasks else None)
-
-    @builtins.property
-    def has_tasks(self) -> bool:
-        return state_runtime(self.model.initial_states[self.initial_index]).has_event_loop
+        return step.presenter.following(previous, replace(step, names=names))
 
     def connection_names(self, position: int) -> ConnectionNames:
         """Return the names of the tcp connections after `position` steps."""
@@ -246,11 +242,15 @@ class Trace:
             # The labels of steps, which the user may type next, have the node's own number.
             return names.text(*holder, number, always=True)
 
-        has_tasks = slot_runtime(value).has_event_loop
-        tasks = [w for w in self.tasks(position) if w["node"] == label] if has_tasks else []
+        tasks = self.tasks(position) if isinstance(value, NodeState) else ()
         return [
             *self.system.presenter.labelled_slot_lines(label, value, connection_text),
-            *(line for task in tasks for line in task_lines(task, "task ")),
+            *(
+                line
+                for task in tasks
+                if task["node"] == label
+                for line in task_lines(task, "task ")
+            ),
         ]
 
     def tasks(self, position: int) -> Sequence[Mapping[str, Any]]:
@@ -616,6 +616,14 @@ class Presenter(ABC):
     def task_changes(self, step: TraceStep) -> Sequence[SlotChange]:
         """Return what a step does to the tasks of programs."""
         return ()
+
+    def following(self, previous: TraceStep | None, step: TraceStep) -> TraceStep:
+        """Return `step`, with what its wording needs to know of the step before it."""
+        return step
+
+    def hidden_output(self, trace: Trace) -> str:
+        """Return what the nodes print in a trace, if replaying it has not shown that."""
+        return ""
 
     def timer_label(self, step: TraceStep) -> str:
         """Return a few words for a timeout of an event loop, and "" for any other step."""

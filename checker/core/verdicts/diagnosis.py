@@ -83,7 +83,7 @@ class Diagnosis:
     runs: int = 0  # sample executions, if all of them ran out of new values; otherwise 0
     factors: tuple[Factor, ...] = ()  # the largest first
     limit: str = "max_states"  # the option that stops the search
-    overlapping: tuple[str, ...] = ()  # the programs with a budget of overlaps
+    advice: tuple[str, ...] = ()  # on settings of the nodes that multiply the states
 
     @property
     def kind(self) -> str:
@@ -109,13 +109,7 @@ class Diagnosis:
         advice = f"{verb} {option}, or make the model smaller."
         if self.limit == "max_memory":
             advice = f"States beyond {option} go to disk. To save time, make the model smaller."
-        lines = [claim, *(factor.line() for factor in self.factors)]
-        if self.overlapping:
-            lines.append(
-                f"The overlaps of {', '.join(self.overlapping)} multiply the states: set"
-                " overlaps = 0 in each program that is not under test."
-            )
-        return [*lines, advice]
+        return [claim, *(factor.line() for factor in self.factors), *self.advice, advice]
 
     def to_json(self) -> dict[str, Any]:
         return {

@@ -8,9 +8,9 @@ from pathlib import Path
 import roamcheck
 from roamcheck.nodes.class_node import NO_EXCEPTION as NO_EXCEPTION
 from roamcheck.nodes.errors import HandlerError, ModelError
+from roamcheck.nodes.runtime import RUNTIME_PACKAGES
 
 PACKAGE_FOLDER = Path(roamcheck.__file__).parent
-PROGRAMS_FOLDER = PACKAGE_FOLDER / "programs"
 SERVER_FOLDER = PACKAGE_FOLDER / "server"
 ASYNCIO_FOLDER = Path(traceback.__file__).with_name("asyncio")  # without importing it
 INDENT = " " * 8
@@ -35,12 +35,13 @@ def summarize(error: BaseException) -> str:
 def user_frames(error: BaseException) -> list[str]:
     """Return an indented line for each distinct traceback frame of the code under test."""
     lines = []
-    is_in_program = False
+    runtimes = {PACKAGE_FOLDER.parent.joinpath(*name.split(".")) for name in RUNTIME_PACKAGES}
+    is_in_runtime = False
     for frame in traceback.extract_tb(original(error).__traceback__):
         path = Path(frame.filename)
-        is_in_program |= PROGRAMS_FOLDER in path.parents
-        # The server's code is under test if a program calls it. Otherwise it is what runs a node.
-        if is_shown(path) or (is_in_program and SERVER_FOLDER in path.parents):
+        is_in_runtime |= not runtimes.isdisjoint(path.parents)
+        # The server's code is under test if a runtime calls it. Otherwise it is what runs a node.
+        if is_shown(path) or (is_in_runtime and SERVER_FOLDER in path.parents):
             lines.append(f"{INDENT}{frame.filename}:{frame.lineno} in {frame.name}: {frame.line}")
     return list(dict.fromkeys(lines))
 

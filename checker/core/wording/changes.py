@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from dataclasses import fields, is_dataclass
-from typing import Any
+from functools import cache
+from typing import Any, Protocol, runtime_checkable
 
 from roamcheck.model.compiler.budget import NetworkBudget
 from roamcheck.model.compiler.layout import slot_runtime
@@ -79,17 +80,11 @@ def diff_values(old: Value, new: Value, is_stored: bool = False) -> Iterator[str
         case NodeState(), NodeState():
             if node_identity(old.node) != node_identity(new.node):
                 yield from diff_values(old.node, new.node, is_stored)
-            if not slot_runtime(new).uses_sockets:
-                yield from (f"its link to {other} falls" for other in sorted(old.links - new.links))
-                yield from (f"a link to {other} opens" for other in sorted(new.links - old.links))
+            yield from wording_of(slot_runtime(new)).link_changes(old, new)
             if old.up != new.up:
                 yield "it is up again" if new.up else "it is down"
-        case Snapshot(), Snapshot() if is_stored and not new.kind.__runtime__.is_opaque:
-            yield from diff_paths(old.paths(), new.paths())
         case Snapshot(), Snapshot():
-            from .object_diff import diff_objects
-
-            yield from diff_objects(old, new)
+            yield from wording_of(new.kind.__runtime__).changes(old, new, is_stored)
         # The remaining budget is bookkeeping, so its changes are not shown.
         case NetworkBudget(), NetworkBudget():
             return
@@ -122,3 +117,33 @@ def is_queue_update(old: tuple[Any, ...], new: tuple[Any, ...]) -> bool:
         or not old
         or not new
     )
+
+
+class NodeWording:
+    """What traces say about the state of one node. A `Runtime` may supply its own."""
+
+    def changes(self, old: Snapshot, new: Snapshot, is_stored: bool) -> Iterable[str]:
+        if is_stored:
+            return diff_paths(old.paths(), new.paths())
+        from .object_diff import diff_objects
+
+        return diff_objects(old, new)
+
+    def link_changes(self, old: NodeState, new: NodeState) -> Iterable[str]:
+        yield from (f"its link to {other} falls" for other in sorted(old.links - new.links))
+        yield from (f"a link to {other} opens" for other in sorted(new.links - old.links))
+
+    def clocks(self, node: NodeState) -> Iterable[tuple[Any, ...]]:
+        """Return the countdowns of the timers whose deadlines are shown."""
+        return node.clocks
+
+
+@runtime_checkable
+class HasWording(Protocol):
+    def wording(self) -> NodeWording: ...
+
+
+@cache
+def wording_of(runtime: object) -> NodeWording:
+    """Return the wording for the nodes of a `Runtime`."""
+    return runtime.wording() if isinstance(runtime, HasWording) else NodeWording()

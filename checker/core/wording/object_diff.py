@@ -11,7 +11,7 @@ an item of a list, whose positions shift.
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from heapq import heappop, heappush
 
 from roamcheck.nodes.objects.forms import MAPPING, OBJECT, OPAQUE, SEQUENCE, TUPLE, Term, links
@@ -25,10 +25,11 @@ ABSENT = object()
 RANKS = {MAPPING: 1, OBJECT: 2}  # of a shared object, by the style of its holder
 LAST_RANK = 3
 Position = tuple[int, ...]  # the index of each part along a path; orders the lines
+UNSEEN = "changes only in the order, sharing or internal state of its values"
 
 
-def diff_objects(old: Snapshot, new: Snapshot) -> list[str]:
-    """Return a line for each value that differs between two states of a class node."""
+def diff_objects(old: Snapshot, new: Snapshot, otherwise: Sequence[str] = (UNSEEN,)) -> list[str]:
+    """Return a line for each value that differs between two states of a node, or `otherwise`."""
     before, after = printer_of(old), printer_of(new)
     if before is None or after is None:
         return [*diff_paths(old.paths(), new.paths())]
@@ -37,9 +38,7 @@ def diff_objects(old: Snapshot, new: Snapshot) -> list[str]:
         lines.insert(0, f"class: {old.kind.__name__} → {new.kind.__name__}")
     if running_timers(old) != running_timers(new):
         lines += diff_paths(running_timers(old), running_timers(new))
-    if new.kind.__runtime__.is_opaque:  # nearly every step changes a part that is not shown
-        return lines
-    return lines or ["changes only in the order, sharing or internal state of its values"]
+    return lines or [*otherwise]
 
 
 class Side:

@@ -1,0 +1,32 @@
+"""Other packages call what a `Runtime` supplies. They neither name nor detect programs."""
+
+import re
+from pathlib import Path
+
+import pytest
+
+from roamcheck import Program
+from roamcheck.nodes.runtime import PLAIN_RUNTIME
+
+ROOT = Path(__file__).parents[2]
+PACKAGES = ("app", "checker", "model", "native", "nodes", "server", "simulator", "spec")
+RULES = {  # a pattern, and the only files that may contain it
+    "module": (r"roamcheck[./]programs", {"app/_parent/__init__.py"}),  # exports `Program`
+    # These list the folders of examples, and all of roamcheck's packages.
+    "folder": (r'"programs["/.]', {"app/examples.py", "nodes/analysis/origins.py"}),
+    "identity": (r"(is|is not|==|!=) PLAIN_RUNTIME", {"nodes/runtime.py"}),
+    "name": (r'[=!]= "Program"', set()),
+}
+
+
+@pytest.mark.parametrize("rule", RULES)
+def test_no_other_package_singles_out_programs(rule):
+    pattern, allowed = RULES[rule]
+    files = (file for package in PACKAGES for file in (ROOT / package).rglob("*.py"))
+    found = (file for file in files if re.search(pattern, file.read_text(encoding="utf-8")))
+    assert {file.relative_to(ROOT).as_posix() for file in found} == allowed
+
+
+@pytest.mark.parametrize("runtime", [PLAIN_RUNTIME, Program.__runtime__], ids=["plain", "program"])
+def test_a_runtime_has_no_flag_to_ask(runtime):
+    assert [name for name in dir(runtime) if isinstance(getattr(runtime, name), bool)] == []

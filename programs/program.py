@@ -150,7 +150,7 @@ class Program(Node):
         try:
             super().note(to, word)
         except ModelError:
-            self._loop.clock.readings.need_absolute()  # a reading can be copied only as a plain number
+            self._loop.clock.readings.need_absolute()  # only plain numbers can be copied
             raise
 
     def _has_only_waited(self) -> bool:

@@ -9,9 +9,9 @@ from typing import TYPE_CHECKING, Any
 from warnings import catch_warnings
 
 from roamcheck.nodes.errors import UsageError
-from roamcheck.nodes.guards import barrier, watches
+from roamcheck.nodes.guards import watches
 from roamcheck.nodes.learned import FORMER_SOCKETS, Learned
-from roamcheck.nodes.runtime import RUNTIME_PACKAGES, STEP_MODULES, Runtime
+from roamcheck.nodes.runtime import Runtime
 
 from .certificates import CERTIFICATE_STUBS, CONTEXT_READERS
 from .disk.libraries import DISK_STUBS
@@ -44,9 +44,6 @@ if TYPE_CHECKING:
     from .sampling.runs import ProgramSampling
     from .wording.presenter import ProgramPresenter, ProgramWording
 
-barrier.MODEL_PACKAGES += (f"{__package__}.",)  # whatever this package calls is under test
-RUNTIME_PACKAGES.add(f"{__package__}.")
-STEP_MODULES.add(f"{__package__}.program")
 watches.STAND_IN_MODULES.add(ConstantHashes.__module__)  # its patches are no change of state
 
 

@@ -27,6 +27,7 @@ from typing import Any, NamedTuple, TypeVar
 from roamcheck.nodes.analysis.origins import OWN_PROGRAMS, Origin, is_user_code, location, origin_of
 from roamcheck.nodes.class_node import CURRENT
 from roamcheck.nodes.errors import Interruption, ModelError
+from roamcheck.nodes.runtime import RUNTIME_PACKAGES
 
 from .external import declaration
 from .interception import Diversions, listen_to_events
@@ -34,9 +35,8 @@ from .outside import EVENTS, FUNCTIONS, Harm, Rule, names_a_file
 
 T = TypeVar("T")
 
-# These packages perform no I/O themselves, and whatever they call is under test. A runtime adds its
-# own package.
-MODEL_PACKAGES: tuple[str, ...] = (
+# These packages perform no I/O themselves, and whatever they call is under test.
+MODEL_PACKAGES = (
     "roamcheck.native.",
     "roamcheck.nodes.",
     "roamcheck.spec.",
@@ -289,7 +289,8 @@ def frames_under_test(frame: FrameType | None) -> list[FrameType]:
                 return []
         elif origin is Origin.CHECKER and not module.startswith(OWN_PROGRAMS):
             frames.append(frame)
-            return frames if module.startswith(MODEL_PACKAGES) or is_called_on_model(frames) else []
+            is_model = module.startswith((*MODEL_PACKAGES, *RUNTIME_PACKAGES))
+            return frames if is_model or is_called_on_model(frames) else []
         frames.append(frame)
         frame = frame.f_back
     return []

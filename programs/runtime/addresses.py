@@ -35,6 +35,7 @@ def parsed(host: str) -> IPv4Address | IPv6Address | None:
 
 @lru_cache(1_000)
 def spelling_of(host: str) -> str:
+    """Return the usual form of a numeric address: "::ffff:10.0.0.1" gives "10.0.0.1"."""
     return str(parsed(host))
 
 

@@ -150,6 +150,7 @@ class Witness:
                 self.tasks.append(task)
 
     def scene(self) -> Scene:
+        """Return what a trace shows of the program after the call that was last watched."""
         waits = map(Waits(self.program, self.names).of, self.unfinished_tasks())
         return Scene(
             waits=tuple(filter(None, waits)),

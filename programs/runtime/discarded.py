@@ -65,6 +65,10 @@ class Copies:
         self.is_paused = False
 
     def hold(self, program: object) -> Remains:
+        """Keep a copy alive until a collection here finds it unused.
+
+        Return what is kept with it.
+        """
         if (entry := self.held.get(id(program))) is None:
             entry = self.held[id(program)] = program, Remains()
         return entry[1]
@@ -88,12 +92,17 @@ class Copies:
                 gc.enable()
 
     def collect_if_due(self) -> None:
+        """Collect once enough new copies are held; in full once the survivors have doubled."""
         if not self.is_paused and len(self.held) >= self.survivors + COPIES_PER_COLLECTION:
             # A survivor joins the oldest generation, whose collection visits the whole heap.
             old = self.survivors + len(self.unawaited)
             self.collect(is_full=old > 2 * (self.old_survivors + COPIES_PER_COLLECTION))
 
     def collect(self, is_full: bool = True) -> None:
+        """Let go of all copies, run the garbage collector unobserved, and hold the survivors.
+
+        Finalizers may write to the modules' globals, so those are put back afterwards.
+        """
         if not self.held and not self.unawaited:
             return
         with unobserved(), ExitStack() as undo:
@@ -112,6 +121,7 @@ class Copies:
             self.old_survivors = self.survivors
 
     def let_go(self, address: int) -> weakref.ref[object]:
+        """Stop holding a copy. Its remains move into it, so that both live or die together."""
         # The entry makes a cycle. Without one, a copy whose `main` has returned would go at once,
         # and leave its tasks, if they are old, to a later collection that anybody can see.
         program, _ = entry = self.held.pop(address)

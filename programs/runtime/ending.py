@@ -11,14 +11,28 @@ from __future__ import annotations
 
 import asyncio
 import socket
-from typing import Any
+import weakref
+from typing import Any, Protocol
 
 from .frames import place_in, suspended_frames
+from .jobs import JobLoop
+from .sockets.endpoint import Socket
 
 CLOSING_TASKS, CLOSING_GENERATORS, AWAITING_JOBS, ENDED = range(1, 5)
 
 
-def wind_down(loop: Any) -> None:
+class EndingLoop(JobLoop, Protocol):
+    stage: int  # one of the above, or 0 before the end
+    awaited: asyncio.Future[Any]  # the stage lasts until this is done
+    main: asyncio.Task[Any] | None  # until it ends
+    generators: tuple[weakref.ref[Any], ...]  # the asynchronous ones
+
+    def unfinished_tasks(self) -> dict[int, asyncio.Task[Any]]: ...
+    def stop_after(self, future: object, /) -> None: ...
+    def exit(self) -> None: ...  # closes the sockets and files, and drops all work
+
+
+def wind_down(loop: EndingLoop) -> None:
     """Begin the next stage of the end."""
     if loop.stage and not loop.awaited.done():  # the program has called `stop` again
         return
@@ -38,7 +52,8 @@ def wind_down(loop: Any) -> None:
     loop.awaited.add_done_callback(loop.stop_after)
 
 
-def cancel_tasks(loop: Any) -> asyncio.Future[Any]:
+def cancel_tasks(loop: EndingLoop) -> asyncio.Future[Any]:
+    """Cancel all tasks, and return a future for their end. Warn if `main` is among them."""
     if loop.main is not None:
         warn(
             loop,
@@ -60,7 +75,7 @@ def report_failure(future: asyncio.Future[Any]) -> None:
         future.get_loop().call_exception_handler({"message": message, "exception": error})
 
 
-def warn_of_pending_tasks(loop: Any) -> None:
+def warn_of_pending_tasks(loop: EndingLoop) -> None:
     """Warn if `main` has just left tasks behind, in a program that is evidently no server."""
     if loop.stage or any(map(is_listening, loop.kernel.sockets.values())):
         return
@@ -75,10 +90,12 @@ def warn_of_pending_tasks(loop: Any) -> None:
             return
 
 
-def is_listening(sock: Any) -> bool:
+def is_listening(sock: Socket) -> bool:
+    """Return whether a socket is a server's: it listens, or takes datagrams from anybody."""
     is_bound = sock.type == socket.SOCK_DGRAM and sock.port and sock.peer is None
-    return bool(is_bound or sock.phase == "listening")
+    return bool(is_bound or sock.state == "listening")
 
 
-def warn(loop: Any, kind: str, text: str) -> None:
+def warn(loop: EndingLoop, kind: str, text: str) -> None:
+    """Add a warning about this node to the verdict, unless it has one of this kind."""
     loop.clock.precision.warnings.setdefault(f"end: {kind}", f"{loop.clock.name} {text}")

@@ -51,6 +51,7 @@ def module_of(frame: FrameType) -> str:
 
 
 def is_program_code(frame: FrameType) -> bool:
+    """Return whether this is code under test: the user's, a library's or a built-in program's."""
     return origin_of(frame.f_globals).is_checked or module_of(frame).startswith(OWN_PROGRAMS)
 
 
@@ -63,6 +64,10 @@ def is_users(frame: FrameType) -> bool:
 
 
 def line_of(frame: FrameType) -> Line:
+    """Return a frame's line.
+
+    Its file is "model.py", or in a library's package "redis/client.py".
+    """
     file = basename(frame.f_code.co_filename)
     if not is_users(frame) and "." in module_of(frame) + "." * (file == "__init__.py"):
         file = f"{top_level(module_of(frame))}/{file}"
@@ -118,6 +123,7 @@ def running_functions(frame: FrameType | None) -> tuple[str, ...]:
 
 @lru_cache(10_000)
 def timer_function(module: str, name: str) -> str | None:
+    """Return the name by which `dormant_timers` knows a function; None for asyncio's and ours."""
     is_runtime = module.startswith(RUNTIME_MODULES)
     return None if is_runtime else f"{module}.{name}".replace(".<locals>", "")
 

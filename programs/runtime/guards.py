@@ -84,6 +84,7 @@ class ProgramGuards(Guards):
         stop(f"{call}, whose result varies: add {name!r} to its stubs")
 
     def tolerates(self, name: str) -> bool:
+        """Never let a call to the outside pass on trial, as the guards of a class node may."""
         return False
 
     def enter(self, frame: FrameType) -> None:
@@ -148,6 +149,7 @@ class ProgramGuards(Guards):
         return object() if self.has_only_programs else super().progress()
 
     def admit(self, watch: Watch, path: str) -> bool:
+        """Never let a change of state that nodes share pass on trial, not even that of a cache."""
         return False
 
 

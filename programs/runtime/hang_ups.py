@@ -29,6 +29,7 @@ def is_hang_up(task: Any) -> bool:
 
 
 def excuse(task: Any) -> None:
+    """Let a handler's ConnectionError pass, and have the verdict say that it was allowed."""
     clock = task.get_loop().clock
     clock.precision.assume(clock.name, EXCUSED)
     task.exception().is_excused = True  # this retrieves it, so its finalizer reports nothing

@@ -124,6 +124,7 @@ class ConstantHashes:
         return id(value) not in self.references.constants and not isinstance(value, type)
 
     def can_patch(self, kind: Any) -> bool:
+        """Return whether a class hashes by address, can be changed, and is shared by all copies."""
         if kind.__hash__ is not object.__hash__ or kind.__flags__ & IMMUTABLE_TYPE:
             return False
         layout, name = self.references.describe(kind)
@@ -131,6 +132,7 @@ class ConstantHashes:
         return not (layout.is_program or layout.is_node or name in self.references.local_names)
 
     def add(self, kind: type) -> None:
+        """Give a class a twin and patches. States describe the twin as the class itself."""
         twin = self.twins[kind] = twin_of(kind)
         self.originals[twin] = kind
         self.references.classes[twin] = self.references.describe(kind)
@@ -147,6 +149,7 @@ class ConstantHashes:
             return getattr(super(kind, instance), name)
 
         def initialize(instance: Any, /, *arguments: Any, **options: Any) -> None:
+            """Note a new instance as one that gets the hash 0, then run the real `__init__`."""
             if type(instance) is kind and self.is_own(instance):
                 try:
                     self.current[id(instance)] = weakref.ref(instance)

@@ -5,7 +5,7 @@ running it is an input of the node, like a segment or a timer: it comes at any l
 one piece. Only `ThreadPoolExecutor` is replaced. What asyncio builds on it is asyncio's own code.
 
 A job cannot be suspended. One that sleeps runs on, and its result is held back for that long. One
-that dials is unwound, and runs again when the answer has come; see `Run.connect`.
+that *dials*, with a blocking `connect`, is unwound, and runs again when the answer has come.
 """
 
 from __future__ import annotations
@@ -18,15 +18,18 @@ from contextvars import Context, copy_context
 from functools import partial
 from importlib import import_module
 from queue import Queue
-from typing import Any
+from typing import Any, Protocol
 
 from roamcheck.nodes.class_node import CURRENT, Effects, Node, handler_effects
 from roamcheck.nodes.objects.freezing import freeze
 from roamcheck.nodes.timing import JOB
 
+from .addresses import Address
 from .refusals import BLOCKING, JOB_WAITS, RUNNING, Refused, refuse
 from .sockets.endpoint import Socket, may_happen
+from .sockets.kernel import Kernel
 from .sockets.options import failure
+from .time.clock import Clock
 
 MAX_WORKERS = 32  # the default on the largest machine, which allows the most orders
 MAX_WAITS = 1_000  # sleeps of one job, or iterations of the loop while it waits
@@ -35,6 +38,23 @@ INSTANT = "executor jobs of {} take no time, except in time.sleep"
 REPEATED = "a job of {} that dials runs again from its start when the answer comes"
 INIT_EXECUTOR = ThreadPoolExecutor.__init__
 RESULT = Future.result
+
+
+class JobLoop(Protocol):
+    """A program's event loop, as its jobs see it."""
+
+    jobs: tuple[Job, ...]  # the unfinished ones of all executors, in order of submission
+    errors: list[BaseException]  # that end the program
+    clock: Clock
+    kernel: Kernel
+    call_soon: Callable[..., asyncio.Handle]
+    call_later: Callable[..., asyncio.TimerHandle]
+
+    def is_busy(self) -> bool: ...  # whether it can go on without an input
+
+
+class JobOwner(Protocol):
+    _loop: JobLoop  # of the program, which each stub gets as its first argument
 
 
 class Unanswered(BaseException):
@@ -51,7 +71,7 @@ class Job(Future[Any]):
     failed_dials: tuple[int, ...] = ()  # their error codes
     may_time_out = False  # that dial
 
-    def __init__(self, loop: Any, executor: Any, call: Callable[[], object]) -> None:
+    def __init__(self, loop: JobLoop, executor: Any, call: Callable[[], object]) -> None:
         super().__init__()
         self.loop = loop
         self.executor = executor
@@ -61,11 +81,13 @@ class Job(Future[Any]):
         return 0  # a set of futures must iterate alike in every copy of a node
 
     def has_worker(self) -> bool:
+        """Return whether the job is far enough ahead in its executor's queue to have a thread."""
         queue = [job for job in self.loop.jobs if job.executor is self.executor]
         return self in queue and queue.index(self) < self.executor._max_workers
 
     def is_ready(self) -> bool:
-        is_dialling = self.dial is not None and self.dial.phase == "connecting"
+        """Return whether the job may run now: it has a thread, and waits for no sleep or dial."""
+        is_dialling = self.dial is not None and self.dial.state == "connecting"
         return not self.is_held and (self.may_time_out or not is_dialling) and self.has_worker()
 
     def cancel(self) -> bool:
@@ -78,12 +100,14 @@ class Job(Future[Any]):
         return super().cancel()
 
     def leave_queue(self) -> None:
+        """Leave the loop's jobs. The last one deletes the attribute, so the state is as before."""
         if others := tuple(job for job in self.loop.jobs if job is not self):
             self.loop.jobs = others
         else:
             vars(self.loop).pop("jobs", None)
 
     def run(self, may_sleep: bool = True) -> None:
+        """Run the function. Settle the future now, after its sleeps, or not yet if it dials."""
         if not self.running():
             self.set_running_or_notify_cancel()
         if not self.is_lookup:
@@ -102,6 +126,7 @@ class Job(Future[Any]):
             Context().run(self.finish, settle)
 
     def assume(self, assumption: str) -> None:
+        """Have the verdict state an assumption, in which "{}" stands for this node."""
         self.loop.clock.precision.assume(self.loop.clock.name, assumption)
 
     def require_repeatable(self) -> None:
@@ -121,6 +146,7 @@ class Job(Future[Any]):
             )
 
     def finish(self, settle: Callable[[], None]) -> None:
+        """Give the future its outcome, and forget how it came about, so that states merge."""
         self.leave_queue()
         if self.dial is not None:  # the job has taken another way this time
             self.dial.close()
@@ -134,6 +160,7 @@ class Run:
 
     def __init__(self, job: Job, is_rehearsal: bool = False) -> None:
         self.job = job
+        self.loop: Any = job.loop  # asyncio takes only its own class of loops
         self.is_rehearsal = is_rehearsal  # no time has passed since the last run
         self.dials = 0
         self.has_connection = False
@@ -173,6 +200,7 @@ class Run:
         return self.job.call()
 
     def sleep(self, seconds: float) -> None:
+        """Stand for `time.sleep`: only add up the time. A job that polls forever is refused."""
         if seconds < 0:
             raise ValueError("sleep length must be non-negative")
         self.sleeps += 1
@@ -180,7 +208,7 @@ class Run:
         if self.sleeps > MAX_WAITS:
             refuse("time.sleep", JOB_WAITS)
 
-    def connect(self, sock: Socket, address: Any) -> None:
+    def connect(self, sock: Socket, address: Address) -> None:
         """Do a blocking connect to another node. Earlier runs have left their answers."""
         job = self.job
         self.dials += 1
@@ -203,7 +231,7 @@ class Run:
 
     def wait_for(self, future: Future[Any]) -> None:
         """Let the loop run while the job waits for it, as long as it needs no input."""
-        loop = self.job.loop
+        loop = self.loop
         RUNNING.job = None
         asyncio._set_running_loop(loop)
         try:
@@ -217,6 +245,7 @@ class Run:
 
 
 def initializer_of(executor: Any) -> Callable[[], object] | None:
+    """Return the call of an executor's `initializer`, if it has one that has not run yet."""
     if isinstance(executor, Workers) or hasattr(executor, "is_initialized"):
         return None
     if hasattr(executor, "_create_worker_context"):  # from Python 3.14
@@ -228,6 +257,7 @@ def initializer_of(executor: Any) -> Callable[[], object] | None:
 
 
 def dial_error(code: int) -> OSError:
+    """Return what a blocking `connect` raises. One that is still unanswered has timed out."""
     return TimeoutError("timed out") if code == errno.EINPROGRESS else failure(code)
 
 
@@ -254,6 +284,7 @@ def set_job_timers(node: Node, effects: Effects, jobs: tuple[Job, ...]) -> None:
 
 
 def job_position(timer: str) -> int:
+    """Return the position in the loop's jobs that `set_job_timers` put in a timer's name."""
     return int(timer[len(JOB) : -1])
 
 
@@ -274,7 +305,7 @@ def init_executor(
     executor._work_queue = Queue()  # it stays empty, and the state of a `SimpleQueue` is unreadable
 
 
-def submit(node: Any, executor: Any, function: Any, /, *arguments: Any, **options: Any) -> Job:
+def submit(node: JobOwner, executor: Any, function: Any, /, *arguments: Any, **options: Any) -> Job:
     if executor._shutdown:
         raise RuntimeError("cannot schedule new futures after shutdown")
     loop = node._loop
@@ -283,7 +314,9 @@ def submit(node: Any, executor: Any, function: Any, /, *arguments: Any, **option
     return job
 
 
-def shutdown(node: Any, executor: Any, wait: bool = True, *, cancel_futures: bool = False) -> None:
+def shutdown(
+    node: JobOwner, executor: Any, wait: bool = True, *, cancel_futures: bool = False
+) -> None:
     executor._shutdown = True
     if cancel_futures:
         for job in reversed(node._loop.jobs):  # else each would get the worker of the one before
@@ -293,7 +326,8 @@ def shutdown(node: Any, executor: Any, wait: bool = True, *, cancel_futures: boo
         block(node._loop, lambda job: job.executor is executor, "ThreadPoolExecutor.shutdown")
 
 
-def result(node: Any, future: Future[Any], timeout: float | None = None) -> Any:
+def result(node: JobOwner, future: Future[Any], timeout: float | None = None) -> Any:
+    """Stand for `Future.result`. No other thread exists, so first run what it waits for."""
     if not future.done() and timeout is None and isinstance(future, Job):
         block(node._loop, lambda job: job is future, "Future.result")
     elif not future.done() and RUNNING.job is not None:
@@ -301,7 +335,7 @@ def result(node: Any, future: Future[Any], timeout: float | None = None) -> Any:
     return RESULT(future, timeout)
 
 
-def block(loop: Any, is_awaited: Callable[[Job], bool], call: str) -> None:
+def block(loop: JobLoop, is_awaited: Callable[[Job], bool], call: str) -> None:
     """Run jobs, in any order, while the caller blocks its thread until some have finished."""
     while any(map(is_awaited, loop.jobs)):
         if not (ready := [job for job in loop.jobs if job.is_ready() and job.dial is None]):
@@ -321,7 +355,7 @@ class Workers:
 
 
 async def run_in_anyio_worker(
-    node: Any, function: Any, arguments: Any, *rest: Any, limiter: Any = None, **options: Any
+    node: JobOwner, function: Any, arguments: Any, *rest: Any, limiter: Any = None, **options: Any
 ) -> Any:
     """Keep anyio's rules for limiters and cancellation, without its pool of idle threads."""
     anyio = import_module("anyio")
@@ -334,11 +368,12 @@ async def run_in_anyio_worker(
             return await asyncio.wrap_future(Workers().submit(copy_context().run, call))
 
 
-def run_in_anyio_3_worker(node: Any, function: Any, *arguments: Any, **options: Any) -> Any:
+def run_in_anyio_3_worker(node: JobOwner, function: Any, *arguments: Any, **options: Any) -> Any:
     return run_in_anyio_worker(node, function, arguments, **options)
 
 
-def in_anyio_worker(function: Any, arguments: Any, loop: Any, scope: object) -> Any:
+def in_anyio_worker(function: Any, arguments: Any, loop: JobLoop, scope: object) -> Any:
+    """Call a function with the thread-local values by which `anyio.from_thread` finds its loop."""
     backend = import_module("anyio._backends._asyncio")
     if not hasattr(backend, "AsyncIOBackend"):  # release 3
         with backend.claim_worker_thread("asyncio"):

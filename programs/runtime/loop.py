@@ -40,6 +40,8 @@ ALWAYS_FATAL = (AssertionError, MemoryError)  # in a task, even if the program r
 
 
 class Forgetful(dict[Any, Any]):
+    """Replaces asyncio's weak table of transports, which would only add to the state."""
+
     def __setitem__(self, key: object, value: object) -> None:
         pass
 
@@ -84,6 +86,7 @@ class Loop(RefusingLoop, SelectorLoop):  # type: ignore[misc]
     _timer_handle_cancelled = remove_signal_handler = do_nothing
 
     def add_signal_handler(self, sig: int, callback: object, *args: object) -> None:
+        """Drop the handler, and have the verdict say that no signal ever arrives."""
         self.clock.precision.assume(self.clock.name, NO_SIGNAL)
 
     def is_running(self) -> bool:
@@ -91,7 +94,11 @@ class Loop(RefusingLoop, SelectorLoop):  # type: ignore[misc]
 
     @contextmanager
     def running(self, effects: Any) -> Iterator[None]:
-        """Make this the running loop, in place of any that the checker's caller runs."""
+        """Make this the running loop, in place of any that the checker's caller runs.
+
+        Meanwhile `socket` makes virtual sockets, calls that would leave the model are refused, and
+        code that holds a reading of the clock is watched. `effects` collects what the step does.
+        """
         hooks = sys.get_asyncgen_hooks()
         originals = [*zip(STAND_INS, read_stood_in(socket), strict=True)]
         # From Python 3.14, a thread has only one current task, so the caller's is suspended.
@@ -127,6 +134,7 @@ class Loop(RefusingLoop, SelectorLoop):  # type: ignore[misc]
     # ---- time ------------------------------------------------------------------------------------
 
     def time(self) -> Any:
+        """Read the virtual clock, which watches the result unless the caller is asyncio itself."""
         return self.clock.readings.read_for(sys._getframe(1))
 
     def call_at(
@@ -136,6 +144,7 @@ class Loop(RefusingLoop, SelectorLoop):  # type: ignore[misc]
         *args: Any,
         context: Context | None = None,
     ) -> asyncio.TimerHandle:
+        """Give a timer to the virtual clock. If a trace is being described, note its line too."""
         if when is None:
             raise TypeError("when cannot be None")
         handle = asyncio.TimerHandle(when, callback, args, self, context)
@@ -161,6 +170,7 @@ class Loop(RefusingLoop, SelectorLoop):  # type: ignore[misc]
     # ---- iterations ------------------------------------------------------------------------------
 
     def is_busy(self) -> bool:
+        """Return whether another iteration has something to do without a new input."""
         if self.stage == ENDED:
             return False
         return (
@@ -206,9 +216,11 @@ class Loop(RefusingLoop, SelectorLoop):  # type: ignore[misc]
         self.stop()
 
     def is_clean_exit(self, error: object) -> bool:
+        """Return whether this is `sys.exit(0)` in a program whose process may end."""
         return bool(self.exits_with_main) and isinstance(error, SystemExit) and not error.code
 
     def note_generator(self, generator: object) -> None:
+        """Remember an asynchronous generator, to close it at the end as `asyncio.run` does."""
         self.generators += (weakref.ref(generator),)
 
     def exit(self) -> None:
@@ -230,11 +242,13 @@ class Loop(RefusingLoop, SelectorLoop):  # type: ignore[misc]
     # ---- tasks and their exceptions --------------------------------------------------------------
 
     def create_future(self) -> Future:
+        """Return a future with a constant hash, so that sets of them iterate alike in each copy."""
         return Future(loop=self)
 
     def create_task(
         self, coro: Coroutine[Any, Any, Any], *, name: str | None = None, **options: Any
     ) -> asyncio.Task[Any]:
+        """Create and watch a task. Its default name lacks asyncio's process-wide counter."""
         task: asyncio.Task[Any]
         if self._task_factory is None:
             task = Task(coro, loop=self, name=name or "Task", **options)
@@ -245,15 +259,18 @@ class Loop(RefusingLoop, SelectorLoop):  # type: ignore[misc]
         return task
 
     def watch(self, task: asyncio.Task[Any]) -> None:
+        """Keep a task alive until it ends, when its exception is inspected."""
         self.unfinished_tasks()[id(task)] = task
 
     def unfinished_tasks(self) -> dict[int, asyncio.Task[Any]]:
+        """Return the live table of tasks, by address. It is kept outside the program's state."""
         effects: Any = CURRENT.value
         # A finalizer or a property may create a task, which will never run.
         return {} if effects is None else COPIES.hold(effects.node).tasks
 
     @contextmanager
     def holding(self, tasks: list[asyncio.Task[Any]]) -> Iterator[None]:
+        """Make tasks that nothing else refers to part of the state, while that is being read."""
         self.parked = tasks
         try:
             yield
@@ -292,6 +309,10 @@ class Loop(RefusingLoop, SelectorLoop):  # type: ignore[misc]
                 self.errors.append(task._exception)
 
     def call_exception_handler(self, context: dict[str, Any]) -> None:
+        """Make an exception that asyncio would only log a failure, then call any own handler.
+
+        Excused is a connection's handler that has raised because its client hung up.
+        """
         # The finalizer of a future reports with that key. Only the exceptions of tasks count.
         is_finalizer = "future" in context and not isinstance(context["future"], asyncio.Task)
         if asyncio._get_running_loop() is not self:
@@ -307,6 +328,7 @@ class Loop(RefusingLoop, SelectorLoop):  # type: ignore[misc]
     # ---- executors and names ---------------------------------------------------------------------
 
     def run_in_executor(self, executor: Any, func: Any, *args: Any) -> Any:
+        """Submit a job: a call that the search runs in a later step, in place of a thread."""
         if executor is None:
             self._check_default_executor()
         return super().run_in_executor(executor or self._default_executor or Workers(), func, *args)
@@ -320,6 +342,7 @@ class Loop(RefusingLoop, SelectorLoop):  # type: ignore[misc]
         return executor is self._default_executor or isinstance(executor, Workers)
 
     async def getaddrinfo(self, host: Any, port: Any, **options: int) -> Any:
+        """Resolve a name among the nodes. The search tries both at once and in a later step."""
         lookup = partial(self.kernel.resolver.getaddrinfo, host, port, **options)
         # asyncio's own callers go on to wait anyway, mostly for a dial that may take any time.
         if sys._getframe(1).f_code.co_name == "_ensure_resolved" or not is_slow_lookup():
@@ -331,6 +354,7 @@ class Loop(RefusingLoop, SelectorLoop):  # type: ignore[misc]
         return await self.look_up(lookup) if is_slow_lookup() else lookup()
 
     def look_up(self, lookup: Callable[[], object]) -> asyncio.Future[Any]:
+        """Resolve a name in a later step, as asyncio does in a thread."""
         job = Workers().submit(lookup)
         job.is_lookup = True
         return asyncio.wrap_future(job, loop=self)

@@ -28,6 +28,7 @@ ONE_NUMBERING = "only one numbering of objects by id() is tried in {}"
 
 
 def is_program_call(frame: FrameType) -> bool:
+    """Return whether `id` is called by the user's code or a library's, not by Python's own."""
     # `__deepcopy__` shares its table of addresses with the module `copy`.
     return origin_of(frame.f_globals).is_checked and frame.f_code.co_name != "__deepcopy__"
 

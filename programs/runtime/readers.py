@@ -59,6 +59,7 @@ def reader_layout(kind: Any, readers: Mapping[type, Reader]) -> ClassLayout:
 
 
 def read_future(future: Any) -> tuple[object, ...]:
+    """Return all that decides how a future goes on, without retrieving its exception."""
     flags = future._state, future._log_traceback, future._asyncio_future_blocking
     # A cancelled task keeps the error that ended it, for whoever awaits it. No attribute shows it.
     errors = []
@@ -76,6 +77,7 @@ def task_context(task: Any) -> Context | None:
 
 
 def read_task(task: Any) -> tuple[object, ...]:
+    """Return all that decides how a task goes on. Its name loses counters and addresses."""
     name = ARBITRARY_NAME.sub("", asyncio.Task.get_name(task))
     cancellation = task._must_cancel, asyncio.Task.cancelling(task)
     return name, task._coro, task._fut_waiter, task_context(task), *cancellation, *read_future(task)
@@ -91,6 +93,7 @@ def read_token(token: Token[Any]) -> Iterable[object]:
 
 
 def read_reference(reference: weakref.ref[Any]) -> Iterable[object]:
+    """Return the target and the callback, bypassing whatever a subclass overrides."""
     return weakref.ref.__call__(reference), vars(weakref.ref)["__callback__"].__get__(reference)
 
 

@@ -13,10 +13,11 @@ from __future__ import annotations
 import sys
 import threading
 from collections.abc import Callable, Iterator
+from concurrent.futures import Future
 from contextlib import contextmanager
 from pkgutil import resolve_name
 from types import CoroutineType, FrameType
-from typing import Any, NoReturn
+from typing import Any, NoReturn, Protocol
 
 from roamcheck.nodes.analysis.origins import top_level
 from roamcheck.nodes.class_node import Effects
@@ -83,9 +84,19 @@ class Refused(BaseException):
     """Unwinds a task. A loop that retries after `except Exception` would never end otherwise."""
 
 
+class RunningJob(Protocol):
+    """A function that the program has handed to an executor. Unlike the loop, it may block."""
+
+    loop: object
+
+    def sleep(self, seconds: float) -> None: ...
+    def connect(self, sock: Any, address: tuple[Any, ...]) -> None: ...
+    def wait_for(self, future: Future[Any]) -> None: ...
+
+
 class Running(threading.local):
     effects: Effects | None = None  # of the program that this thread runs
-    job: Any = None  # the `Run` of an executor's job, while its function runs
+    job: RunningJob | None = None
 
 
 RUNNING = Running()
@@ -140,6 +151,11 @@ def is_forbidden() -> bool:
 
 
 def refuse_event(event: str, frame: FrameType | None, arguments: tuple[Any, ...]) -> None:
+    """Judge an audit event of a program: refuse real sockets, threads and processes.
+
+    A signal handler only adds an assumption to the verdict. If C code opens a file, the program's
+    virtual disk decides whether that would bypass it.
+    """
     if event in EVENTS and is_forbidden():
         refuse(*EVENTS[event])
     effects: Any = RUNNING.effects
@@ -156,9 +172,10 @@ def is_programs_handler(handler: object) -> bool:
 
 
 def refusing_stub(name: str, advice: str) -> Callable[..., Any]:
+    """Return a stub that refuses a program's call of `name`. An executor's job may sleep."""
     original = resolve_name(name)
 
-    def stub(_node: object, /, *arguments: object, **options: object) -> Any:
+    def stub(_node: object, /, *arguments: Any, **options: object) -> Any:
         if not is_forbidden():
             return original(*arguments, **options)
         if name == "time.sleep" and RUNNING.job is not None:

@@ -17,6 +17,7 @@ from roamcheck.nodes.values.identity import attributes
 
 from .frames import Place, is_program_code, is_program_module, module_of, place_in, suspended_frames
 from .jobs import Job, job_name
+from .sockets.endpoint import Socket
 
 # By the asyncio function that a task is suspended in. `{}` names the object that is its `self`.
 PRIMITIVES = {
@@ -70,7 +71,7 @@ def peer_of(holder: Any) -> str | None:
     """Return the node at the other end of a socket, transport, stream or protocol."""
     for name in ("_transport", "transport", "_sock"):
         holder = attributes(holder).get(name) or holder
-    peer = getattr(holder, "peer", None) if type(holder).__name__ == "Socket" else None
+    peer = getattr(holder, "peer", None) if isinstance(holder, Socket) else None
     return holder.kernel.resolver.node_at(peer[0]) or peer[0] if peer else None
 
 
@@ -103,6 +104,10 @@ class Waits:
         return Wait(self.names[id(task)], place, self.target(task, 0))
 
     def target(self, task: Any, depth: int) -> str | None:
+        """Return what a task waits for, such as "the lock self.lock"; None if it can run.
+
+        The outermost known function of asyncio below the program's own code says it best.
+        """
         future = task._fut_waiter
         if future is None or future.done():
             return None
@@ -116,6 +121,10 @@ class Waits:
         return self.future_text(future, own, depth)
 
     def asyncio_call(self, frame: FrameType, callers: list[FrameType], depth: int) -> str | None:
+        """Return what a frame of asyncio waits for, such as "data from db", if that is known.
+
+        `callers` are the program's own frames, whose variables may give a lock or a queue its name.
+        """
         function = frame.f_code.co_qualname
         variables = frame.f_locals
         if function in PRIMITIVES:
@@ -139,12 +148,14 @@ class Waits:
     def futures_text(
         self, futures: Iterable[Any], callers: list[FrameType], depth: int
     ) -> str | None:
+        """Name the unfinished ones among futures, as in "tasks read and write"."""
         texts = [self.future_text(each, callers, depth) for each in futures if not each.done()]
         if len(texts) > 1 and all(text.startswith("task ") for text in texts):
             return f"tasks {joined(sorted(text.removeprefix('task ') for text in texts))}"
         return joined(sorted(texts)) if texts else None
 
     def future_text(self, future: Any, callers: list[FrameType], depth: int) -> str:
+        """Name a future by what will complete it, or else by the variable that holds it."""
         if isinstance(future, asyncio.Task):
             if place_in(suspended_frames(future.get_coro())) and id(future) in self.names:
                 return f"task {self.names[id(future)]}"

@@ -10,6 +10,7 @@ each such memory would multiply the states of its node.
 Within one node, a segment arrives during the call that sends it, as on a loopback device.
 
     endpoint  the calls of one socket
+    state     the states of its connection
     options   what a program sets on it
     sizes     how much a write takes, and where it may be split
     kernel    a node's sockets, its ports, and the segments to and from the network

@@ -1,4 +1,15 @@
-"""What stands for `socket.socket` while a program runs."""
+"""What stands for `socket.socket` while a program runs.
+
+asyncio's transports must get the results and errors of Linux, yet a socket is part of every state.
+So it has no sequence numbers and no send buffer. A write becomes a *segment*, a message to the
+other end, at once. The *kernel* holds the sockets of one node, and passes their segments on.
+
+* No call waits. It raises EAGAIN or, if the socket is blocking, the program is refused.
+* Where Linux's answer depends on timing, `may_happen` has the search try both.
+* A *window* is how many bytes may be unread. A writer that fills it marks its segment as "last
+  data", or is told "window full". It then writes no more until it is told "window open".
+* While a trace of release 0.3 is replayed (`is_former`), no window fills and no write is split.
+"""
 
 from __future__ import annotations
 
@@ -9,24 +20,21 @@ from asyncio import get_running_loop
 from collections.abc import Callable, Container, Iterable
 from itertools import count
 from math import inf
-from typing import Any, NoReturn, Self
+from typing import Any, NoReturn, Protocol, Self
 
 from roamcheck.nodes.class_node import handler_effects
-from roamcheck.nodes.segments import (
-    DATA,
-    Kind,
-    Segment,
-)
+from roamcheck.nodes.segments import DATA, Kind, Segment
 from roamcheck.programs.runtime.addresses import (
     WILDCARD,
     Address,
+    Resolver,
     is_own_machine,
     with_port,
 )
 from roamcheck.programs.runtime.refusals import JOB_WAITS, PIPE, RUNNING, refuse
 
 from .options import Options, failure
-from .sizes import REAL_SIZES, bulk_read, bulk_write, early_cuts
+from .sizes import REAL_SIZES, Sizes, bulk_read, bulk_write, early_cuts
 
 FIRST_FD = 1_000_000  # no process has a real descriptor with such a number
 MAX_DATAGRAM = 65_507
@@ -48,13 +56,43 @@ def may_happen(event: str, otherwise: str) -> bool:
     return handler_effects("socket").select([otherwise, event]) == event
 
 
-def running_kernel() -> Any:
-    """Return the `Kernel`, whose module imports this one."""
-    loop: Any = get_running_loop() if RUNNING.job is None else RUNNING.job.job.loop
-    return loop.kernel
+class SocketHost(Protocol):
+    """The kernel of a node, as its sockets see it."""
+
+    name: str  # of the node
+    resolver: Resolver
+    sizes: Sizes
+    has_split: bool  # whether a write has arrived in two parts, which only one may
+    sockets: dict[int, Socket]  # the open ones, by descriptor
+    streams: dict[Connection, Socket]
+    dials: dict[int, Socket | None]  # those that are connecting, by port; None once closed
+    woken: list[int]  # the descriptors that have got input
+
+    def is_former(self) -> bool: ...
+    def assume(self, assumption: str) -> None: ...  # for the verdict; "{}" stands for the node
+    def bound(self, kind: int, port: int) -> list[Socket]: ...
+    def free_port(self, kind: int) -> int: ...
+    def release_port(self, sock: Socket) -> None: ...
+    def route(self, host: str) -> str | None: ...  # the node at an address
+    def dial(self, sock: Socket, node: str, port: int) -> None: ...  # begins a handshake
+    def post(self, host: str, datagram: Segment) -> None: ...
+    def emit(self, connection: Connection, segment: Segment) -> None: ...
+    def merge_writes(self, connection: Connection) -> None: ...  # of this step, into few segments
+    def probe(self, peer: str) -> None: ...  # a retransmission, which ends in a reset or a timeout
+    def reset(self, kind: Kind) -> Segment: ...
+    def hang_up(self, connection: Connection) -> None: ...
+
+
+def running_kernel() -> SocketHost:
+    """Return the running program's kernel, also in an executor's job, which sees no loop."""
+    loop: Any = RUNNING.job.loop if RUNNING.job else get_running_loop()
+    kernel: SocketHost = loop.kernel
+    return kernel
 
 
 def not_modelled(name: str) -> Callable[..., NoReturn]:
+    """Return a method that ends the check with an error which names the call."""
+
     def method(*arguments: object, **options: object) -> NoReturn:
         refuse(f"socket.{name}", "it is not modelled; stub its caller")
 
@@ -68,16 +106,10 @@ class Socket(Options):
     host = ""  # the address that it is bound to, unless that is the wildcard
     port = 0
     peer: Address | None = None
-    error = 0  # is reported once
-    connection: Connection | None = None
-    partner: Socket | None = None  # the other end, if it is in the same node
-    has_eof = False
-    has_sent_eof = False
-    has_stopped_reading = False
-    is_hang_up = False  # its error is due to the peer's own close; see `hang_ups.py`
-    awaits_reset = False  # it has written to a socket that is closed
-    silent_peer = ""  # the node that has given up the connection during a partition
-    is_probing = False  # it has sent something to that node since
+    # Where a stream's segments go. At most one is set, and none once the peer has closed.
+    connection: Connection | None = None  # through the network
+    partner: Socket | None = None  # to the other end, which is in the same node
+    silent_peer = ""  # nowhere: this node has given up the connection during a partition
     # Flow control; see `sizes.py`.
     peer_window: float = inf  # the peer's `tcp_window`, if that is set
     written = 0  # in this step
@@ -114,7 +146,7 @@ class Socket(Options):
         return 0  # a set of sockets must iterate alike in every copy of a node
 
     def __repr__(self) -> str:
-        return f"<socket {self.phase}, port={self.port}, peer={self.peer}>"
+        return f"<socket {self.state}, port={self.port}, peer={self.peer}>"
 
     def __enter__(self) -> Self:
         return self
@@ -132,6 +164,7 @@ class Socket(Options):
     # ---- addresses -------------------------------------------------------------------------------
 
     def getsockname(self) -> Address:
+        """Return the own address. Connecting turns a wildcard into the one that the peer sees."""
         self._require_open()
         if self.family == UNIX:
             return ""  # type: ignore[return-value]
@@ -168,7 +201,7 @@ class Socket(Options):
             return all(dict(each.options).get(key) for each in (self, other))
 
         is_stream = self.type == socket.SOCK_STREAM
-        if is_stream and both_set("SO_REUSEADDR") and other.phase != "listening":
+        if is_stream and both_set("SO_REUSEADDR") and other.state != "listening":
             return
         if both_set("SO_REUSEPORT") or (both_set("SO_REUSEADDR") and not is_stream):
             refuse("socket.bind", "sockets that share a port are not modelled; bind one")
@@ -178,14 +211,14 @@ class Socket(Options):
         self._require_open()
         if self.type != socket.SOCK_STREAM:
             raise failure(errno.EOPNOTSUPP)
-        if self.phase not in ("new", "listening"):
+        if self.state not in ("new", "listening"):
             raise failure(errno.EINVAL)
         self._bind_any()
-        self.phase = "listening"
+        self.state = "listening"
 
     def accept(self) -> tuple[Socket, Address]:
         self._require_open()
-        if self.phase != "listening":
+        if self.state != "listening":
             raise failure(errno.EINVAL)
         if not self.inbox:
             self._wait("accept")
@@ -193,29 +226,34 @@ class Socket(Options):
         return accepted, accepted.peer
 
     def connect(self, address: Address) -> None:
+        """Set the peer, and begin a stream's handshake. Only an executor's job may wait for it."""
         self._require_open()
         host, port = self._resolved(address)
         is_stream = self.type == socket.SOCK_STREAM
-        if is_stream and self.phase != "new":
-            raise failure(errno.EALREADY if self.phase == "connecting" else errno.EISCONN)
+        if is_stream and self.state != "new":
+            raise failure(errno.EALREADY if self.state == "connecting" else errno.EISCONN)
         node = self.kernel.route(host)
         if is_stream and node is None:
             raise OSError(errno.EHOSTUNREACH, f"No route to host: {host} is not in `hosts`")
-        may_block = is_stream and self.getblocking() and RUNNING.job is not None
-        if may_block and node != self.kernel.name:
-            RUNNING.job.connect(self, address)
+        blocked_job = RUNNING.job if is_stream and self.getblocking() else None
+        if blocked_job and node != self.kernel.name:
+            blocked_job.connect(self, address)
             return
         self._bind_any()
         self.peer = with_port(self.family, host, port)
-        self.phase = "connecting" if is_stream else "connected"
+        self.state = "connecting" if is_stream else "connected"
         if is_stream and node is not None:
             self.kernel.dial(self, node, port)
-            if not may_block:
+            if not blocked_job:
                 self._wait("connect", errno.EINPROGRESS)
             self._report_error()
 
     def begin_dial(self, address: Address) -> Socket:
-        """Return another socket that dials for this one, which a job is about to lose."""
+        """Return another socket that connects in place of this one.
+
+        An executor's job cannot wait for the answer. It is unwound, which closes its own sockets,
+        and runs again when the answer has come.
+        """
         dial = Socket(self.family, self.type, self.proto)
         dial.timeout = 0.0
         dial.port = self.port
@@ -223,9 +261,9 @@ class Socket(Options):
         return dial
 
     def finish_dial(self, dial: Socket) -> int:
-        """Take over the connection of that socket, or else return why it has none."""
-        is_refused = dial.phase == "broken" and dial.error in (errno.ECONNREFUSED, errno.ETIMEDOUT)
-        if is_refused or dial.phase == "connecting":
+        """Take over the connection of a socket from `begin_dial`. Return 0, or an `errno` code."""
+        is_refused = dial.state == "broken" and dial.error in (errno.ECONNREFUSED, errno.ETIMEDOUT)
+        if is_refused or dial.state == "connecting":
             code = dial.error or errno.EINPROGRESS
             dial.close()
             return code
@@ -247,6 +285,10 @@ class Socket(Options):
     # ---- reading ---------------------------------------------------------------------------------
 
     def recvfrom(self, size: int, flags: int = 0) -> tuple[bytes, Address | None]:
+        """Return one datagram and its sender, or the next bytes of a stream and None.
+
+        A backlog of more than a window is read in several parts, as it would really arrive.
+        """
         self._require_open()
         if flags & ~RECEIVE_FLAGS:
             refuse("socket.recv", "the only flags that are modelled are MSG_PEEK and MSG_DONTWAIT")
@@ -257,7 +299,7 @@ class Socket(Options):
                 self._wait("recv", flags=flags)
             data, sender = self.inbox[0] if is_peeking else self.inbox.pop(0)
             return data[:size], sender
-        if self.phase == "listening" or (self.phase == "new" and not self.error):
+        if self.state == "listening" or (self.state == "new" and not self.error):
             raise failure(errno.ENOTCONN)
         data = self.inbox[0] if self.inbox else b""
         if len(data) > (window := self.receive_window()) and not self.kernel.is_former():
@@ -265,7 +307,7 @@ class Socket(Options):
         # What arrived before a reset can be read. After the end of file, only a write sees one.
         if size and not data and not self.has_eof:
             self._report_error()
-            if self.phase != "broken" and not self.has_stopped_reading:
+            if self.state != "broken" and not self.has_stopped_reading:
                 self._wait("recv", flags=flags)
         if not is_peeking:
             self.inbox[:1] = [data[size:]] if size < len(data) else []
@@ -286,7 +328,8 @@ class Socket(Options):
         return self.recvfrom_into(buffer, nbytes, flags)[0]
 
     def receive_window(self) -> float:
-        window: float = self.kernel.sizes.tcp_window
+        """Return how many bytes may be unread here before the peer must wait."""
+        window = self.kernel.sizes.tcp_window
         if self.family == UNIX and self.partner:  # such a pair has only the sender's buffer
             return min(window, self.partner._buffer_size(socket.SO_SNDBUF))
         return min(window, self._buffer_size(socket.SO_RCVBUF))
@@ -305,7 +348,8 @@ class Socket(Options):
             self._transmit(Segment("window open"))
 
     def is_reading_bulk(self) -> bool:
-        is_stream = self.type == socket.SOCK_STREAM and self.phase != "listening"
+        """Return whether over two windows are unread, as only within a long transfer."""
+        is_stream = self.type == socket.SOCK_STREAM and self.state != "listening"
         is_bulk = is_stream and self.unread() > 2 * self.receive_window()
         return is_bulk and not self.kernel.is_former()
 
@@ -330,6 +374,7 @@ class Socket(Options):
         flags: int = 0,
         address: Address | None = None,
     ) -> int:
+        """Write, and return how many bytes were taken. All other ways to send end up here."""
         self._require_open()
         if flags & ~SEND_FLAGS or [*ancillary]:
             refuse("socket.send", "these flags, and ancillary data, are not modelled; omit them")
@@ -338,16 +383,16 @@ class Socket(Options):
         self._report_error()
         if self.type == socket.SOCK_DGRAM:
             self._send_datagram(data, address or self.peer)
-        elif self.phase == "connecting":
+        elif self.state == "connecting":
             self._wait("sendall", flags=flags)
-        elif self.phase != "connected" or self.has_sent_eof:
+        elif self.state != "connected" or self.has_sent_eof:
             raise failure(errno.EPIPE)
         elif data and (self.connection or self.partner or self.silent_peer):
             return self._write(data, flags)
         elif self.family == UNIX and not self.partner:
             raise failure(errno.EPIPE)
         elif data:  # the peer has closed. This write succeeds, and provokes a reset
-            self.awaits_reset = True
+            self.awaits = "reset"
             if len(data) > (room := self._room()) and not self._may_block(flags):
                 self._break(errno.EPIPE)  # the rest would wait for that reset
                 return int(room)
@@ -358,13 +403,17 @@ class Socket(Options):
         if self.kernel.is_former():
             return inf
         window = min(self.kernel.sizes.tcp_window, self._buffer_size(socket.SO_SNDBUF))
-        room: float = min(window, self.peer_window) - self.written
+        room = min(window, self.peer_window) - self.written
         if self.partner:
             room = min(room, self.partner.receive_window() - self.partner.unread())
         return max(room, 1)
 
     def _write(self, data: bytes, flags: int) -> int:
-        """Send as much as there is room for, and return how much that is."""
+        """Send as much as there is room for, in one or two parts, and return how much that is.
+
+        Once the peer has read one window, most of the rest goes at once: a round trip for each
+        window would multiply the states.
+        """
         kind: Kind = "data"
         length = len(data)
         if self._may_block(flags):  # no other step could make room during the call
@@ -405,13 +454,15 @@ class Socket(Options):
             return 0
         self.kernel.assume("at most one write of {} arrives in two parts")
         choices = {"no split": 0}
-        for cut in early_cuts(length, int(segment)) * is_first + [length - 1] * is_last:
+        cuts = early_cuts(length, int(segment)) if is_first else []
+        for cut in [*cuts, length - 1] if is_last else cuts:
             choices[f"split after byte {cut:,}"] = cut
         if cut := choices[handler_effects("socket").select([*choices])]:
             self.kernel.has_split = True
         return cut
 
     def _send_datagram(self, data: bytes, address: Address | None) -> None:
+        """Send one datagram. Only a connected socket gets to hear that nobody listens."""
         if address is None:
             raise failure(errno.EDESTADDRREQ)
         if len(data) > MAX_DATAGRAM:
@@ -423,16 +474,17 @@ class Socket(Options):
 
     def _expect_reset(self) -> None:
         """Let a reset that is on its way arrive now, or later."""
-        if self.awaits_reset and may_happen("reset", "no reset yet"):
+        if self.awaits == "reset" and may_happen("reset", "no reset yet"):
             self._break(errno.EPIPE)
 
     def _transmit(self, segment: Segment) -> None:
+        """Send a segment to the other end. For a silent peer, only a retransmission is modelled."""
         if self.partner:
             self.partner.arrive(segment)
         elif self.connection:
             self.kernel.emit(self.connection, segment)
         elif self.silent_peer:
-            self.is_probing = True
+            self.awaits = "probe answer"
             self.kernel.probe(self.silent_peer)
 
     # ---- ending ----------------------------------------------------------------------------------
@@ -446,13 +498,14 @@ class Socket(Options):
             self.has_stopped_reading = True
 
     def close(self) -> None:
+        """Close as Linux does: unread data, a zero linger time or a waiting client mean a reset."""
         if self.kernel.sockets.pop(self.fd, None) is None:
             return
-        if self.phase == "listening":
+        if self.state == "listening":
             for waiting in self.inbox:
                 waiting._transmit(Segment("reset"))
                 waiting.close()
-        elif self.phase == "connecting":
+        elif self.state == "connecting":
             self.kernel.dials[self.port] = None
         elif (self.inbox or self._is_abortive()) and not self.silent_peer:
             self._transmit(self.kernel.reset("reset"))
@@ -464,7 +517,7 @@ class Socket(Options):
         # How a closed socket was used must not tell states apart.
         for name in vars(self).keys() - {"kernel", "family", "type", "proto", "timeout"}:
             delattr(self, name)
-        self.fd = -1
+        self.state = "closed"
         self.inbox = []
 
     def arrive(self, segment: Segment) -> None:
@@ -485,7 +538,7 @@ class Socket(Options):
             self.is_full = True
         elif kind == "window open":
             self._reopen()
-        elif kind == "silence":
+        elif kind == "silence":  # the peer has given up during a partition, unnoticed
             assert self.connection
             self.silent_peer = self.connection[0]
             self._disconnect()
@@ -496,14 +549,15 @@ class Socket(Options):
         elif kind in ("reset", "disconnect"):
             self._break(errno.EPIPE if self.has_eof else errno.ECONNRESET)
             self.is_hang_up = segment.kind == "reset"
-        else:
+        else:  # "close", or "unwanted": our data has reached a socket that was closed
             self._disconnect()
             self.has_eof = True
             if kind == "unwanted":
-                self.awaits_reset = True
+                self.awaits = "reset"
         self.kernel.woken.append(self.fd)
 
     def _reopen(self) -> None:
+        """Allow writes again, since the peer has read enough."""
         if self.is_full:  # "window full" may have crossed "last data", and each gets an answer
             del self.is_full
             self.has_reopened = True
@@ -513,13 +567,15 @@ class Socket(Options):
         return self.is_full or bool(self._number(socket.SO_KEEPALIVE))
 
     def _break(self, code: int) -> None:
+        """End the connection with this `errno` code, which a later call raises once."""
         self._disconnect()
-        for name in "awaits_reset", "silent_peer", "is_probing":
+        for name in "awaits", "silent_peer":
             vars(self).pop(name, None)
-        self.phase = "broken"
+        self.state = "broken"
         self.error = code
 
     def _disconnect(self) -> None:
+        """Cut the way to the other end, and forget flow control. Unread data stays."""
         for name in "peer_window", "is_full", "has_reopened", "owes_window":
             vars(self).pop(name, None)
         if self.partner:
@@ -533,12 +589,13 @@ class Socket(Options):
 
     def events(self) -> int:
         """Return what a selector would report."""
-        has_ended = self.has_eof or self.has_stopped_reading or self.phase == "broken"
+        has_ended = self.has_eof or self.has_stopped_reading or self.state == "broken"
         is_readable = self.inbox or self.error or has_ended
-        is_writable = self.phase not in ("connecting", "listening") and not self.is_full
+        is_writable = self.state not in ("connecting", "listening") and not self.is_full
         return selectors.EVENT_READ * bool(is_readable) | selectors.EVENT_WRITE * is_writable
 
     def _resolved(self, address: Address) -> tuple[str, int]:
+        """Return the numeric host and the port, or raise what a real socket would."""
         host, port = address[:2]
         if not isinstance(port, int):
             raise TypeError(f"{type(port).__name__!r} object cannot be interpreted as an integer")
@@ -551,16 +608,18 @@ class Socket(Options):
         self.port = self.port or self.kernel.free_port(self.type)
 
     def _require_connected(self) -> None:
+        """Raise ENOTCONN unless connected. An end that is on its way may arrive first."""
         self._require_open()
         self._expect_reset()
         # After an end of file in both directions, only the last acknowledgement is missing.
         is_ending = self.has_eof and self.has_sent_eof and self.family != UNIX
-        if is_ending and self.phase == "connected" and may_happen("ended", "still ending"):
-            self.phase = "broken"
-        if self.phase != "connected":
+        if is_ending and self.state == "connected" and may_happen("ended", "still ending"):
+            self.state = "broken"
+        if self.state != "connected":
             raise failure(errno.ENOTCONN)
 
     def _report_error(self) -> None:
+        """Raise the pending error, once. Mark one that the peer's close caused, as excusable."""
         if code := vars(self).pop("error", 0):
             error = failure(code)
             if self.is_hang_up:
@@ -571,6 +630,7 @@ class Socket(Options):
         return self.getblocking() and not flags & getattr(socket, "MSG_DONTWAIT", 0)
 
     def _wait(self, call: str, code: int = errno.EAGAIN, flags: int = 0) -> NoReturn:
+        """End a call that cannot finish now: raise `code`, or refuse a program that would block."""
         if self._may_block(flags):
             advice = f"it blocks the event loop; use setblocking(False) and loop.sock_{call}"
             refuse(f"socket.{call}", advice if RUNNING.job is None else JOB_WAITS)
@@ -586,12 +646,14 @@ def socketpair(
     pair = Socket(type=type), Socket(type=type)
     for end, other in pair, pair[::-1]:
         end.family = socket.AddressFamily(UNIX)
-        end.phase = "connected"
+        end.state = "connected"
         end.partner = other
     return pair
 
 
 def resolving(method: str) -> Callable[..., Any]:
+    """Return a function that looks up names among the nodes, as the running program sees them."""
+
     def function(*arguments: Any, **options: Any) -> Any:
         return getattr(running_kernel().resolver, method)(*arguments, **options)
 

@@ -1,4 +1,14 @@
-"""The sockets of one node, between its event loop and the network."""
+"""The sockets of one node, between its event loop and the network.
+
+The loop expects a selector, and the network expects a node that sends and receives messages. The
+kernel is both. Its messages are *segments*. A *dial* opens a stream with three of them: "connect",
+"accept" (or "refuse") and "confirm". The server has no socket for it until the third.
+
+* What a step sends waits in `outbox`, which is empty between steps. A `Send` travels on a link or
+  a connection, a `Post` outside any connection, and a `Close` ends a connection.
+* History must not tell equal states apart. So the lowest free descriptor and port are used, the
+  tables are sorted after each step, and an attribute is deleted when it returns to its default.
+"""
 
 from __future__ import annotations
 
@@ -16,11 +26,7 @@ from roamcheck.nodes.learned import FORMER_SOCKETS
 from roamcheck.nodes.runtime import Surroundings
 from roamcheck.nodes.segments import ANSWERS, DATA, ENDINGS, PROBE_ANSWERS, Kind, Post, Segment
 from roamcheck.nodes.sends import Close, Send
-from roamcheck.programs.runtime.addresses import (
-    Resolver,
-    is_group,
-    with_port,
-)
+from roamcheck.programs.runtime.addresses import Resolver, is_group, with_port
 from roamcheck.programs.runtime.precision import precision_of
 from roamcheck.programs.runtime.refusals import refuse
 
@@ -126,7 +132,8 @@ class Kernel(selectors._BaseSelectorImpl):
                 sock.advertise_window()
             elif sock.silent_peer and sock.sends_probes():
                 sock._transmit(Segment("probe"))
-        if not self.has_reset_in_flight and any(s.awaits_reset for s in self.sockets.values()):
+        is_reset_due = any(sock.awaits == "reset" for sock in self.sockets.values())
+        if is_reset_due and not self.has_reset_in_flight:
             # The connection is gone. A message to itself makes the reset come late, but surely.
             self.has_reset_in_flight = True
             self.outbox.append(Send(self.name, Segment("unwanted")))
@@ -167,7 +174,7 @@ class Kernel(selectors._BaseSelectorImpl):
     def listener(self, port: int) -> Socket | None:
         """Return the socket that listens on a port, whichever address it is bound to."""
         found = self.bound(socket.SOCK_STREAM, port)
-        return next((each for each in found if each.phase == "listening"), None)
+        return next((each for each in found if each.state == "listening"), None)
 
     def route(self, host: str) -> str | None:
         """Return the node that has this numeric address, if any."""
@@ -183,7 +190,7 @@ class Kernel(selectors._BaseSelectorImpl):
             self.dials[sock.port] = sock
             self.outbox.append(Post(node, Segment("connect", source=sock.port, target=port)))
         elif listener := self.listener(port):
-            sock.phase = "connected"
+            sock.state = "connected"
             sock.partner = self._admit(listener, sock.getsockname()[0], sock.port)
             sock.partner.partner = sock
         else:
@@ -271,7 +278,7 @@ class Kernel(selectors._BaseSelectorImpl):
         """Break each socket that has written to a closed peer. `flush` has sent this reminder."""
         self.has_reset_in_flight = False
         for sock in self.sockets.values():
-            if sock.awaits_reset:
+            if sock.awaits == "reset":
                 sock._break(errno.EPIPE)
 
     def _receive_probe_answer(self, peer: str, answer: Segment) -> None:
@@ -279,7 +286,7 @@ class Kernel(selectors._BaseSelectorImpl):
         if others := tuple(each for each in vars(self).pop("probed") if each != peer):
             self.probed = others
         for sock in self.sockets.values():
-            if sock.is_probing and sock.silent_peer == peer:
+            if sock.awaits == "probe answer" and sock.silent_peer == peer:
                 sock.arrive(Segment("timeout" if answer.kind == "probe lost" else "disconnect"))
 
     def _receive_dial(self, connection: Connection, segment: Segment) -> None:
@@ -305,7 +312,7 @@ class Kernel(selectors._BaseSelectorImpl):
         sock.host = listener.host
         sock.port = listener.port
         sock.options = listener.options
-        sock.phase = "connected"
+        sock.state = "connected"
         listener.inbox.append(sock)
         self.woken.append(listener.fd)
         return sock
@@ -314,7 +321,7 @@ class Kernel(selectors._BaseSelectorImpl):
         """Play the client in a handshake: confirm it, or fail. The socket may have closed since."""
         sock = self.dials.pop(answer.target)
         if sock and answer.kind == "accept":
-            sock.phase = "connected"
+            sock.state = "connected"
             self._establish(sock, connection, answer)
             self.emit(connection, self._handshake(answer, "confirm"))
         elif sock:

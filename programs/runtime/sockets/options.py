@@ -11,6 +11,8 @@ from typing import Any
 
 from roamcheck.programs.runtime.refusals import refuse
 
+from .state import ConnectionState
+
 BUFFER_SIZES = (socket.SOL_SOCKET, socket.SO_SNDBUF), (socket.SOL_SOCKET, socket.SO_RCVBUF)
 MULTICAST = (
     (socket.IPPROTO_IP, socket.IP_ADD_MEMBERSHIP),
@@ -23,14 +25,13 @@ def failure(code: int) -> OSError:
     return OSError(code, os.strerror(code))
 
 
-class Options:
+class Options(ConnectionState):
     """The part of a socket that holds its settings."""
 
-    fd: int
+    fd = -1  # once it is closed
     type: socket.SocketKind
     timeout: float | None = None
     options: tuple[tuple[tuple[int, int], Any], ...] = ()
-    phase = "new"  # then "listening", or "connecting", "connected" and "broken"
 
     def fileno(self) -> int:
         return self.fd
@@ -65,16 +66,16 @@ class Options:
         if (level, option) == (socket.SOL_SOCKET, socket.SO_ERROR):
             return vars(self).pop("error", 0)
         known = {
-            **dict.fromkeys(BUFFER_SIZES, 212_992),
+            **dict.fromkeys(BUFFER_SIZES, 212_992),  # the default of Linux
             (socket.SOL_SOCKET, socket.SO_TYPE): self.type,
-            (socket.SOL_SOCKET, socket.SO_ACCEPTCONN): self.phase == "listening",
+            (socket.SOL_SOCKET, socket.SO_ACCEPTCONN): self.state == "listening",
             **dict(self.options),
         }
         value = known.get((level, option), bytes(size) if size else 0)
         return int(value) if isinstance(value, int) else value
 
     def _require_open(self) -> None:
-        if self.fd < 0:
+        if self.state == "closed":
             raise failure(errno.EBADF)
 
     def _is_abortive(self) -> bool:

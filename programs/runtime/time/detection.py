@@ -101,11 +101,13 @@ def text_of(error: BaseException) -> str:
 
 
 def names_stand_in(error: BaseException) -> bool:
+    """Return whether an error names a reading's class, as in "must be float, not Instant"."""
     return NAMED.search(text_of(error)) is not None
 
 
 @cache
 def is_indifferent(module: object) -> bool:
+    """Return whether a module, such as asyncio, is known to treat a reading like a float."""
     return f"{module}.".startswith(INDIFFERENT)
 
 
@@ -118,6 +120,7 @@ def may_call_type(code: CodeType) -> bool:
 
 @cache
 def clock_tool() -> int | None:
+    """Register with `sys.monitoring`, once. Return the tool's id, or None if none is free."""
     tool = claim_tool("roamcheck clock", CALL=on_call, RAISE=on_raise)
     if tool is not None:
         # This stays on, since each change makes Python discard its specialized bytecode.
@@ -133,11 +136,13 @@ def prepare(frame: FrameType) -> None:
 
 
 def on_call(code: CodeType, offset: int, function: object, argument: object) -> None:
+    """On `type(reading)`, have the search start again with readings more like real numbers."""
     if function is type and WATCHED.clock is not None and issubclass(type(argument), STAND_INS):
         WATCHED.clock.need_plainer()
 
 
 def on_raise(code: CodeType, offset: int, error: BaseException) -> None:
+    """If an error may be due to a reading, start again with ones more like real numbers."""
     if WATCHED.clock is None or module_of(sys._getframe(1)).startswith(INDIFFERENT):
         return
     if may_be_rejection(error, error.__traceback__):
@@ -202,6 +207,11 @@ def frame_tracer(clock: Source, frame: FrameType, other: Tracer | None) -> Trace
 
 @contextmanager
 def tracing(clock: Source) -> Iterator[None]:
+    """Trace the program's frames, both running and new, for `type(reading)` and for errors.
+
+    The previous trace function still gets its events. If that is the checker's recorder in C, its
+    Python counterpart gets them instead.
+    """
     previous: Any = sys.gettrace()
     recorder = ACTIVE.value
     is_native = previous is not None and recorder is not None and previous is recorder.native_tracer

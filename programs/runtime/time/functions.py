@@ -22,6 +22,7 @@ STUB_PACKAGES = ("roamcheck.nodes.", "roamcheck.programs.")
 
 
 def read(program: Any, unit: int = SECOND, is_wall: bool = True, as_date: bool = False) -> Any:
+    """Read a program's clock on behalf of the code that has called one of these stubs."""
     frame: FrameType = sys._getframe(1)
     while module_of(frame).startswith(STUB_PACKAGES) and frame.f_back is not None:
         frame = frame.f_back
@@ -42,6 +43,10 @@ def deadline(program: Any, timer: Any) -> Any:
 
 
 def conversion(name: str) -> Callable[..., Any]:
+    """Return the stub for a function such as `time.gmtime`, whose default is the current time.
+
+    The original is written in C, so a reading that is passed to it becomes a plain number first.
+    """
     original = getattr(time, name)
     localtime = time.localtime
     position = CONVERSIONS[name]

@@ -26,7 +26,7 @@ from copy import deepcopy
 from typing import Any, NamedTuple, Protocol
 
 from roamcheck.nodes.class_node import CURRENT
-from roamcheck.nodes.runtime import runtime_of
+from roamcheck.programs.kinds import is_program_class
 
 from .timeline import EPOCH, LATEST, MICROSECOND, SECOND, UPTIME, Timeline
 from .uses import CHECKER, LIBRARY, Uses, caller, is_harmless, module_of
@@ -65,6 +65,7 @@ def nanoseconds(amount: float, unit: int = SECOND) -> int:
 
 
 def in_unit(value: int, unit: int) -> Any:
+    """Convert nanoseconds to what the program counts in: seconds, or nanoseconds."""
     return value / SECOND if unit == SECOND else value
 
 
@@ -84,9 +85,11 @@ class Slack(NamedTuple):
     start: float  # what it would be if no time had passed at all
 
     def may_cross(self, limit: float) -> bool:
+        """Return whether the number could pass `limit` if more time went by between timers."""
         return math.isfinite(limit) and (limit - self.start) * self.direction > 1e-9
 
     def scaled(self, factor: float) -> Slack:
+        """Return the slack of the number times `factor`. A negative one swaps the sides."""
         turn = sign(factor)
         return Slack(self.lean * turn, self.direction * turn, self.start * factor if turn else 0)
 
@@ -99,7 +102,11 @@ EXACT = Slack(0, 0, 0)
 
 
 def decide(clock: Source, value: float, slack: Slack, limit: float, comparison: Comparison) -> bool:
-    """Compare a number that is computed from readings with a plain one."""
+    """Compare a number that is computed from readings with a plain one.
+
+    A tie goes to the side on which the real number lies. The outcome is reported, for a warning if
+    the passing of time could have changed it.
+    """
     outcome = comparison(slack.lean, 0) if value == limit else comparison(value, limit)
     clock.uses.compared(outcome, slack.may_cross(limit))
     return outcome
@@ -120,6 +127,7 @@ class Moment:
 
     @property
     def origin(self) -> int:
+        """What this kind of clock shows when the program first starts, in nanoseconds."""
         return EPOCH if self.is_wall else UPTIME
 
 
@@ -134,8 +142,9 @@ def gap(clock: Source, one: Moment, other: Moment, difference: float, unit: int)
 
 
 def note_use_of_class() -> None:
+    """Ask for plainer numbers if a program inspects a stand-in's class, which is not `float`."""
     program = getattr(CURRENT.value, "node", None)
-    loop = getattr(program, "_loop", None) if runtime_of(type(program)).has_event_loop else None
+    loop = getattr(program, "_loop", None) if is_program_class(type(program)) else None
     if loop is not None and not module_of(sys._getframe(2)).startswith(INDIFFERENT):
         loop.clock.readings.need_plainer()
 
@@ -198,6 +207,7 @@ class ClockReading(metaclass=StandIn):
         return getattr(self.revealed(), name)
 
     def __hash__(self) -> int:
+        """Return a constant. Use as a key reveals the number, except in a timer's own hash."""
         frame = caller()
         is_of_timer = frame.f_code.co_qualname == "TimerHandle.__hash__"
         if not is_of_timer:
@@ -228,6 +238,7 @@ class ClockReading(metaclass=StandIn):
 
 
 def revealed(value: Any) -> Any:
+    """Return a reading as a plain number, which states must then hold; else the value itself."""
     return value.revealed() if issubclass(type(value), ClockReading) else value
 
 
@@ -281,6 +292,7 @@ class Instant(ClockReading):
             clock.latest = max(clock.latest, value if bound is None else bound)
 
     def compared(self) -> tuple[object, ...]:
+        """Return what a state holds of this, such as "now -2.0" or "before now -5.0"."""
         clock = self.clock
         if self.is_distant:
             return ("beyond the horizon",)
@@ -304,7 +316,7 @@ class Instant(ClockReading):
         return None if is_fresh or self.value >= oldest else oldest
 
     def used(self) -> int | None:
-        """Return `known_bound` for a computation."""
+        """Return `known_bound` for a computation, which needs even a distant time in the state."""
         is_fresh = self.step == self.clock.time.step
         if self.is_distant and not is_fresh:
             self.clock.need_reach()
@@ -327,6 +339,7 @@ class Instant(ClockReading):
         return type(other) is Instant and other.clock is self.clock and other.unit == self.unit
 
     def compare(self, other: Any, comparison: Comparison) -> Any:
+        """Compare with anything. Only a number that could be a time reveals the absolute one."""
         if self.is_like(other):
             return self.compare_instant(other, comparison)
         if not is_number(other):
@@ -338,6 +351,7 @@ class Instant(ClockReading):
         return comparison(self.revealed() if is_near else self.number(), other)
 
     def compare_instant(self, other: Instant, comparison: Comparison) -> bool:
+        """Compare two readings of one node. That needs their order, but no absolute time."""
         if self.moment.is_wall != other.moment.is_wall and not (
             self.is_distant or other.is_distant
         ):
@@ -353,6 +367,7 @@ class Instant(ClockReading):
         return decide(self.clock, difference, slack, 0, comparison)
 
     def minus(self, other: Instant) -> Any:
+        """Return the plain difference, without asking states to hold anything for it."""
         origins = self.moment.origin - other.moment.origin
         return in_unit(self.value - other.value + origins, self.unit)
 
@@ -373,6 +388,7 @@ class Instant(ClockReading):
             self.clock.need_memory(others - self.value)
 
     def __add__(self, amount: Any) -> Any:
+        """Return a shifted `Instant`, as for `now + 5`; a plain number if the sum is no time."""
         if type(amount) is Elapsed:
             amount = amount.revealed()
         if not is_number(amount):
@@ -394,6 +410,7 @@ class Instant(ClockReading):
     __radd__ = __add__
 
     def __sub__(self, other: Any) -> Any:
+        """Subtract a number or a reading. If just one reading is forgotten, give an `Elapsed`."""
         if is_number(other) or type(other) is Elapsed:
             return self + -other
         if not self.is_like(other):
@@ -452,6 +469,7 @@ class Elapsed(ClockReading):
         return self.value
 
     def compare(self, other: Any, comparison: Comparison) -> Any:
+        """Compare with a limit. If `bound` does not decide that, ask for the missing memory."""
         if not is_number(other):
             is_reading = issubclass(type(other), ClockReading)
             return comparison(self.revealed(), other.revealed()) if is_reading else NotImplemented
@@ -510,6 +528,7 @@ class Followed(metaclass=StandIn):
         raise NotImplementedError
 
     def _is_inexact(self) -> bool:
+        """Return whether the value would be another if time passed between timers."""
         return bool(self._slack.direction)
 
     def _number(self) -> Any:
@@ -518,6 +537,7 @@ class Followed(metaclass=StandIn):
         return value + self._slack.lean * (1 if type(value) is int else 1e-9)
 
     def _converted(self) -> Any:
+        """Return the plain number. Its uses cannot be seen, so an inexact one gets a warning."""
         if self._is_inexact():
             self._clock.uses.converted(caller())
         return self._number()
@@ -558,6 +578,7 @@ class Followed(metaclass=StandIn):
         return self
 
     def __deepcopy__(self, memo: dict[Any, Any]) -> Any:
+        """Return this immutable number itself, or a plain one for `with_plain_numbers`."""
         if REPLACED not in memo:
             return self
         memo[REPLACED] = True
@@ -582,13 +603,15 @@ def is_followed(value: object) -> bool:
 
 
 def bare(value: Any) -> Any:
-    """Return a number without what follows it."""
+    """Return a `Followed` number as a plain one, reporting no use; else the value itself."""
     if not is_followed(value):
         return value
     return float.__float__(value) if issubclass(type(value), float) else int.__int__(value)
 
 
 def add_followed_operators() -> None:
+    """Give `Followed` the operators of a number, each of which reports its use."""
+
     def add(name: str, method: Callable[..., Any]) -> None:
         def checked(self: Any, other: Any) -> Any:
             return method(self, other) if is_number(other) else NotImplemented
@@ -669,6 +692,7 @@ class Duration(Followed):
         return self if self._number() >= 0 else -self
 
     def __format__(self, specification: str) -> str:
+        """Format as a number. If it is inexact, sending that text will give a warning."""
         text = format(bare(self), specification)
         if self._is_inexact():
             self._clock.uses.look_for_duration(text.strip())
@@ -687,6 +711,10 @@ class IntDuration(Duration, int):
 
 
 def duration(clock: Source, value: float, slack: Slack) -> Any:
+    """Return a `Duration`, or the plain value if a real clock would give just the same.
+
+    If time between timers would change it, sent data is searched for its digits, for a warning.
+    """
     if not (slack.lean or slack.direction) or not math.isfinite(value):
         return value
     result = IntDuration(value) if type(value) is int else FloatDuration(value)
@@ -720,6 +748,7 @@ class Stamp(Followed):
         return bare(self)
 
     def _minus(self, other: Any) -> tuple[Any, Slack]:
+        """Return `self - other`, rounded to six decimals, and how the real one may differ."""
         difference = round(bare(self) - bare(other), 6)
         if type(other) is type(self):
             return difference, gap(self._clock, self._moment, other._moment, difference, self._unit)
@@ -766,6 +795,7 @@ class IntTimestamp(Stamp, int):
 
 
 def stamp(clock: Source, moment: Moment, value: float, unit: int) -> Any:
+    """Return an absolute time as a number that remembers which call of the clock it is from."""
     result = IntTimestamp(value) if type(value) is int else Timestamp(value)
     result._clock = clock
     result._moment = moment

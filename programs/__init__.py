@@ -4,3 +4,9 @@
 what the checker's core needs in order to audit, diagnose and describe one. The core reaches them
 only through `plugin.py`.
 """
+
+from roamcheck.nodes.runtime import RUNTIME_PACKAGES, STEP_MODULES
+
+# The I/O barrier, the watchdog and the hiding of output recognize the code under test by these.
+RUNTIME_PACKAGES.add(f"{__name__}.")
+STEP_MODULES.add(f"{__name__}.program")

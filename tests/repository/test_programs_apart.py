@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 from roamcheck import Program
-from roamcheck.nodes.runtime import PLAIN_RUNTIME
+from roamcheck.nodes.runtime import PLAIN_RUNTIME, RUNTIME_PACKAGES, STEP_MODULES
 
 ROOT = Path(__file__).parents[2]
 PACKAGES = ("app", "checker", "model", "native", "nodes", "server", "simulator", "spec")
@@ -30,3 +30,8 @@ def test_no_other_package_singles_out_programs(rule):
 @pytest.mark.parametrize("runtime", [PLAIN_RUNTIME, Program.__runtime__], ids=["plain", "program"])
 def test_a_runtime_has_no_flag_to_ask(runtime):
     assert [name for name in dir(runtime) if isinstance(getattr(runtime, name), bool)] == []
+
+
+def test_programs_tell_the_guards_which_frames_are_theirs():
+    assert Program.__module__.startswith(tuple(RUNTIME_PACKAGES))
+    assert Program.__module__ in STEP_MODULES

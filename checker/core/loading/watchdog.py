@@ -24,12 +24,11 @@ from traceback import walk_stack
 from types import FrameType
 
 from roamcheck.nodes.errors import Interruption, ModelError, UsageError
-from roamcheck.nodes.guards import barrier
-from roamcheck.nodes.guards.barrier import contained
+from roamcheck.nodes.guards.barrier import MODEL_PACKAGES, contained
 from roamcheck.nodes.progress import PROGRESS
 from roamcheck.nodes.recording import tracer_restored
 from roamcheck.nodes.records import record
-from roamcheck.nodes.runtime import STEP_MODULES
+from roamcheck.nodes.runtime import RUNTIME_PACKAGES, STEP_MODULES
 
 LOG = logging.getLogger("roamcheck")
 TIMEOUT_VARIABLE = "ROAMCHECK_HANDLER_TIMEOUT"
@@ -225,7 +224,7 @@ def user_frames(top: FrameType) -> list[FrameType]:
         module = str(frame.f_globals.get("__name__"))
         package = module.partition(".")[0]
         if package == "roamcheck":
-            is_in_model = module.startswith(barrier.MODEL_PACKAGES)
+            is_in_model = module.startswith((*MODEL_PACKAGES, *RUNTIME_PACKAGES))
         elif (is_in_model or frames) and package in EXEMPT_PACKAGES:
             return []
         elif is_in_model and package not in sys.stdlib_module_names:

@@ -9,14 +9,9 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Container, Iterable, Mapping, Sequence
 from contextlib import AbstractContextManager, nullcontext
-from typing import TYPE_CHECKING, Any, NamedTuple, Protocol
+from typing import Any, NamedTuple, Protocol
 
 from .learned import Learned
-
-if TYPE_CHECKING:
-    from .objects.forms import Form
-    from .objects.portable import Summarizer
-    from .objects.references import References
 
 # A runtime adds its own code to these, so that stack frames can be attributed.
 RUNTIME_PACKAGES: set[str] = set()  # each ends in a dot; what they call counts as the model's code
@@ -72,16 +67,6 @@ class Runtime:
     def atomic_nodes(self, kinds: Mapping[str, type]) -> set[str]:
         """Return the nodes of which a verdict says that each handler is one indivisible step."""
         return {*kinds}
-
-    def summarizer(self, form: Form, references: References) -> Summarizer:
-        """Return what computes the portable digest of a node's state."""
-        from .objects.portable import Summarizer  # only traces need it
-
-        return Summarizer(form, references)
-
-    def stored_digest(self, form: Form, references: References) -> str | None:
-        """Return what replaces a state's exact digest in files, if its form has private names."""
-        return None
 
     def require_plain(self, kind: type, feature: str, advice: str) -> None:
         """Raise UsageError unless `feature` can call a node's handlers, and copy its state."""

@@ -2,6 +2,9 @@
 
 from roamcheck.nodes.runtime import PLAIN_RUNTIME, runtime_of
 
+# Append any new one: stored digests have the first three by position, and leave out the rest.
+OWN_ATTRIBUTES = ("_loop", "_settings", "_overlaps")
+
 
 def is_program_class(kind: object) -> bool:
     """As `issubclass(kind, Program)`, for the modules that `Program` itself imports."""

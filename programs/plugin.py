@@ -30,8 +30,6 @@ from .wording.outline import outline
 if TYPE_CHECKING:
     from roamcheck.checker.core.networks.system import NetworkSystem
     from roamcheck.model.network import Network
-    from roamcheck.nodes.objects.forms import Form
-    from roamcheck.nodes.objects.portable import Summarizer
     from roamcheck.nodes.objects.references import References
 
     from .checking.diagnosis import ProgramDiagnosis
@@ -127,16 +125,6 @@ class ProgramRuntime(Runtime):
         from .checking.streams import Sockets
 
         return Sockets
-
-    def summarizer(self, form: Form, references: References) -> Summarizer:
-        from .checking.digests import ProgramSummarizer
-
-        return ProgramSummarizer(form, references)
-
-    def stored_digest(self, form: Form, references: References) -> str:
-        from .checking.digests import DetailedSummarizer
-
-        return DetailedSummarizer(form, references).summary()
 
     def require_plain(self, kind: type, feature: str, advice: str) -> None:
         """Always refuse: a suspended coroutine cannot be copied, stored or renamed."""

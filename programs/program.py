@@ -21,6 +21,7 @@ from roamcheck.programs.runtime.precision import precision_of
 from .disk.mounting import mounted
 from .entropy.serving import own_entropy
 from .gaps import note_first_answer
+from .kinds import OWN_ATTRIBUTES
 from .plugin import ProgramRuntime
 from .runtime.discarded import COPIES
 from .runtime.ending import warn_of_pending_tasks
@@ -34,8 +35,6 @@ from .runtime.time.clock import Clock
 from .runtime.time.stand_ins import with_plain_numbers
 
 T = TypeVar("T")
-# Append any new one: stored digests have the first three by position, and leave out the rest.
-OWN_ATTRIBUTES = ("_loop", "_settings", "_overlaps")
 MAX_ITERATIONS = 100  # of the loop in one step; a busy program continues in the next
 
 

@@ -39,6 +39,7 @@ from roamcheck.nodes.outcomes import HandlerCall
 from roamcheck.nodes.values.identity import canonical
 from roamcheck.programs.runtime.precision import precision_of
 
+from .digests import DetailedSummarizer, ProgramSummarizer
 from .gaps import note_state
 from .globals.guards import OwningGuards
 from .kinds import is_program_class
@@ -109,6 +110,14 @@ class RerunState(LocalState):
     def displayed(self) -> tuple[Form, Timers]:
         """Show no timers in traces: they are the loop's, and mean nothing to the user."""
         return self.outline, ()
+
+    def summarizer(self) -> ProgramSummarizer:
+        """Return what digests this state for replay on another Python, without private names."""
+        return ProgramSummarizer(self.form, self.definition.references)
+
+    def stored_digest(self) -> str:
+        """Return the digest for files. The exact one would change with the runtime's own names."""
+        return DetailedSummarizer(self.form, self.definition.references).summary()
 
     def written_form(self, copy: Node) -> None:
         """Never blame a property for a change to its copy, which a collection may have made."""

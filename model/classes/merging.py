@@ -83,13 +83,13 @@ class MergedSnapshot(Snapshot):
     @cached_property
     def portable_summary(self) -> tuple[str, bool]:
         state = self.variants[0]
-        summarizer = self.kind.__runtime__.summarizer(state.form, state.definition.references)
+        summarizer = state.summarizer()
         return summarizer.summary(), summarizer.is_as_released
 
     def stored_digest(self) -> str:
         if not self._stored_digest:
             state = self.variants[0]
-            own = self.kind.__runtime__.stored_digest(state.form, state.definition.references)
+            own = state.stored_digest()
             self._stored_digest = repr((own, state.timers, self.has_failed)) if own else self.digest
         return self._stored_digest
 

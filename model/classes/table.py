@@ -35,6 +35,8 @@ from roamcheck.nodes.values.sets import CHOICE_SETS
 from .calls import NodeDefinition, NodeFailure, Script, ScriptedCall, Timers, all_choices
 
 if TYPE_CHECKING:
+    from roamcheck.nodes.objects.portable import Summarizer
+
     from .arguments import Paths
 
 MIN_RUNS_PER_COLLECTION = 64
@@ -151,6 +153,16 @@ class LocalState:
     def displayed(self) -> tuple[Form, Timers]:
         """Return what traces show of this state."""
         return self.form, self.timers
+
+    def summarizer(self) -> Summarizer:
+        """Return what computes the portable digest of a node's state."""
+        from roamcheck.nodes.objects.portable import Summarizer  # only traces need it
+
+        return Summarizer(self.form, self.definition.references)
+
+    def stored_digest(self) -> str | None:
+        """Return what replaces a state's exact digest in files, if its form has private names."""
+        return None
 
     def written_form(self, copy: Node) -> Form | None:
         """Return the form of a copy that a property has received, if it is seen to differ."""

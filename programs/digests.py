@@ -22,7 +22,7 @@ from roamcheck.nodes.objects.forms import LINK, MAPPING, REFERENCE, Record, Term
 from roamcheck.nodes.objects.portable import MAX_DEPTH, PROGRAM_FIELDS, Label, Summarizer
 from roamcheck.programs.disk.files import FileIO
 from roamcheck.programs.disk.tree import Inode
-from roamcheck.programs.program import OWN_ATTRIBUTES, Program
+from roamcheck.programs.kinds import OWN_ATTRIBUTES, is_program_class
 from roamcheck.programs.runtime.jobs import Job
 from roamcheck.programs.runtime.loop import Loop
 from roamcheck.programs.runtime.settings import Settings
@@ -72,7 +72,7 @@ class ProgramSummarizer(Summarizer):
             content = content[: len(content) - len(Settings._fields) + STORED_SETTINGS]
         elif is_runtime(kind):
             return self.label(name)
-        elif issubclass(kind, Program):
+        elif is_program_class(kind):
             stored = {
                 STORED_ATTRIBUTES.get(attribute, attribute): value
                 for attribute, value in zip(names, values, strict=True)
@@ -93,7 +93,7 @@ class DetailedSummarizer(ProgramSummarizer):
     def record(self, record: Record, depth: int) -> Term:
         """Leave out a library's objects, whose caches depend on what the process has run before."""
         kind = self.references.resolve(record[1])
-        if module_origin(module_name(kind)) is Origin.LIBRARY and not issubclass(kind, Program):
+        if module_origin(module_name(kind)) is Origin.LIBRARY and not is_program_class(kind):
             return ""
         return super().record(record, depth)
 

@@ -10,7 +10,6 @@ each turn is longer than the last. The handlers' results are memoized, so a turn
 
 from __future__ import annotations
 
-import logging
 from collections.abc import Iterator
 from copy import copy
 from dataclasses import replace
@@ -20,7 +19,7 @@ from typing import Any
 
 from roamcheck.checker.core import dispatch
 from roamcheck.checker.core.check import Check
-from roamcheck.checker.core.diagnosis.run import diagnostician
+from roamcheck.checker.core.diagnosis.run import diagnostician, log_note
 from roamcheck.checker.core.dispatch import Observer
 from roamcheck.checker.core.networks.builder import NetworkBuilder, place_of
 from roamcheck.checker.core.networks.system import NetworkSystem
@@ -43,7 +42,6 @@ from roamcheck.programs.restoring import ProgramTable
 
 from .diagnosis import overlapping_nodes
 
-LOG = logging.getLogger("roamcheck")
 SECONDS_BEFORE_NOTE = 2
 NOTE_CPU_SECONDS = 4  # to find something that grows
 FIRST_TURN = 256  # states without overlaps
@@ -84,7 +82,7 @@ class OverlapsLast(Check):
                 assert builder.class_nodes is not None
                 if cycle := quick_cycle(builder.system, NOTE_CPU_SECONDS, counts_queues=True):
                     note = in_words(Diagnosis(cycle), *builder.class_nodes.idle_settings())
-                    LOG.warning("note: still searching: %s", note)
+                    log_note(note)
                     following = progress
             if following is not None:
                 following(reached)

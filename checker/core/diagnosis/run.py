@@ -71,10 +71,10 @@ def with_note(
             note = outlook if explain is None else explain(progress, NOTE_SHARE * used)
         except OutOfTime:
             if not next_attempt:
-                LOG.warning("note: still searching: %s", outlook)
+                log_note(outlook)
             return RETRY_GROWTH * (process_time() - began)
         if not next_attempt:
-            LOG.warning("note: still searching: %s", note)
+            log_note(note)
         elif news := note.removeprefix(outlook):  # the outlook has been logged
             LOG.warning("note: why the search takes long:%s%s", " " * (news == note), news)
         return inf
@@ -89,3 +89,8 @@ def with_note(
             observe(progress)
 
     return callback
+
+
+def log_note(note: str) -> None:
+    """A runtime must call this too: what it logs itself is hidden, as the model's output."""
+    LOG.warning("note: still searching: %s", note)

@@ -8,5 +8,5 @@ SPINNING = "<spinning loop>"  # resumes a loop that never becomes idle; that may
 RESUMING = (PAUSED, SPINNING)
 JOB = "<job "  # begins the name of each timer that runs an executor's job; that takes no time
 
-# In timed mode, each tick calls this method of a node with its length in microseconds.
+# In timed mode, each tick is this event. A node's handler for it gets its length in microseconds.
 ELAPSE = "_elapse"

@@ -15,7 +15,7 @@ from roamcheck.nodes.class_caches import class_cache
 from roamcheck.nodes.class_node import Effects, Node, handler_effects
 from roamcheck.nodes.errors import ModelError
 from roamcheck.nodes.handlers import HANDLERS, has_method
-from roamcheck.nodes.timing import JOB, PAUSED, RESUMING, SPINNING
+from roamcheck.nodes.timing import ELAPSE, JOB, PAUSED, RESUMING, SPINNING
 from roamcheck.programs.runtime.precision import precision_of
 
 from .disk.mounting import mounted
@@ -191,10 +191,6 @@ class Program(Node):
         else:
             self._step(self._loop.clock.advance)
 
-    def _elapse(self, microseconds: int) -> None:
-        """Let one tick pass. Only a network with a `latency` calls this."""
-        self._loop.clock.pass_tick(microseconds)
-
     # ---- steps -----------------------------------------------------------------------------------
 
     def _step(self, apply_input: Callable[[], object], may_pause: bool = True) -> None:
@@ -252,6 +248,14 @@ class Program(Node):
                 return PAUSED
             loop.iterate()
         return SPINNING if loop.is_busy() else None
+
+
+def handle_tick(program: Program, microseconds: int) -> None:
+    """Let one tick pass. Only a network with a `latency` calls this."""
+    program._loop.clock.pass_tick(microseconds)
+
+
+setattr(Program, ELAPSE, handle_tick)  # the compiler names the event, and looks its handler up
 
 
 @class_cache

@@ -105,8 +105,12 @@ def has_a_file(shelf: Any, *_: object) -> bool:
     return not isinstance(shelf.dict, dict) and is_real_database(shelf.dict)
 
 
+class VirtualDatabase:
+    """The base of each `dbm` database whose files are simulated, so that a model may change it."""
+
+
 def is_real_database(database: object, *_: object) -> bool:
-    return not hasattr(type(database), "is_on_own_disk")
+    return not issubclass(type(database), VirtualDatabase)
 
 
 def is_in_use(socket: Any, *_: object) -> bool:

@@ -14,7 +14,7 @@ from __future__ import annotations
 import logging
 import sys
 from collections import Counter, deque
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Container, Iterable, Iterator
 from contextlib import AbstractContextManager, nullcontext, suppress
 from enum import Enum, Flag
 from functools import _lru_cache_wrapper
@@ -32,6 +32,7 @@ from roamcheck.nodes.analysis.origins import (
 from roamcheck.nodes.class_node import Node
 from roamcheck.nodes.records import record
 from roamcheck.nodes.runtime import Hashes, runtime_of
+from roamcheck.nodes.snapshot import PropertyCall
 from roamcheck.nodes.values.identity import SCALARS, canonical, is_standard
 
 from .class_layout import ClassLayout, class_layout, is_native
@@ -57,6 +58,26 @@ class ExtendsReferences(Protocol):
     def extend(self, references: References) -> None: ...
 
 
+class NodeGlobals(Protocol):
+    """Lets properties see the globals of which each node has its own values."""
+
+    def may_be_read(self, node: Any, values: Iterable[object]) -> bool:
+        """Return whether a property that reads these values of a node may see its globals."""
+
+    def adapt(self, function: Callable[..., Any], call: PropertyCall) -> PropertyCall:
+        """Return a version of `call`, which evaluates `function`, that has the nodes' globals."""
+
+
+class DynamicClasses(Container[object], Protocol):
+    """The classes that steps have made. Each copy of a node has its own, so they count as data."""
+
+    def layout(self, layout: ClassLayout, is_step_class: bool) -> ClassLayout:
+        """Return `layout`, extended to read such a class or an instance of one."""
+
+    def first_equal(self, code: CodeType) -> CodeType:
+        """Return one object for the equal codes that are generated for each copy of a class."""
+
+
 class References:
     """Gives code and constants names that are the same in every process.
 
@@ -76,8 +97,8 @@ class References:
         self.uncollected: Callable[[], AbstractContextManager[None]] = nullcontext  # likewise
         # Only a network with programs has these three; see `programs/globals/`.
         self.globals: Any = None
-        self.property_globals: Any = None
-        self.step_classes: Any = None
+        self.property_globals: NodeGlobals | None = None
+        self.step_classes: DynamicClasses | None = None
         self.by_image: dict[bytes | None, Any] = {}  # recent results of `freeze`
         self.image_bytes = 0
         self.local_names: set[str] = set()

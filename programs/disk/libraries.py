@@ -12,6 +12,7 @@ from pkgutil import resolve_name
 from typing import TYPE_CHECKING, Any
 from zlib import crc32
 
+from roamcheck.nodes.guards.outside import VirtualDatabase
 from roamcheck.programs.runtime.refusals import RUNNING
 
 from .callers import is_called_by_program
@@ -31,10 +32,8 @@ def temporary_folder(program: Any, *_: object) -> str:
     return str(os.path.abspath(next(filter(os.path.isdir, folders))))
 
 
-class Database(DumbDatabase):  # type: ignore[misc, valid-type]
+class Database(DumbDatabase, VirtualDatabase):  # type: ignore[misc, valid-type]
     """Its finalizer, and that of a shelf, write by name. Outside a step, that is a real file."""
-
-    is_on_own_disk = True  # for the barrier
 
     def __init__(self, *arguments: Any) -> None:
         self._life = own_disk().life

@@ -40,6 +40,7 @@ from roamcheck.programs.runtime.discarded import COPIES
 from roamcheck.programs.runtime.refusals import RUNNING
 
 from .caches import has_known_layout, may_hold_state, read_entries
+from .classes import StepClasses
 from .real_times import WARNING, real_times
 from .variables import Cache, Environment, Global, Store, Variable, changed_global, native_variable
 
@@ -298,6 +299,7 @@ class OwnGlobals(SharedState):
             (each, each.read()) for each in self.owned.values() if isinstance(each, Variable)
         ]
         assert self.references is not None
+        assert isinstance(self.references.step_classes, StepClasses)
         self.references.step_classes.forget()
         environment = Environment()
         environment.swap_in({}, {})

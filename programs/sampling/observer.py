@@ -18,6 +18,7 @@ from roamcheck.checker.core.live.observer import Observer
 from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
 from roamcheck.model.interface import Property
 from roamcheck.nodes.snapshot import is_snapshot
+from roamcheck.programs.globals.properties import PropertyGlobals
 
 STATES_PER_FULL_EVALUATION = 32  # the others are screened
 
@@ -31,8 +32,10 @@ class ProgramObserver(Observer):
         nodes = [node for nodes in executor.layout.initial_nodes for node in nodes.values()]
         self.of_steps = [prop.name for prop in properties if prop.name in executor.of_steps]
         self.has_groups = all(map(is_snapshot, nodes))  # frozen nodes cannot be screened
+        shown = executor.objects.classes.references.property_globals
+        assert isinstance(shown, PropertyGlobals)
         # The addresses of the property functions that have been seen to read a global.
-        self.readers = executor.objects.classes.references.property_globals.readers
+        self.readers = shown.readers
 
     def reset(self) -> None:
         """Prepare for a new run, whose first state is evaluated properly."""

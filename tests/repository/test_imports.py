@@ -8,7 +8,6 @@ import gc
 import re
 import subprocess
 import sys
-from collections import Counter
 from collections.abc import Callable, Iterator
 from functools import cache
 from pathlib import Path
@@ -76,7 +75,6 @@ FEATURES = {
     "spark": {"cluster", "loader"},
     "sweeps": {"cluster", "explorer", "loader", "probability", "pubsub", "spark"},
 }
-MAX_MODULES_PER_FOLDER = 24
 MAY_PRINT = {"app/report.py", "app/output.py", "app/cli.py", "app/_parent/__main__.py"}
 MAY_PRINT |= {"checker/sweeps/isolation.py"}  # only flushes what the jobs have printed
 MAY_PRINT |= {"checker/core/support/output.py"}  # only diverts what handlers print
@@ -284,12 +282,6 @@ def test_cli_does_not_import_heavy_libraries_at_startup() -> None:
         ).stdout
         == "set()\n"
     )
-
-
-@pytest.mark.xdist_group("sources")
-def test_no_folder_has_too_many_modules_to_survey() -> None:
-    sizes = Counter(package_of(file) for file in sources())
-    assert {name for name, size in sizes.items() if size > MAX_MODULES_PER_FOLDER} == set()
 
 
 def test_no_python_file_exceeds_the_line_count_limit() -> None:

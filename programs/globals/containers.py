@@ -4,6 +4,8 @@ Code holds aliases of a global container, and a task may wait inside a loop over
 refill it would break that loop, since an iterator remembers a position in the container's memory.
 So these functions exchange the pointers to that memory. They run no Python code, and free nothing.
 Each writes in one statement without calls, where Ctrl-C cannot leave a container half exchanged.
+
+The structs are private to CPython, so importing this module first tests their layout.
 """
 
 from __future__ import annotations
@@ -14,6 +16,7 @@ from collections import OrderedDict, deque
 from collections.abc import Callable
 from typing import Any
 
+from roamcheck.nodes.errors import ModelError
 from roamcheck.nodes.objects.interpreter import WORD
 
 # Positions in CPython's structs, in words after the object's header.
@@ -29,6 +32,7 @@ Words = ctypes.c_ssize_t * SET_END
 
 
 def words(value: object) -> Any:
+    """Return a writable view of the C fields after the header. It may extend past the object."""
     return Words.from_address(id(value) + object.__basicsize__)
 
 
@@ -38,6 +42,7 @@ def exchange_fields(fields: slice, first: object, second: object) -> None:
 
 
 def exchange_dicts(first: Any, second: Any, tables: slice = DICT_TABLES) -> None:
+    """Exchange the sizes and hash tables. The word between them, a version tag, stays."""
     a, b = words(first), words(second)
     if a[DICT_VALUES]:  # an object's `__dict__`, whose values may be inside that object
         former = dict.copy(first)
@@ -57,6 +62,7 @@ def exchange_dicts(first: Any, second: Any, tables: slice = DICT_TABLES) -> None
 
 
 def exchange_sets(first: Any, second: Any) -> None:
+    """A small set points to a table inside itself, so that pointer must follow the copy."""
     a, b = words(first), words(second)
     for_a, for_b = b[:], a[:]
     for fields, own, other in ((for_a, a, b), (for_b, b, a)):
@@ -73,3 +79,30 @@ EXCHANGES: dict[type, Callable[[Any, Any], None]] = {
     list: lambda first, second: exchange_fields(LIST_FIELDS, first, second),
     deque: lambda first, second: exchange_fields(DEQUE_FIELDS, first, second),
 }
+
+
+def has_known_layout() -> bool:
+    """Look for the known values of samples at the positions above, without writing anything."""
+    # Sizes come first, so that no read leaves its object.
+    sizes = {dict: 4, OrderedDict: 10, set: SET_END, list: 3, deque: 7}
+    if any(kind.__basicsize__ < object.__basicsize__ + n * WORD for kind, n in sizes.items()):
+        return False
+    samples = {1: 1, 2: 2}, OrderedDict.fromkeys((1, 2, 3)), {7}, [0] * 4, deque((1, 2), 9)
+    samples[3].pop()  # its length now differs from its capacity
+    table, ordered, members, items, queue = map(words, samples)
+    return bool(
+        (table[DICT_USED], bool(table[DICT_KEYS]), table[DICT_VALUES]) == (2, True, 0)
+        # It ends with a second pointer to the keys, and the number of changes.
+        and ordered[ORDERED_TABLES][-2:] == [ordered[DICT_KEYS], 3]
+        and members[SET_TABLE] == ctypes.addressof(members) + SET_SMALL_TABLE * WORD
+        and members[SET_END - 2 : SET_END] == [id(7), hash(7)]  # the last of eight entries
+        and items[LIST_FIELDS][::2] == [3, 4]
+        and (queue[0], queue[DEQUE_FIELDS.stop]) == (2, 9)  # `maxlen` follows what is exchanged
+    )
+
+
+if not has_known_layout():
+    raise ModelError(
+        "a Program cannot be checked on this build of Python, whose containers have an unknown"
+        " layout; use CPython 3.11 to 3.15"
+    )

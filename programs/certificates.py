@@ -27,6 +27,7 @@ Load = tuple[str, tuple[Any, ...], tuple[tuple[str, Any], ...]]  # a loader and 
 
 @cache
 def loaded(loads: tuple[Load, ...]) -> ssl.SSLContext:
+    """Return a real context that has made these loads. Parsing is slow, so it is shared."""
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     for name, arguments, options in loads:
         REAL[name](context, *arguments, **dict(options))
@@ -34,18 +35,21 @@ def loaded(loads: tuple[Load, ...]) -> ssl.SSLContext:
 
 
 def plain(argument: Any) -> Any:
+    """Make an argument hashable, for the cache: `Path('ca.pem')` becomes `'ca.pem'`."""
     if isinstance(argument, bytearray | memoryview):
         return bytes(argument)
     return os.fspath(argument) if isinstance(argument, os.PathLike) else argument
 
 
 def defer(name: str, _node: object, context: Any, /, *arguments: Any, **options: Any) -> None:
+    """Stand in for the loader `name`: record the call on the context, and leave it empty."""
     load = name, (*map(plain, arguments),), tuple((k, plain(v)) for k, v in options.items())
     loaded((load,))  # raises what the call would have raised
     context._deferred_loads = (*getattr(context, "_deferred_loads", ()), load)
 
 
 def query(name: str, _node: object, context: Any, /, *arguments: Any, **options: Any) -> Any:
+    """Answer a call such as `get_ca_certs()` as if the recorded loads had been made."""
     loads = getattr(context, "_deferred_loads", None)
     return REAL[name](loaded(loads) if loads else context, *arguments, **options)
 

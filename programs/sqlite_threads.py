@@ -33,12 +33,14 @@ class Statement(Job):
         self.reply = reply
 
     def is_ready(self) -> bool:
+        """A call that waits for a lock gives up only after its timeout, if nothing else can run."""
         if not self.is_blocked:
             return super().is_ready()
         others = (job for job in self.loop.jobs if not getattr(job, "is_blocked", False))
         return self.is_overdue and not self.loop.is_busy() and not any(map(Job.is_ready, others))
 
     def run(self, may_sleep: bool = True) -> None:
+        """Try the call. `patience` is how long it may wait for a lock; 0 on its last try."""
         database = self.executor.database
         can_wait = hasattr(database, "_busy_timeout") and not self.is_blocked
         self.patience = database._busy_timeout() if can_wait else 0
@@ -51,6 +53,7 @@ class Statement(Job):
         return getattr(getattr(self.call, "func", None), "__name__", "") in BATCHES
 
     def wait(self) -> None:
+        """Stay in the queue until another call ends, or SQLite's busy timeout expires."""
         self.assume(LOCK_WAITS)
         self.is_blocked = True
         vars(self).pop("is_held", None)
@@ -61,6 +64,7 @@ class Statement(Job):
         self.is_overdue = True
 
     def finish(self, settle: Any) -> None:
+        """Wait if the call met a lock. Otherwise reply, and let all blocked calls try again."""
         outcome = getattr(settle, "args", [None])[0]
         is_locked = getattr(outcome, "sqlite_errorname", None) == "SQLITE_BUSY"
         if is_locked and self.patience and not self.is_batch():
@@ -77,6 +81,7 @@ class Statement(Job):
             self.loop.call_soon(self.answer, self.reply)
 
     def answer(self, reply: asyncio.Future[Any]) -> None:
+        """Pass the outcome to the future that the program awaits, unless that was cancelled."""
         if reply.done():
             return
         if (error := self.exception()) is None:
@@ -109,6 +114,7 @@ class Worker(Workers):
 def init_connection(
     node: Any, connection: Any, connector: object, iter_chunk_size: int, loop: object = None
 ) -> None:
+    """Set the fields that aiosqlite's constructor sets, with a `Worker` in place of its thread."""
     worker = Worker(node._loop)
     vars(connection).update(
         _running=True,

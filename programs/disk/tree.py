@@ -228,11 +228,13 @@ class Disk:
             inode.modified = Detail(self.clock, self.clock.time.now)
 
     def store(self, inode: Inode, data: bytes) -> None:
+        """Replace a file's content. A device such as /dev/null discards it."""
         if not stat.S_ISCHR(inode.mode):
             inode.data = data
             self.touch(inode)
 
     def number(self, inode: Inode) -> int:
+        """Return `st_ino`. It is assigned on first use, as the lowest number that is free."""
         if not inode.number:
             opened = (each.inode for each in self.descriptors.values())
             named = (each for _, each in self.root.changes() if each)
@@ -322,6 +324,7 @@ def fail(code: int, path: Any = None, other: Any = None) -> NoReturn:
 
 
 def refuse_real(what: str) -> NoReturn:
+    """Stop the check, naming the line that uses a real file, which no state could restore."""
     place = find_caller(sys._getframe(1)).place
     stop(f"uses {what} {place}, which is not on its own disk; {USE_REAL_FILES}")
 

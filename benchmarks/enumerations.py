@@ -1,10 +1,9 @@
 """Check every scenario with four brokers, one subscriber, one event and two moves.
 
-    python benchmarks/enumerations.py [--workers N] [--keep]      about one CPU hour
-    python benchmarks/enumerations.py --of READINGS=FILE… --keep  from `check --enumerate --json`
+    python benchmarks/enumerations.py [--workers N]      about one CPU hour
+    python benchmarks/enumerations.py --of READINGS=FILE…  from `check --enumerate --json`
 
-At least one move is a broker migration. --keep writes the numbers of scenarios, violations and
-distinct causes to benchmarks/results/enumerations.json.
+At least one move is a broker migration.
 """
 
 from __future__ import annotations
@@ -14,12 +13,9 @@ import json
 import subprocess
 import sys
 import tempfile
-from importlib import metadata
 from pathlib import Path
 from typing import Any
 
-ROOT = Path(__file__).parent.parent
-RESULTS = ROOT / "benchmarks" / "results" / "enumerations.json"
 BOUNDS = ("--brokers", "4", "--moves", "2", "--where", "a migration")
 READINGS = ("printed", "amended")
 
@@ -66,7 +62,6 @@ def main() -> None:
     )
     parser.add_argument("--workers", type=int, default=2)
     parser.add_argument("--of", nargs="+", default=[], metavar="READINGS=FILE")
-    parser.add_argument("--keep", action="store_true")
     args = parser.parse_args()
     files = dict(pair.split("=", 1) for pair in args.of) or {
         readings: str(run_enumeration(readings, args.workers)) for readings in READINGS
@@ -78,14 +73,6 @@ def main() -> None:
             f"{readings}: {totals['scenarios']:,} scenarios, {totals['violating']:,} violate,"
             f" {causes:,} causes, {totals['seconds']:,.0f} s"
         )
-    if args.keep:
-        manifest = {
-            "bounds": " ".join(BOUNDS),
-            "protocol": "mft-pubsub",
-            "roamcheck": metadata.version("roamcheck"),
-            "found": summaries,
-        }
-        RESULTS.write_text(json.dumps(manifest, indent=1) + "\n", encoding="utf-8")
 
 
 if __name__ == "__main__":

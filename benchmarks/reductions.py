@@ -1,8 +1,8 @@
 """Compare states, CPU time and verdicts with and without partial-order reduction.
 
-    python benchmarks/reductions.py [--keep] [--least N] [--runs N] [--world ideal|real] [SCENARIO…]
+    python benchmarks/reductions.py [--least N] [--runs N] [--world ideal|real] [SCENARIO…]
 
-Each time is the minimum of alternating runs. --keep writes benchmarks/results/reductions.json.
+Each time is the minimum of alternating runs.
 """
 
 from __future__ import annotations
@@ -19,7 +19,6 @@ from roamcheck.checker.core.verdicts.verdict import Violated
 from roamcheck.model.scenario import WORLDS
 
 ROOT = Path(__file__).parent.parent
-RESULTS = ROOT / "benchmarks" / "results" / "reductions.json"
 
 
 def timed(world: str, key: str, reduce: bool) -> tuple[Result, float]:
@@ -42,14 +41,13 @@ def measure(world: str, key: str, row: dict[str, Any], runs: int) -> dict[str, A
         }
         assert (violated, counts.quiescent) == (set(row["violated"]), row["quiescent"]), key
         if reduce:
-            reduced_states, used = counts.states, list(result.stats.reductions)
+            reduced_states = counts.states
         else:
             assert counts.states == row["states"], key
     return {
         "states": row["states"],
         "left": reduced_states,
         "factor": round(row["states"] / reduced_states, 2),
-        "reductions": used,
         "seconds": round(min(seconds[True]), 2),
         "without": round(min(seconds[False]), 2),
     }
@@ -68,9 +66,7 @@ def main() -> int:
     )
     parser.add_argument("--runs", type=int, default=3, help="of each (default: 3)")
     parser.add_argument("--world", choices=WORLDS, action="append", help="default: both")
-    parser.add_argument("--keep", action="store_true", help="write the results")
     args = parser.parse_args()
-    results: dict[str, dict[str, Any]] = {}
     print(f"{'factor':>6}  {'states':>9}   {'left':>9}  {'with':>6}  {'without':>7}")
     for world in args.world or WORLDS:
         table = json.loads((ROOT / "tests" / "agreement" / f"{world}.json").read_text())
@@ -78,14 +74,12 @@ def main() -> int:
             wanted = not args.scenario or key.split()[0] in args.scenario
             if row["states"] < args.least or not wanted:
                 continue
-            result = results[f"{world} {key}"] = measure(world, key, row, args.runs)
+            result = measure(world, key, row, args.runs)
             print(
                 f"{result['factor']:6.2f}  {result['states']:9,} → {result['left']:9,}"
                 f"  {result['seconds']:4.2f} s  {result['without']:5.2f} s  {world} {key}",
                 flush=True,
             )
-    if args.keep:
-        RESULTS.write_text(json.dumps(results, indent=1) + "\n", encoding="utf-8")
     return 0
 
 

@@ -7,11 +7,9 @@ from dataclasses import fields, replace
 from functools import cache
 from typing import Any
 
-from roamcheck.model.interface import Disabled, State, fire
+from roamcheck.model.interface import Disabled, Model, State, Step, fire
 from roamcheck.nodes.interface import NodeState, Sends
 from roamcheck.spec.aodv import Router, Rreq
-
-from .trace import TraceStep
 
 CORRECTION = (
     "an AODV router sends buffered packets as soon as it has a route, and accepts an overtaken"
@@ -54,15 +52,15 @@ def convert_routers(state: State, new_class: Callable[[Any], type]) -> State:
     return tuple(convert(value) if is_router(value) else value for value in state)
 
 
-def former_aodv_state(executed: TraceStep) -> State | None:
+def former_aodv_state(model: Model, step: Step, before: State) -> State | None:
     """Return the state that the step used to reach, or None if the correction cannot apply.
 
     The step is fired again with routers that behave as before a bug fix, to recognize old traces.
     """
-    if not any(map(is_router, executed.before)):
+    if not any(map(is_router, before)):
         return None
     try:
-        after = fire(executed.model, executed.step, convert_routers(executed.before, former_class))
+        after = fire(model, step, convert_routers(before, former_class))
     except Exception:  # a user's subclass may depend on the corrected behaviour
         return None
     if isinstance(after, Disabled):

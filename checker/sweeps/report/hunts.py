@@ -134,7 +134,7 @@ def cause_row(findings: Sequence[Row]) -> Row:
     broken = [row for row in findings if row.get("base") == "holds"]
     inherited = [row for row in findings if row.get("base") == "fails"]
     example = min(broken or findings, key=itemgetter("steps", "brokers", "shrunk_seed"))
-    violation = next(iter(example["traces"]), {})  # a suspect has none
+    violation: Row = next(iter(example["traces"]), {})  # a suspect has none
     return {
         "cause": example["cause_key"],
         "text": example["cause_text"],

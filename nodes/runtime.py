@@ -9,13 +9,16 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Container, Iterable, Mapping, Sequence
 from contextlib import AbstractContextManager, nullcontext
-from typing import Any, NamedTuple, Protocol
+from typing import Any, Protocol
 
 from .learned import Learned
 
 # A runtime adds its own code to these, so that stack frames can be attributed.
 RUNTIME_PACKAGES: set[str] = set()  # each ends in a dot; what they call counts as the model's code
 STEP_MODULES: set[str] = set()  # a frame of these lasts for one step, unlike a coroutine's
+
+# In timed mode, each tick is this event. A node's handler for it gets its length in microseconds.
+ELAPSE = "_elapse"
 
 
 class Hashes(Protocol):
@@ -40,6 +43,11 @@ class Runtime:
     unrepeatable_advice = ""  # for a step that does something else when it runs again
     stubs: Mapping[str, Callable[..., Any]] = {}  # as `Node.stubs`, but part of the semantics
     served: Collection[str] = ()  # other clock, random and file functions that it answers itself
+    patient_timers: Collection[str] = ()  # without time, they wait until no message is in flight
+
+    def own_timer_ticks(self, name: str) -> int | None:
+        """Return the most ticks that a timer takes, or None if its duration decides that."""
+        return None
 
     def uncollected(self) -> AbstractContextManager[None]:
         """Return a context in which no garbage collection changes a live node."""
@@ -55,10 +63,6 @@ class Runtime:
         `met` has the addresses of the objects to which it refers.
         """
         return None
-
-    def outline(self, node: object) -> object:
-        """Return what traces show of a node."""
-        return node
 
     def outside_state(self, shared: Sequence[object]) -> Sequence[object]:
         """Return those of these shared objects whose changes no state would record."""
@@ -103,10 +107,3 @@ def runtime_of(kind: object) -> Runtime:
 def shared_runtime(runtimes: Iterable[Runtime]) -> Runtime:
     """Return the runtime of a group of nodes. Any other can serve plain nodes too."""
     return next((each for each in runtimes if each is not PLAIN_RUNTIME), PLAIN_RUNTIME)
-
-
-class Surroundings(NamedTuple):
-    """What a kernel knows of its network."""
-
-    programs: tuple[str, ...] = ()  # the names of the nodes that have sockets, sorted
-    is_tcp: bool = False

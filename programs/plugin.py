@@ -25,7 +25,7 @@ from .runtime.jobs import EXECUTOR_STUBS
 from .runtime.readers import READERS, reader_layout
 from .runtime.refusals import REFUSED_FUNCTIONS
 from .runtime.time.functions import TIME_STUBS
-from .wording.outline import outline
+from .timing import JOB, PATIENT_CLOCK, PAUSED, SPINNING
 
 if TYPE_CHECKING:
     from roamcheck.checker.core.networks.system import NetworkSystem
@@ -58,6 +58,11 @@ class ProgramRuntime(Runtime):
     stubs = ENVIRONMENT | TIME_STUBS | REFUSED_FUNCTIONS | ORDERED_FUNCTIONS | DISK_STUBS
     stubs |= EXECUTOR_STUBS | CERTIFICATE_STUBS
     readers = READERS | DISK_READERS | CONTEXT_READERS
+    patient_timers = (PATIENT_CLOCK,)
+
+    def own_timer_ticks(self, name: str) -> int | None:
+        """An executor's job or a paused loop runs at once. A spinning loop may let a tick pass."""
+        return 0 if name.startswith(JOB) else {PAUSED: 0, SPINNING: 1}.get(name)
 
     def sampling(self) -> ProgramSampling:
         """Return what draws, shrinks and confirms the random runs of one `search`."""
@@ -88,10 +93,6 @@ class ProgramRuntime(Runtime):
         """
         parked = [task for address, task in COPIES.tasks_of(node).items() if address not in met]
         return node._loop.holding(parked) if parked else None
-
-    def outline(self, node: object) -> object:
-        """Return a copy with the user's attributes, and without the loop, for traces to show."""
-        return outline(node)
 
     def outside_state(self, shared: Sequence[object]) -> Sequence[object]:
         """No global can change unseen: each that a program changes becomes part of its state."""

@@ -39,7 +39,6 @@ if native.is_built():
 if TYPE_CHECKING:
     from roamcheck.nodes.objects.references import References
 
-if TYPE_CHECKING:
     from .holes import Scope
 
 T = TypeVar("T")

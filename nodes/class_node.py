@@ -29,7 +29,7 @@ from .learned import Caveats
 from .outcomes import LATER, HandlerCall, take_bounded
 from .per_thread import PerThread
 from .recording import traced
-from .runtime import PLAIN_RUNTIME, Runtime, Surroundings
+from .runtime import PLAIN_RUNTIME, Runtime
 from .sends import Close, Note, Open, ResetTimer, Send, connection_error
 from .snapshot import Packet
 from .values.identity import attributes, canonical, is_atomic
@@ -200,7 +200,6 @@ class Effects(ABC):
     """
 
     observes_send_order = False  # whether the order of sends to different nodes can matter
-    surroundings = Surroundings()
     precision: Caveats
     references: Any  # the network's `References`, whose module imports this one
 

@@ -11,7 +11,7 @@ from collections.abc import Collection, Iterator
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from roamcheck.nodes.class_node import reachable
-from roamcheck.nodes.segments import Segment
+from roamcheck.programs.segments import Segment
 
 from .runtime.discarded import COPIES
 from .runtime.hashes import ONE_ORDER

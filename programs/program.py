@@ -15,8 +15,9 @@ from roamcheck.nodes.class_caches import class_cache
 from roamcheck.nodes.class_node import Effects, Node, handler_effects
 from roamcheck.nodes.errors import ModelError
 from roamcheck.nodes.handlers import HANDLERS, has_method
-from roamcheck.nodes.timing import ELAPSE, JOB, PAUSED, RESUMING, SPINNING
+from roamcheck.nodes.runtime import ELAPSE
 from roamcheck.programs.runtime.precision import precision_of
+from roamcheck.programs.timing import JOB, PAUSED, RESUMING, SPINNING
 
 from .disk.mounting import mounted
 from .entropy.serving import own_entropy
@@ -108,7 +109,7 @@ class Program(Node):
             Clock(self.name, precision_of(effects)) if crashed is None else crashed["_loop"].clock
         )
         clock.forget_timers()
-        kernel = Kernel(self.name, effects.surroundings)
+        kernel = Kernel(self.name, precision_of(effects).surroundings)
         self._loop = remains.loop = loop = Loop(kernel, clock)
         if crashed is not None and crashed["_loop"].draws:
             loop.draws = crashed["_loop"].draws

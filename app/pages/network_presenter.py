@@ -7,16 +7,10 @@ from dataclasses import replace
 from pathlib import Path
 
 from roamcheck.checker.core.presenter.fault_text import is_one_way, timer_changes, timer_deadlines
-from roamcheck.checker.core.presenter.tcp_text import connection_changes, step_end
+from roamcheck.checker.core.presenter.tcp_text import step_end
 from roamcheck.checker.core.support.text import without_lists
 from roamcheck.checker.core.traces import fates
 from roamcheck.checker.core.traces.call_tables import note_changes
-from roamcheck.checker.core.traces.connection_events import (
-    connection_calls,
-    dialled_ends,
-    opened_connections,
-    served_request,
-)
 from roamcheck.checker.core.traces.elapsed import format_seconds, is_tick
 from roamcheck.checker.core.traces.histories import history_slots
 from roamcheck.checker.core.traces.links import LinkSlots
@@ -30,15 +24,10 @@ from roamcheck.checker.core.wording.readable import readable
 from roamcheck.model.compiler.network_layout import is_history
 from roamcheck.model.interface import Model, State
 from roamcheck.nodes.interface import NodeState, method_of
-from roamcheck.nodes.segments import Segment
-from roamcheck.nodes.sends import Close
 
 from .builder import Captions, NodePlacement, PagePresenter, half_open_ends
 from .labels import compact, field_table, message_labels, shorten_enums, text_labels
 from .view import Arrow, Row, Table, Topology, TraceView, truncate
-
-# By handler. A program's dial arrives through `receive`.
-LINK_LABELS = {"opened": "connect", "link_up": "accept", "link_down": "close", "receive": "dial"}
 
 
 class NetworkPagePresenter(PagePresenter):
@@ -73,10 +62,7 @@ class NetworkPagePresenter(PagePresenter):
             # Show a plain tuple message without the quotes around its strings.
             headline = headline.replace(readable(step.consumed), compact(step.consumed))
         # The arrow already shows the sender.
-        if isinstance(step.consumed, Segment):  # its bytes may contain any words
-            before, _, after = headline.rpartition(f" from {source}")
-            brief = before + after.removeprefix(f" to {target}")
-        else:
+        if (brief := step.presenter.verbatim_brief(step, headline)) is None:
             headline = shorten_enums(headline)
             brief = headline.replace(f" from {source} to {target}", "")
             brief = brief.replace(f" from {source}", "")
@@ -100,8 +86,9 @@ class NetworkPagePresenter(PagePresenter):
             time="" if step.time is None else format_seconds(step.time),
             is_tick=is_tick(step.step),
         )
-        # `with_link` adds a line between two nodes if the step connects or disconnects them.
-        return row if step.error is not None else with_link(row, step)
+        if step.error is None and (line := step.presenter.link_line(step)):
+            return replace(row, link=line.nodes, link_label=line.label, is_link_up=line.is_up)
+        return row
 
     def arrows(self, messages: list[TrackedMessage]) -> tuple[Arrow, ...]:
         """Return an arrow per message. Labels name the connection if two nodes have had several."""
@@ -110,7 +97,9 @@ class NetworkPagePresenter(PagePresenter):
         initial = self.trace.connection_names(0).by_end
         # Without a reconnect or a second dial, the two ends of an arrow identify its connection.
         opened = [
-            frozenset(ends[0][:2]) for step in self.trace.steps for ends in opened_connections(step)
+            frozenset(ends[0][:2])
+            for step in self.trace.steps
+            for ends in step.presenter.opened_connections(step)
         ]
         pairs = [*{frozenset(end[:2]) for end in initial}, *opened]
         return tuple(map(with_connection, arrows)) if len({*pairs}) < len(pairs) else arrows
@@ -123,10 +112,7 @@ class NetworkPagePresenter(PagePresenter):
             ends = (end._replace(number=names.name(*end[:3])) for end in topology.connections)
             topologies.append(replace(topology, connections=tuple(ends)))
         for tables, position in zip(view.tables, view.step_numbers, strict=True):
-            for task in self.trace.tasks(position):
-                name = f"task {task['task']}"
-                inside = [f"in {task['inside']}"] if task["inside"] else []
-                tables[task["node"]].append((name, [task["text"], *inside]))
+            self.trace.system.presenter.add_task_rows(self.trace, position, tables)
         return replace(view, topologies=tuple(topologies))
 
     def topology(self, state: State) -> Topology:
@@ -218,7 +204,7 @@ def change_lines(step: TraceStep) -> list[str]:
             changes += (SlotChange(name, text) for text in diff_values(before[name], after[name]))
     if step.error is None:
         changes += step.presenter.task_changes(step)
-        changes += (*timer_changes(step), *connection_changes(step))
+        changes += (*timer_changes(step), *step.presenter.connection_changes(step))
     frames = user_frames(step.error) if step.error else ()
     # Shorten the paths of installed libraries to start at the package's name.
     traceback = [frame.split(f"site-packages{os.sep}", 1)[-1].strip() for frame in frames]
@@ -243,34 +229,6 @@ def cut_off_note(step: TraceStep) -> str:
         if removed and number is not None
     )
     return f", cutting off {counts}" if counts else ""
-
-
-def with_link(row: Row, step: TraceStep) -> Row:
-    """Return the row with a line between two nodes, if the step connects or disconnects them."""
-    match step.action, step.arguments:
-        case (("disconnect" | "connection timeout"), {"a": a, "b": b}):
-            return replace(row, link=(a, b), link_label=step.action.removeprefix("connection "))
-        case "relink", {"node": node} if request := served_request(step):
-            if ends := dialled_ends(step):
-                label = f"connect #{step.names_after.name(*ends[0])}"
-                return replace(row, link=ends[0][:2], is_link_up=True, link_label=label)
-            if isinstance(request, Close) and request.connection is not None:
-                name = step.names_before.name(node, request.other, request.connection)
-                return replace(row, link=(node, request.other), link_label=f"close #{name}")
-        # A node changes its own links. Draw a line only if it opens or closes just one connection.
-        case (("relink" | "learn"), {"node": node}):
-            calls = [*connection_calls(step.events)]
-            # The dialler may have yet to learn of a connection that its peer has accepted.
-            own = [call for call in calls if call[1][0] == node] or calls
-            if len(own) == 1:
-                event, end = own[0]
-                is_up = event != "link_down"
-                names = step.names_after if is_up else step.names_before
-                label = LINK_LABELS[event]
-                if LinkSlots.of(step.model).ends:
-                    label += f" #{names.name(*end)}"
-                return replace(row, link=end[:2], is_link_up=is_up, link_label=label)
-    return row
 
 
 def badge_text(step: TraceStep) -> str:

@@ -11,9 +11,8 @@ from contextlib import suppress
 from typing import Any
 
 from roamcheck.model.compiler.durations import model_tick
-from roamcheck.model.compiler.layout import Channel, NodeLayout
+from roamcheck.model.compiler.layout import Channel, NodeLayout, state_runtime
 from roamcheck.nodes.errors import HandlerError, UsageError
-from roamcheck.nodes.timing import PATIENT_CLOCK
 
 from .search import LossSearch
 
@@ -50,9 +49,10 @@ def effects_of_loss(
     if layout.has_shown_in_flight:
         yield "change net.in_flight"
     if model_tick(search.model) is None:  # otherwise no timer waits for a message
+        patient = state_runtime(search.model.initial_states[0]).patient_timers
         for node in layout.nodes:
             timers = timers_of(search, layout, node)
-            if PATIENT_CLOCK in timers or any(
+            if timers.intersection(patient) or any(
                 (node, peer) in (channel, (receiver, sender)) for peer in timers - {node}
             ):
                 yield f"let a timer of {node} fire"

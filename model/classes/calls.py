@@ -36,7 +36,6 @@ from roamcheck.nodes.objects.freezing import Frozen, freeze
 from roamcheck.nodes.objects.references import References
 from roamcheck.nodes.outcomes import HandlerCall
 from roamcheck.nodes.recording import untraced
-from roamcheck.nodes.runtime import Surroundings
 from roamcheck.nodes.values.identity import attributes, is_atomic
 from roamcheck.nodes.values.set_order import order_error
 from roamcheck.nodes.values.sets import ORDERS, ScriptedOrders
@@ -68,7 +67,6 @@ class NodeDefinition(NamedTuple):
     references: References
     guards: Guards
     observes_send_order: bool  # whether the order of sends to different nodes can matter
-    surroundings: Surroundings
     precision: Caveats
     argument_guard: ArgumentGuard | None = None  # if a change to an argument would be lost
     freeze: Callable[..., Frozen] = freeze  # copies the node, or parts of it
@@ -123,7 +121,6 @@ class ScriptedCall(Effects, ScriptedOrders):
         self.references = definition.references
         self.precision = definition.precision
         self.observes_send_order = definition.observes_send_order
-        self.surroundings = definition.surroundings
         self.widths: list[int] = []  # the number of options at each choice
         self.order_choices: set[int] = set()  # the positions of those that pick a set order
 

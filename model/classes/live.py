@@ -65,7 +65,6 @@ class LiveCall(Effects):
         self.references = live.definition.references
         self.precision = live.definition.precision
         self.observes_send_order = live.observes_send_order
-        self.surroundings = live.definition.surroundings
         self.chooser = chooser
         self.script: list[int] = []
 

@@ -26,7 +26,6 @@ from roamcheck.nodes.guards.validation import node_class_findings, node_findings
 from roamcheck.nodes.handlers import has_method
 from roamcheck.nodes.learned import Caveats, Learned
 from roamcheck.nodes.objects.references import References
-from roamcheck.nodes.runtime import Surroundings
 from roamcheck.nodes.snapshot import ObjectLayer
 from roamcheck.nodes.values.identity import is_atomic
 from roamcheck.nodes.values.set_order import sample_warning
@@ -87,7 +86,6 @@ class ClassNodes:
     guards_class: type[Guards] = Guards
     table_class: type[LocalStateTable] = LocalStateTable
     stubs_class: type[Stubs] = Stubs
-    surroundings = Surroundings()
 
     def __init__(self, network: Network, merges_dicts: bool) -> None:
         validate_keywords(network)
@@ -189,7 +187,6 @@ class ClassNodes:
             references=self.references,
             guards=self.guards,
             observes_send_order=self.observes_send_order,
-            surroundings=self.surroundings,
             precision=self.precision,
             argument_guard=None if is_constant else self.argument_guard(blueprint),
         )

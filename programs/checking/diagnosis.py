@@ -40,6 +40,7 @@ from roamcheck.programs.runtime.time.clock import Clock
 from roamcheck.programs.runtime.time.readings import ABSOLUTE
 from roamcheck.programs.runtime.time.stand_ins import ClockReading
 from roamcheck.programs.runtime.time.timeline import SECOND
+from roamcheck.programs.segments import DATA, Segment
 from roamcheck.programs.wording.steps import programs_in
 
 from .long_runs import LongRun
@@ -101,6 +102,12 @@ class ProgramDiagnosis(RuntimeDiagnosis):
             return []
         advice = "Make the program end, or set clock_limit or dormant_timers in it."
         return [GrownPart(cause.part, cause.adds, advice=f"{cause.reason} {advice}".lstrip())]
+
+    def message_kind(self, message: Any) -> str:
+        """Name what a socket sends by its purpose, as in "each round adds 1 write"."""
+        if isinstance(message, Segment):
+            return "write" if message.kind in DATA else message.kind
+        return super().message_kind(message)
 
     def quick_cycle(
         self, system: NetworkSystem, deadline: Deadline, counts_queues: bool

@@ -8,11 +8,11 @@ The network may have plain nodes too, for which they change nothing.
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from typing import Any
 
-from roamcheck.checker.core.live.live_nodes import LiveObjects, LiveState
+from roamcheck.checker.core.live.live_nodes import LiveObjects, LiveState, Wire
 from roamcheck.checker.core.live.networks import LiveCompiler, NetworkExecutor
 from roamcheck.checker.core.live.properties import DirectStepProperty, Test
 from roamcheck.model.classes.live import LiveNode
@@ -20,7 +20,9 @@ from roamcheck.model.classes.lowering import ClassNodes
 from roamcheck.nodes.interface import NodeState
 from roamcheck.nodes.outcomes import HandlerCall
 from roamcheck.nodes.snapshot import node_class
+from roamcheck.nodes.values.sets import CHOICE_SETS
 from roamcheck.programs.kinds import is_program_class
+from roamcheck.programs.segments import Segment
 
 
 def is_program(node: object) -> bool:
@@ -39,7 +41,19 @@ class ProgramState(LiveState):
             self.running_timers = live.timers
 
 
+class ProgramWire(Wire):
+    """What a socket sends is immutable, so neither its sender nor its receiver needs a copy."""
+
+    def pack(self, message: Any, noun: str = "message") -> Any:
+        return message if type(message) is Segment else super().pack(message, noun)
+
+    def for_handler(self, message: Any, sets: Mapping[type, type] = CHOICE_SETS) -> Any:
+        return message if type(message) is Segment else super().for_handler(message, sets)
+
+
 class ProgramObjects(LiveObjects):
+    wire_class = ProgramWire
+
     def state_of(self, live: LiveNode) -> LiveState:
         """Return the state that an object has just reached."""
         return ProgramState(self, live)

@@ -24,11 +24,11 @@ from roamcheck.model.classes.table import LocalState
 from roamcheck.model.compiler.layout import slot_runtime
 from roamcheck.model.interface import Disabled, Model, Step, fire
 from roamcheck.nodes.runtime import PLAIN_RUNTIME
-from roamcheck.nodes.timing import CLOCK, PATIENT_CLOCK
 from roamcheck.programs.runtime.discarded import COPIES
 from roamcheck.programs.runtime.frames import function_name, suspended_frames
 from roamcheck.programs.runtime.time.clock import Clock
 from roamcheck.programs.runtime.time.timers import Timer
+from roamcheck.programs.timing import CLOCK, PATIENT_CLOCK
 
 STEPS_PER_ROUND = 16  # where no timer fires
 MAX_WAIT = 300  # steps in a row in which only time passes

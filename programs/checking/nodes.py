@@ -24,13 +24,12 @@ from roamcheck.nodes.errors import ModelError
 from roamcheck.nodes.guards.stubs import Stubs
 from roamcheck.nodes.learned import Learned
 from roamcheck.nodes.objects.freezing import freeze
-from roamcheck.nodes.runtime import Surroundings
 from roamcheck.programs.globals.guards import OwningGuards
 from roamcheck.programs.kinds import is_program_class
 from roamcheck.programs.restoring import ProgramTable
 from roamcheck.programs.runtime.frames import is_any_named
 from roamcheck.programs.runtime.jobs import ANYIO_3_STUBS, ANYIO_STUBS
-from roamcheck.programs.runtime.precision import Precision
+from roamcheck.programs.runtime.precision import Precision, Surroundings
 from roamcheck.programs.runtime.settings import Bounds, Settings
 from roamcheck.programs.runtime.sockets.sizes import Sizes
 from roamcheck.programs.sqlite_threads import AIOSQLITE_STUBS
@@ -99,9 +98,9 @@ class ProgramNodes(ClassNodes):
 
     def __init__(self, network: Network, merges_dicts: bool) -> None:
         super().__init__(network, merges_dicts)
-        self.precision = Precision()
         programs = {name for name, kind in node_classes(network) if is_program_class(kind)}
         self.surroundings = Surroundings((*sorted(programs, key=str),), network.transport == "tcp")
+        self.precision = Precision(self.surroundings)
 
     def begin_build(self, learned: Learned) -> None:
         """Have states record the globals and clock details that earlier builds found to matter.
@@ -110,7 +109,7 @@ class ProgramNodes(ClassNodes):
         """
         has_new_clocks = learned.clocks != self.precision.limits
         if has_new_clocks:
-            self.precision = Precision(learned.clocks, self.precision.reasons)
+            self.precision = Precision(self.surroundings, learned.clocks, self.precision.reasons)
         if has_new_clocks or self.guards.shared.is_outdated:
             self.guards.shared.is_outdated = False
             self.table = cast(ProgramTable, self.new_table(self.table.may_merge))

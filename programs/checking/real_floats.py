@@ -51,7 +51,7 @@ def behaviour(definition: NodeDefinition, history: InputLog, number: Pick | None
     `number` makes the readings; None gives those of the search. If the program raises, the
     exception's class takes the place of its state.
     """
-    precision = Precision(precision_of(definition).limits)
+    precision = Precision(precision_of(definition).surroundings, precision_of(definition).limits)
     precision.tick = precision_of(definition).tick
     precision.number = number
     entries = [*entries_of(history)][-2::-1]  # without `__init__`

@@ -43,13 +43,13 @@ from roamcheck.model.interface import Disabled, Predicate
 from roamcheck.model.network import ALL, DefaultBudget, Network, Walk
 from roamcheck.nodes.errors import ModelError
 from roamcheck.nodes.learned import Learned
-from roamcheck.nodes.segments import ANSWERS, DATA, Kind, Post, Segment
 from roamcheck.nodes.sends import Close, Open
 from roamcheck.nodes.snapshot import node_class
 from roamcheck.nodes.violation import Violation
 from roamcheck.programs.kinds import is_program_class
 from roamcheck.programs.runtime.discarded import COPIES
 from roamcheck.programs.runtime.sockets.sizes import REAL_SIZES
+from roamcheck.programs.segments import ANSWERS, DATA, Kind, Post, Segment
 
 CLOSE = Segment("close")
 RETRIED = ("connect", "probe")

@@ -16,7 +16,7 @@ from contextlib import contextmanager
 from math import inf
 from typing import Any, NamedTuple
 
-from roamcheck.nodes.segments import Segment
+from roamcheck.programs.segments import Segment
 
 from .discarded import COPIES
 from .ending import ENDED

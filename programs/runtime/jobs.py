@@ -22,7 +22,7 @@ from typing import Any, Protocol
 
 from roamcheck.nodes.class_node import CURRENT, Effects, Node, handler_effects
 from roamcheck.nodes.objects.freezing import freeze
-from roamcheck.nodes.timing import JOB
+from roamcheck.programs.timing import JOB
 
 from .addresses import Address
 from .refusals import BLOCKING, JOB_WAITS, RUNNING, Refused, refuse

@@ -8,13 +8,20 @@ build is then used: the search starts again with higher `limits`, which only eve
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping
-from typing import TYPE_CHECKING, Any, cast
+from typing import TYPE_CHECKING, Any, NamedTuple, cast
 
 from roamcheck.nodes.learned import NOTHING_LEARNED, Caveats, ClockSetting, Learned
 
 if TYPE_CHECKING:
     from roamcheck.model.classes.calls import NodeDefinition
     from roamcheck.nodes.class_node import Effects
+
+
+class Surroundings(NamedTuple):
+    """What a kernel knows of its network."""
+
+    programs: tuple[str, ...]  # the names of the nodes that have sockets, sorted
+    is_tcp: bool
 
 
 class Precision(Caveats):
@@ -26,10 +33,12 @@ class Precision(Caveats):
 
     def __init__(
         self,
+        surroundings: Surroundings,
         limits: Mapping[tuple[str, ClockSetting], int] | None = None,
         reasons: Mapping[str, str] = {},
     ) -> None:
         super().__init__()
+        self.surroundings = surroundings
         self.limits = limits
         self.reasons = dict(reasons)
         self.tick: int | None = None  # of a timed model, in microseconds

@@ -19,10 +19,10 @@ from typing import Any, NamedTuple
 from roamcheck.checker.core.traces.elapsed import is_tick, tick_seconds
 from roamcheck.model.compiler.durations import timer_range
 from roamcheck.model.interface import Property, PropertyKind, StepKind
-from roamcheck.nodes.timing import CLOCK, PATIENT_CLOCK
 from roamcheck.programs.checking.live import is_program
 from roamcheck.programs.runtime.time.clock import Clock
 from roamcheck.programs.runtime.time.timeline import SECOND
+from roamcheck.programs.timing import CLOCK, PATIENT_CLOCK
 
 from .replays import LiveRun
 

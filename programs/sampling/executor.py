@@ -23,9 +23,9 @@ from roamcheck.model.compiler.durations import model_tick
 from roamcheck.model.interface import State
 from roamcheck.nodes.outcomes import HandlerCall
 from roamcheck.nodes.snapshot import is_snapshot
-from roamcheck.nodes.timing import PATIENT_CLOCK
 from roamcheck.nodes.values.identity import ExactTuple
-from roamcheck.programs.checking.live import ProgramExecutor, ProgramState
+from roamcheck.programs.checking.live import ProgramExecutor, ProgramState, ProgramWire
+from roamcheck.programs.timing import PATIENT_CLOCK
 
 
 class UnfrozenState(ProgramState, SampledState):
@@ -47,6 +47,8 @@ class UnfrozenState(ProgramState, SampledState):
 
 
 class UnfrozenObjects(KnownObjects):
+    wire_class = ProgramWire
+
     def __init__(self, classes: ClassNodes, choose: Chooser) -> None:
         super().__init__(classes, choose)
         self.trailing: dict[str, LiveNode] = {}  # by node, the object that was last rebuilt

@@ -12,8 +12,6 @@ from typing import Any
 
 from roamcheck.checker.core.presenter.fault_text import message_changes
 from roamcheck.checker.core.presenter.presenter import NodePresenter
-from roamcheck.checker.core.presenter.tcp_text import connection_changes
-from roamcheck.checker.core.traces.connection_events import served_request
 from roamcheck.checker.core.traces.fates import DELIVERIES, discarded_sends
 from roamcheck.checker.core.traces.links import LinkSlots
 from roamcheck.checker.core.traces.queue_changes import queue_changes
@@ -21,7 +19,7 @@ from roamcheck.checker.core.traces.trace import Trace, TraceStep
 from roamcheck.checker.core.wording.changes import SlotChange
 from roamcheck.model.compiler.dialling import sends_of
 from roamcheck.nodes.interface import Close
-from roamcheck.nodes.segments import Post, Segment
+from roamcheck.programs.segments import Post, Segment
 
 from .steps import lives_around, task_moves
 
@@ -59,7 +57,7 @@ def routine_changes(step: TraceStep) -> Iterator[SlotChange]:
     """Yield the changes of a step that may go unmentioned, provided that its traffic is orderly."""
     presenter = step.presenter
     assert isinstance(presenter, NodePresenter)
-    yield from connection_changes(step)
+    yield from step.presenter.connection_changes(step)
     yield from message_changes(step)
     before, after = lives_around(step)
     for name, life in after.items():
@@ -113,3 +111,8 @@ def folded(trace: Trace, lines: Sequence[Iterable[str]]) -> Iterator[Iterable[st
     ):
         run, texts = zip(*group, strict=True)
         yield from [*[()] * (len(run) - 1), [summary(run)]] if is_folded else texts
+
+
+def served_request(step: TraceStep) -> Post | Close | None:
+    """Return the request of a program that a step serves, if it serves one."""
+    return next((arguments[0] for _, event, arguments in step.events if event == "served"), None)

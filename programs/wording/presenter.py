@@ -15,9 +15,10 @@ from roamcheck.checker.core.presenter.dial_text import dial_phrases
 from roamcheck.checker.core.presenter.presenter import NodePresenter, node_lines
 from roamcheck.checker.core.presenter.tcp_text import step_end
 from roamcheck.checker.core.support.collector import gc_disabled
-from roamcheck.checker.core.traces.connection_events import served_request
+from roamcheck.checker.core.traces.connection_events import End
 from roamcheck.checker.core.traces.connection_names import ConnectionNames
-from roamcheck.checker.core.traces.trace import Trace, TraceStep
+from roamcheck.checker.core.traces.links import LinkSlots
+from roamcheck.checker.core.traces.trace import LinkLine, Trace, TraceStep
 from roamcheck.checker.core.verdicts.failures import INDENT
 from roamcheck.checker.core.wording.changes import NodeWording, SlotChange
 from roamcheck.checker.core.wording.object_diff import diff_objects
@@ -26,11 +27,11 @@ from roamcheck.model.interface import State, Value
 from roamcheck.nodes.errors import HandlerError
 from roamcheck.nodes.interface import Close, NodeState
 from roamcheck.nodes.outcomes import HandlerCall
-from roamcheck.nodes.segments import Post, Segment
 from roamcheck.nodes.snapshot import Snapshot
 from roamcheck.programs.runtime.describe import segment_text
+from roamcheck.programs.segments import Post, Segment
 
-from .folding import folded
+from .folding import folded, served_request
 from .silence import silence_notes
 from .steps import (
     holds_program,
@@ -143,6 +144,55 @@ class ProgramPresenter(NodePresenter):
         with self.rerunning():
             return [*wait_records(trace, position)]
 
+    def node_tasks(self, trace: Trace, position: int, node: str) -> Sequence[str]:
+        """Say where each task of `node` waits after `position` steps."""
+        tasks = (task for task in self.tasks(trace, position) if task["node"] == node)
+        return [line for task in tasks for line in task_lines(task, "task ")]
+
+    def add_task_rows(self, trace: Trace, position: int, tables: Mapping[str, list[Any]]) -> None:
+        """Extend a page's tables, by node, with where each task waits after `position` steps."""
+        for task in self.tasks(trace, position):
+            inside = [f"in {task['inside']}"] if task["inside"] else []
+            tables[task["node"]].append((f"task {task['task']}", [task["text"], *inside]))
+
+    def waiting_lines(self, trace: Trace) -> list[str]:
+        """List the tasks at the end of a trace that hangs, since one of them is stuck."""
+        lines = [
+            line for task in trace.waiting_tasks for line in task_lines(task, f"{task['node']}: ")
+        ]
+        moment = "at the end" if trace.loop_start is None else "whenever the cycle begins"
+        return [f"waiting {moment}:", *(f"  {line}" for line in lines)] if lines else []
+
+    def opened_connections(self, step: TraceStep) -> list[list[End]]:
+        """A program's dial calls no `link_up` handler, by which other connections are found."""
+        return [ends] if (ends := dialled_ends(step)) else super().opened_connections(step)
+
+    def connection_changes(self, step: TraceStep) -> Iterable[SlotChange]:
+        """Omit a close: the headline has it, and the peer's "close" is shown in flight."""
+        return () if isinstance(served_request(step), Close) else super().connection_changes(step)
+
+    def is_late(self, step: TraceStep) -> bool:
+        """A program reads all that its peer wrote before closing, which needs no remark."""
+        return super().is_late(step) and not isinstance(step.consumed, Segment)
+
+    def link_line(self, step: TraceStep) -> LinkLine | None:
+        """Draw a program's dial or close in a chart, as in "connect #2". A datagram has no line."""
+        if step.action != "relink" or not (request := served_request(step)):
+            return super().link_line(step)
+        pair = step.arguments["node"], request.other
+        if ends := dialled_ends(step):
+            return LinkLine(pair, f"connect #{step.names_after.name(*ends[0])}", is_up=True)
+        if isinstance(request, Close) and request.connection is not None:
+            return LinkLine(pair, f"close #{step.names_before.name(*pair, request.connection)}")
+        return None
+
+    def verbatim_brief(self, step: TraceStep, headline: str) -> str | None:
+        """Remove only the last "from a to b", since a socket's bytes may contain any words."""
+        if not isinstance(step.consumed, Segment):
+            return None
+        before, _, after = headline.rpartition(f" from {step.arguments.get('from')}")
+        return before + after.removeprefix(f" to {step.arguments.get('to')}")
+
     def silenced_timers(self, trace: Trace) -> Sequence[str]:
         if not any(map(holds_program, trace.model.initial_states[trace.initial_index])):
             return ()
@@ -169,6 +219,27 @@ class ProgramPresenter(NodePresenter):
         if label.startswith("(links of ") and not isinstance(value, NodeState):
             return [*pending_requests(value, self.format_message)]
         return super().labelled_slot_lines(label, value, connection_text)
+
+
+def dialled_ends(step: TraceStep) -> list[End]:
+    """Return the dialler's end and the other, if the step opens a connection for a program."""
+    request = served_request(step)
+    if not isinstance(request, Post) or request.segment.kind != "connect":
+        return []
+    node = dict(step.step.arguments)["node"]
+    peer = request.other
+    for name, event, arguments in step.events:
+        if (name, event) == (peer, "connection"):  # the number with which the peer is told
+            for end in LinkSlots.of(step.model).live_ends(step.after).get((peer, node), ()):
+                if end.number == arguments[0] and end.peer_number is not None:
+                    return [(node, peer, end.peer_number), (peer, node, end.number)]
+    return []
+
+
+def task_lines(task: Mapping[str, Any], prefix: str) -> list[str]:
+    """Say where a task waits, and below that in which library call, if in any."""
+    inside = [f"  in {task['inside']}"] if task["inside"] else []
+    return [f"{prefix}{task['task']} {task['text']}", *inside]
 
 
 def served_phrase(step: TraceStep, node: str, request: Post | Close) -> str:

@@ -15,10 +15,10 @@ from roamcheck.model.interface import Model, State, Value
 from roamcheck.nodes.interface import NodeState
 from roamcheck.nodes.outcomes import HandlerCall
 from roamcheck.nodes.runtime import PLAIN_RUNTIME
-from roamcheck.nodes.timing import JOB, PAUSED, RESUMING
 from roamcheck.programs.kinds import is_program_class
 from roamcheck.programs.runtime.describe import Scene, Timer, bytes_text
 from roamcheck.programs.runtime.jobs import job_position
+from roamcheck.programs.timing import JOB, PAUSED, RESUMING
 
 from .reruns import Life
 

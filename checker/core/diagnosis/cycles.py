@@ -34,7 +34,7 @@ from roamcheck.nodes.values.identity import identity, is_same
 
 from .deadline import Deadline, OutOfTime
 from .growth import GrownPart, diagnosis_of
-from .parts import Parts, message_kind
+from .parts import Parts
 from .sizes import fault_of
 
 BATCHES = 4
@@ -93,13 +93,10 @@ class Candidate:
 class BriefPresenter(NodePresenter):
     """Names only the kind of a message. Its content may differ from round to round."""
 
-    def format_message(self, message: Any) -> str:
-        return message_kind(message)
-
     def headline(self, step: TraceStep) -> str:
         if step.action == "act" and not isinstance(step.message, str):
-            return f"{step.arguments['node']} performs action {message_kind(step.consumed)}"
-        return presenter_class(state_runtime(step.before))(describe=message_kind).headline(step)
+            return f"{step.arguments['node']} performs action {self.format_message(step.consumed)}"
+        return presenter_class(state_runtime(step.before))(describe=self.describe).headline(step)
 
 
 class CycleSearch:
@@ -310,9 +307,10 @@ class CycleSearch:
 
     def executed(self, loop: Sequence[int], state: State) -> list[TraceStep]:
         """Return the steps of a round that is known to be possible."""
+        presenter = BriefPresenter(describe=self.parts.message_kind)
         steps = []
         for number, index in enumerate(loop, 1):
-            step = execute_step(BriefPresenter(), self.model, number, index, state)
+            step = execute_step(presenter, self.model, number, index, state)
             assert isinstance(step, TraceStep)
             steps.append(step)
             state = step.after

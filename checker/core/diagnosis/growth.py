@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from dataclasses import dataclass
+from enum import Enum
 from functools import cache
 from itertools import pairwise
 from sys import maxsize
@@ -37,6 +38,15 @@ class RuntimeDiagnosis:
     def grown(self, values: Sequence[Any], rounds: int) -> list[GrownPart] | None:
         """Return what grew over three values of a slot, or None to have its attributes compared."""
         return None
+
+    def message_kind(self, message: Any) -> str:
+        """Return the class of a message, or the string that it is or begins with."""
+        tag = message[0] if type(message) in (tuple, list) and message else message
+        if isinstance(tag, str):
+            return repr(tag)
+        if isinstance(tag, Enum):
+            return tag.name
+        return type(message).__name__
 
     def quick_cycle(
         self, system: NetworkSystem, deadline: Deadline, counts_queues: bool

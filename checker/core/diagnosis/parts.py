@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import re
 from collections import Counter, deque
-from collections.abc import Iterator, Mapping, Sequence, Sized
+from collections.abc import Callable, Iterator, Mapping, Sequence, Sized
 from enum import Enum
 from typing import Any
 
@@ -16,10 +16,9 @@ from roamcheck.checker.core.traces.links import LinkSlots
 from roamcheck.checker.core.traces.trace import live_node
 from roamcheck.checker.core.wording.paths import prefixes
 from roamcheck.model.compiler.channels import payload
-from roamcheck.model.compiler.layout import slot_runtime
+from roamcheck.model.compiler.layout import slot_runtime, state_runtime
 from roamcheck.model.interface import Model, Slot, State
 from roamcheck.nodes.interface import NodeState
-from roamcheck.nodes.segments import DATA, Segment
 from roamcheck.nodes.snapshot import is_snapshot, unpack
 from roamcheck.nodes.values.identity import attributes, identity
 
@@ -42,6 +41,10 @@ class Parts:
         self.queues = {*links.channels, *links.returns, *links.ended, *requests}
         self.queues.update(*links.lanes)
         self.known_texts: dict[str, dict[str, str]] = {}  # by a node's identity
+        self.diagnosis = diagnosis_of(state_runtime(model.initial_states[0]))
+
+    def message_kind(self, item: Any) -> str:
+        return self.diagnosis.message_kind(unpack(payload(item)))
 
     def texts(self, slot: Slot, value: Any) -> dict[str, str]:
         """Return a node's text by attribute, or any other value's under the empty name.
@@ -80,7 +83,7 @@ class Parts:
         label = self.names[slot].strip("()")
         name = f"channel {label}" if slot in self.channels else f"part '{label}' of the state"
         if slot in self.queues and is_rising([*map(len, values)]):
-            yield GrownPart(name, added_messages(values, rounds), slot)
+            yield GrownPart(name, added_messages(values, rounds, self.message_kind), slot)
             return
         if (parts := diagnosis_of(slot_runtime(values[-1])).grown(values, rounds)) is not None:
             yield from parts
@@ -151,27 +154,14 @@ def added_amount(values: Sequence[Any], rounds: int) -> str | None:
     return None
 
 
-def added_messages(queues: Sequence[Any], rounds: int) -> str | None:
+def added_messages(queues: Sequence[Any], rounds: int, kind_of: Callable[[Any], str]) -> str | None:
     """Return what a round adds to a queue, such as "1 Forward and 2 Ping"."""
     total = per_round([*map(len, queues)], rounds)
     if total is None:
         return None
-    counts = [Counter(map(message_kind, queue)) for queue in queues]
+    counts = [Counter(map(kind_of, queue)) for queue in queues]
     added = {kind: per_round([c[kind] for c in counts], rounds) or 0 for kind in counts[-1]}
     named = [f"{count} {kind}" for kind, count in sorted(added.items()) if count > 0]
     if sum(added.values()) == total and len(named) <= MAX_KINDS_NAMED:
         return " and ".join(named)
     return f"{total} message{'s' * (total != 1)}"
-
-
-def message_kind(item: Any) -> str:
-    """Return the class of a message, or the string that it is or begins with."""
-    message = unpack(payload(item))
-    if isinstance(message, Segment):  # of a program's connection
-        return "write" if message.kind in DATA else message.kind
-    tag = message[0] if type(message) in (tuple, list) and message else message
-    if isinstance(tag, str):
-        return repr(tag)
-    if isinstance(tag, Enum):
-        return tag.name
-    return type(message).__name__

@@ -21,10 +21,8 @@ from roamcheck.model.network import Network
 from roamcheck.nodes.class_node import Blueprint
 from roamcheck.nodes.objects.references import References
 from roamcheck.nodes.outcomes import HandlerCall, Outcome
-from roamcheck.nodes.segments import Segment
 from roamcheck.nodes.snapshot import ObjectLayer, PropertyCall, Snapshot, unpack
 from roamcheck.nodes.values.identity import is_atomic
-from roamcheck.nodes.values.sets import CHOICE_SETS
 
 from .executor import Unrepeatable
 from .structure import Comparison, Difference
@@ -46,15 +44,12 @@ class Wire(Packer):
         self.is_muted = False  # while inputs are repeated, whose sends are discarded
 
     def pack(self, message: Any, noun: str = "message") -> Any:
-        if (self.is_muted and noun == "message") or type(message) is Segment or is_atomic(message):
+        if (self.is_muted and noun == "message") or is_atomic(message):
             return message
         packed = super().pack(message, noun)
         if packed is not message and self.compares_copies:
             self.record(noun, message, packed)
         return packed
-
-    def for_handler(self, message: Any, sets: Mapping[type, type] = CHOICE_SETS) -> Any:
-        return message if type(message) is Segment else super().for_handler(message, sets)
 
     def record(self, noun: str, original: Any, packed: Any) -> None:
         self.damage = self.damage or Comparison().difference(noun, original, unpack(packed))
@@ -63,9 +58,11 @@ class Wire(Packer):
 class LiveObjects(ObjectLayer):
     """What the live nodes of one executor share. `choose` resolves their choices."""
 
+    wire_class: type[Wire] = Wire
+
     def __init__(self, classes: ClassNodes, choose: Chooser, compares_copies: bool) -> None:
         self.classes = classes
-        self.wire = Wire(classes.references, compares_copies)
+        self.wire = self.wire_class(classes.references, compares_copies)
         self.choose = choose
         self.before_rebuild: Callable[[], object] | None = None
         self.on_rebuild: Callable[[LiveState], object] | None = None

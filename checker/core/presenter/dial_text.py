@@ -6,7 +6,7 @@ from collections import Counter
 from collections.abc import Iterator
 from typing import Any
 
-from roamcheck.checker.core.traces.connection_events import connection_calls, opened_connections
+from roamcheck.checker.core.traces.connection_events import connection_calls
 from roamcheck.checker.core.traces.connection_names import ConnectionNames
 from roamcheck.checker.core.traces.links import LinkSlots
 from roamcheck.checker.core.traces.queue_changes import multiset_difference
@@ -28,7 +28,9 @@ def dial_phrases(step: TraceStep, node: str) -> Iterator[str]:
     held = [end.peer for end in slots.connections(step.before) if end.node == node]
     # Only the node that closes gets `link_down` in this step.
     closed = (end for event, end in connection_calls(step.events) if event == "link_down")
-    unaware = {end[:2] for ends in opened_connections(step) for end in ends if end[2] < 0}
+    unaware = {
+        end[:2] for ends in step.presenter.opened_connections(step) for end in ends if end[2] < 0
+    }
     # Each handler call is (node, handler, arguments), and its first argument is the peer.
     for name, event, arguments in step.events:
         if event == "link_up" and (node, name) in unaware:

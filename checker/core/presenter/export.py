@@ -191,7 +191,9 @@ def mermaid_arrow(step: TraceStep, payload: Any, ids: dict[str, str]) -> str:
     # "-x" is a crossed arrow. An action without an arrow hands a message back to its sender, so its
     # "from" and "to" are the reverse of the message's direction.
     arrow = MERMAID_ARROWS.get(step.action) if fate == DELIVERED else "-x"
-    suffix = f" {FATE_TEXTS[fate]}" if fate == fates.BLOCKED else connection_suffix(step)
+    suffix = (
+        f" {FATE_TEXTS[fate]}" if fate == fates.BLOCKED else connection_suffix(step, step.presenter)
+    )
     link = f"{source}{arrow}{target}" if arrow else f"{target}--x{source}"  # a return
     text = escape_mermaid(step.presenter.format_message(payload) + suffix)
     return f"{link}: {step.number}. {text}"

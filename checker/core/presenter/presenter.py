@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import AbstractContextManager, contextmanager, nullcontext, redirect_stdout
 from dataclasses import field, replace
 from functools import cache
@@ -15,7 +15,7 @@ from roamcheck.checker.core.traces import fates
 from roamcheck.checker.core.traces.elapsed import is_tick
 from roamcheck.checker.core.traces.histories import history_slots
 from roamcheck.checker.core.traces.links import LinkSlots
-from roamcheck.checker.core.traces.trace import Presenter, Trace, TraceStep
+from roamcheck.checker.core.traces.trace import LinkLine, Presenter, Trace, TraceStep
 from roamcheck.checker.core.verdicts.failures import INDENT, summarize
 from roamcheck.checker.core.wording.changes import (
     SlotChange,
@@ -209,7 +209,7 @@ class NodePresenter(Presenter):
         if LinkSlots.of(step.model).live:
             from .tcp_text import connection_suffix
 
-            text += connection_suffix(step)
+            text += connection_suffix(step, self)
         return text
 
     def changes(self, step: TraceStep) -> list[SlotChange]:
@@ -248,10 +248,18 @@ class NodePresenter(Presenter):
         of_nodes += self.task_changes(step)
         of_nodes += fault_text.timer_changes(step)
         if links.live:
-            from .tcp_text import connection_changes
-
-            of_nodes += connection_changes(step)
+            of_nodes += self.connection_changes(step)
         return [*of_nodes, *fault_text.message_changes(step), *others]
+
+    def connection_changes(self, step: TraceStep) -> Iterable[SlotChange]:
+        from .tcp_text import connection_changes
+
+        return connection_changes(step)
+
+    def link_line(self, step: TraceStep) -> LinkLine | None:
+        from .tcp_text import link_line
+
+        return link_line(step)
 
     def slot_changes(self, step: TraceStep, slot: int, is_channel: bool) -> Iterator[SlotChange]:
         """Yield the changes of one slot, without the message that the headline names."""

@@ -8,15 +8,15 @@ from roamcheck.checker.core.traces.connection_events import (
     End,
     connection_calls,
     learned_end,
-    served_request,
 )
 from roamcheck.checker.core.traces.connection_names import ConnectionNames
 from roamcheck.checker.core.traces.links import ConnectionEnd, LinkSlots
-from roamcheck.checker.core.traces.trace import TraceStep
+from roamcheck.checker.core.traces.trace import LinkLine, Presenter, TraceStep
 from roamcheck.checker.core.wording.changes import SlotChange
 from roamcheck.model.interface import State
-from roamcheck.nodes.interface import Close
-from roamcheck.nodes.segments import Segment
+
+# By handler. A program's dial arrives through `receive`.
+LINK_LABELS = {"opened": "connect", "link_up": "accept", "link_down": "close", "receive": "dial"}
 
 
 def live_names(names: ConnectionNames, step: TraceStep, state: State, a: str, b: str) -> set[int]:
@@ -43,13 +43,11 @@ def step_end(step: TraceStep) -> End | None:
     return None
 
 
-def connection_suffix(step: TraceStep) -> str:
+def connection_suffix(step: TraceStep, presenter: Presenter) -> str:
     """Name the tcp connection on which a step delivers, if there is one."""
     if (end := step_end(step)) is None:
         return ""
-    # A program reads all that its peer wrote before closing, which is no reason for a remark.
-    is_ended = step.action == "deliver ended" and not isinstance(step.consumed, Segment)
-    ended = "ended " if is_ended else ""
+    ended = "ended " if presenter.is_late(step) else ""
     return f" on {ended}{step.names_before.text(*end)}"
 
 
@@ -66,8 +64,6 @@ def connection_changes(step: TraceStep) -> Iterator[SlotChange]:
     kept = {(end.node, end.number, name) for end, name in after}  # whether live or not
     # The headline of a "notice" step already says that the connection has ended.
     noticed = step_end(step) if step.action == "notice" else None
-    if isinstance(served_request(step), Close):  # likewise, and the peer's "close" is in flight
-        return
     for end, name in before:
         if (end.node, end.number, name) not in kept and end[:3] != noticed:
             yield change(end, name, "closes", step.names_before)
@@ -101,4 +97,25 @@ def tcp_headline(step: TraceStep) -> str | None:
             name = step.names_before.name(node, peer, int(number))
             aside = step.names_before.aside(node, peer, int(number))
             return f"{node} detects that its connection {name} to {peer} has ended{aside}"
+    return None
+
+
+def link_line(step: TraceStep) -> LinkLine | None:
+    """Return a chart's line between two nodes, if the step connects or disconnects them."""
+    match step.action, step.arguments:
+        case (("disconnect" | "connection timeout"), {"a": a, "b": b}):
+            return LinkLine((a, b), step.action.removeprefix("connection "))
+        # A node changes its own links. Draw a line only if it opens or closes just one connection.
+        case (("relink" | "learn"), {"node": node}):
+            calls = [*connection_calls(step.events)]
+            # The dialler may have yet to learn of a connection that its peer has accepted.
+            own = [call for call in calls if call[1][0] == node] or calls
+            if len(own) == 1:
+                event, end = own[0]
+                is_up = event != "link_down"
+                names = step.names_after if is_up else step.names_before
+                label = LINK_LABELS[event]
+                if LinkSlots.of(step.model).ends:
+                    label += f" #{names.name(*end)}"
+                return LinkLine(end[:2], label, is_up)
     return None

@@ -6,8 +6,6 @@ from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
 from roamcheck.model.compiler.execution import Event
-from roamcheck.nodes.segments import Post
-from roamcheck.nodes.sends import Close
 
 from .links import LinkSlots, Transition
 
@@ -44,33 +42,11 @@ def learned_end(step: Transition) -> Learned | None:
     return Learned(provisional, announced[0])
 
 
-def served_request(step: Transition) -> Post | Close | None:
-    """Return the request of a program that a step serves, if it serves one."""
-    return next((arguments[0] for _, event, arguments in step.events if event == "served"), None)
-
-
-def dialled_ends(step: Transition) -> list[End]:
-    """Return the dialler's end and the other, if the step opens a connection for a program."""
-    request = served_request(step)
-    if not isinstance(request, Post) or request.segment.kind != "connect":
-        return []
-    node = dict(step.step.arguments)["node"]
-    peer = request.other
-    for name, event, arguments in step.events:
-        if (name, event) == (peer, "connection"):  # the number with which the peer is told
-            for end in LinkSlots.of(step.model).live_ends(step.after).get((peer, node), ()):
-                if end.number == arguments[0] and end.peer_number is not None:
-                    return [(node, peer, end.peer_number), (peer, node, end.number)]
-    return []
-
-
 def opened_connections(step: Transition) -> list[list[End]]:
     """Return the ends of each connection that a step opens; it opens at most one per pair.
 
     States alone would not do: a step can close a connection and give its numbers to a new one.
     """
-    if ends := dialled_ends(step):
-        return [ends]
     if step.step.action == "learn" or not (announced := announced_ends(step)):
         return []
     before, after = map(LinkSlots.of(step.model).unknown_ends, (step.before, step.after))

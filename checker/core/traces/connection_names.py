@@ -6,7 +6,7 @@ are reused. A trace instead counts its connections from 0, in the order in which
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from dataclasses import field, replace
 from typing import TYPE_CHECKING
 
@@ -47,16 +47,14 @@ class ConnectionNames:
         )
         return ConnectionNames(by_end, readers)
 
-    def after(self, step: Transition) -> ConnectionNames:
-        """Return the names after a step. They stay `UNNAMED` outside a trace over tcp."""
-        if self is UNNAMED:
-            return self
-        from .connection_events import learned_end, opened_connections
+    def after(self, step: Transition, opened: Iterable[list[End]]) -> ConnectionNames:
+        """Return the names after a step. `opened` has the ends of each new connection."""
+        from .connection_events import learned_end
 
         by_end = dict(self.by_end)
         if learned := learned_end(step):
             by_end[learned.end] = by_end[learned.provisional]
-        for ends in opened_connections(step):
+        for ends in opened:
             by_end |= dict.fromkeys(ends, max(by_end.values(), default=-1) + 1)
         return replace(self, by_end=by_end)
 

@@ -14,7 +14,7 @@ from contextlib import AbstractContextManager
 from dataclasses import field, replace
 from pathlib import Path
 from textwrap import wrap
-from typing import TYPE_CHECKING, Any, Protocol
+from typing import TYPE_CHECKING, Any, NamedTuple, Protocol
 
 from roamcheck.checker.core.storage.filenames import TraceFiles
 from roamcheck.checker.core.storage.files import write_text
@@ -42,6 +42,7 @@ from .histories import history_slots, without_histories
 from .links import LinkSlots
 
 if TYPE_CHECKING:
+    from .connection_events import End
     from .connection_names import ConnectionNames
     from .tracking import TrackedMessage
 
@@ -56,11 +57,6 @@ HANGS = {
     *CYCLE_FAILURES,
     *(PropertyKind.QUIESCENT, PropertyKind.RUN, PropertyKind.RECURRENT, PropertyKind.TERMINATION),
 }
-
-
-def task_lines(task: Mapping[str, Any], prefix: str) -> list[str]:
-    inside = [f"  in {task['inside']}"] if task["inside"] else []
-    return [f"{prefix}{task['task']} {task['text']}", *inside]
 
 
 def for_nodes(names: Sequence[str]) -> str:
@@ -126,7 +122,9 @@ class TraceStep:
     @property
     def names_after(self) -> ConnectionNames:
         """The trace's names for the tcp connections, with those that this step opens."""
-        return self.names_before.after(self)
+        if self.names is None:  # outside a trace over tcp
+            return self.names_before
+        return self.names.after(self, self.presenter.opened_connections(self))
 
     @property
     def label(self) -> str:
@@ -242,16 +240,9 @@ class Trace:
             # The labels of steps, which the user may type next, have the node's own number.
             return names.text(*holder, number, always=True)
 
-        tasks = self.tasks(position) if isinstance(value, NodeState) else ()
-        return [
-            *self.system.presenter.labelled_slot_lines(label, value, connection_text),
-            *(
-                line
-                for task in tasks
-                if task["node"] == label
-                for line in task_lines(task, "task ")
-            ),
-        ]
+        presenter = self.system.presenter
+        tasks = presenter.node_tasks(self, position, label) if isinstance(value, NodeState) else ()
+        return [*presenter.labelled_slot_lines(label, value, connection_text), *tasks]
 
     def tasks(self, position: int) -> Sequence[Mapping[str, Any]]:
         """Return where the programs' tasks wait after `position` steps, and for what, as JSON."""
@@ -276,11 +267,7 @@ class Trace:
 
     def waiting_lines(self) -> list[str]:
         """Return who waits for what in a hang."""
-        lines = [
-            line for task in self.waiting_tasks for line in task_lines(task, f"{task['node']}: ")
-        ]
-        moment = "at the end" if self.loop_start is None else "whenever the cycle begins"
-        return [f"waiting {moment}:", *(f"  {line}" for line in lines)] if lines else []
+        return self.system.presenter.waiting_lines(self)
 
     @builtins.property
     def length(self) -> int:
@@ -557,6 +544,12 @@ class TraceSource(Protocol):
     def stored_name(self, name: str) -> str: ...
 
 
+class LinkLine(NamedTuple):
+    nodes: tuple[str, str]
+    label: str
+    is_up: bool = False
+
+
 class Presenter(ABC):
     """Describes the states and steps of one family of models."""
 
@@ -616,6 +609,40 @@ class Presenter(ABC):
     def task_changes(self, step: TraceStep) -> Sequence[SlotChange]:
         """Return what a step does to the tasks of programs."""
         return ()
+
+    def node_tasks(self, trace: Trace, position: int, node: str) -> Sequence[str]:
+        """Return the lines on a node's tasks that follow its state."""
+        return ()
+
+    def add_task_rows(self, trace: Trace, position: int, tables: Mapping[str, list[Any]]) -> None:
+        """Add a row for each task to its node's table on a page."""
+        return
+
+    def waiting_lines(self, trace: Trace) -> list[str]:
+        """Return who waits for what in a hang."""
+        return []
+
+    def opened_connections(self, step: TraceStep) -> list[list[End]]:
+        """Return the ends of each tcp connection that a step opens."""
+        from .connection_events import opened_connections
+
+        return opened_connections(step)
+
+    def connection_changes(self, step: TraceStep) -> Iterable[SlotChange]:
+        """Return the tcp connections that a step opens, ends or closes."""
+        return ()
+
+    def is_late(self, step: TraceStep) -> bool:
+        """Return whether to remark that a message arrives on a connection that has ended."""
+        return step.action == "deliver ended"
+
+    def link_line(self, step: TraceStep) -> LinkLine | None:
+        """Return a chart's line between two nodes, if the step connects or disconnects them."""
+        return None
+
+    def verbatim_brief(self, step: TraceStep, headline: str) -> str | None:
+        """Return the headline without its sender, if a page must not shorten the message in it."""
+        return None
 
     def following(self, previous: TraceStep | None, step: TraceStep) -> TraceStep:
         """Return `step`, with what its wording needs to know of the step before it."""

@@ -40,7 +40,8 @@ from roamcheck.nodes.errors import HandlerError
 from roamcheck.nodes.interface import NodeState
 from roamcheck.nodes.learned import Learned, RebuildWith
 from roamcheck.nodes.recording import LINK_DOWN
-from roamcheck.nodes.timing import ELAPSE, JOB, PAUSED, SPINNING
+from roamcheck.nodes.runtime import ELAPSE, runtime_of, shared_runtime
+from roamcheck.nodes.snapshot import node_class
 from roamcheck.nodes.values.identity import ExactTuple
 from roamcheck.nodes.violation import Violation
 
@@ -58,6 +59,8 @@ TICK = Signal.TICK  # appended to a slot to let one tick pass
 class Time(Fault):
     def __init__(self, layout: NetworkLayout) -> None:
         super().__init__(layout)
+        nodes = (node for each in layout.initial_nodes for node in each.values())
+        self.runtime = shared_runtime(runtime_of(node_class(node)) for node in nodes)
         self.scale = scale_of(self.net, layout.learned)
         self.tick = self.scale.tick  # in microseconds
         self.may_coarsen = may_coarsen(layout.learned)
@@ -81,8 +84,8 @@ class Time(Fault):
         self, node: str, name: str, duration: object, fired: Collection[str]
     ) -> tuple[str, int, int]:
         """Return a new clock. `fired` has the node's timers that have fired in this step."""
-        if name in (PAUSED, SPINNING) or name.startswith(JOB):
-            return name, 0, int(name == SPINNING)
+        if (ticks := self.runtime.own_timer_ticks(name)) is not None:
+            return name, 0, ticks
         low, high = timer_duration(duration, f"timer {name!r} of {node}")
         self.require_scale_for(low, high)
         # With a period of 0 ticks, a heartbeat would fill a channel while no time passes.

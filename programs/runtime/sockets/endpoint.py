@@ -23,7 +23,6 @@ from math import inf
 from typing import Any, NoReturn, Protocol, Self
 
 from roamcheck.nodes.class_node import handler_effects
-from roamcheck.nodes.segments import DATA, Kind, Segment
 from roamcheck.programs.runtime.addresses import (
     WILDCARD,
     Address,
@@ -32,6 +31,7 @@ from roamcheck.programs.runtime.addresses import (
     with_port,
 )
 from roamcheck.programs.runtime.refusals import JOB_WAITS, PIPE, RUNNING, refuse
+from roamcheck.programs.segments import DATA, Kind, Segment
 
 from .options import Options, failure
 from .sizes import REAL_SIZES, Sizes, bulk_read, bulk_write, early_cuts

@@ -23,12 +23,11 @@ from typing import Any
 
 from roamcheck.nodes.class_node import CURRENT, Effects, handler_effects
 from roamcheck.nodes.learned import FORMER_SOCKETS
-from roamcheck.nodes.runtime import Surroundings
-from roamcheck.nodes.segments import ANSWERS, DATA, ENDINGS, PROBE_ANSWERS, Kind, Post, Segment
 from roamcheck.nodes.sends import Close, Send
 from roamcheck.programs.runtime.addresses import Resolver, is_group, with_port
-from roamcheck.programs.runtime.precision import precision_of
+from roamcheck.programs.runtime.precision import Surroundings, precision_of
 from roamcheck.programs.runtime.refusals import refuse
+from roamcheck.programs.segments import ANSWERS, DATA, ENDINGS, PROBE_ANSWERS, Kind, Post, Segment
 
 from .endpoint import FIRST_FD, Connection, Socket, lowest, may_happen
 from .sizes import REAL_SIZES

@@ -21,9 +21,9 @@ from asyncio import TimerHandle
 from collections.abc import Iterator
 
 from roamcheck.nodes.class_node import Effects, Node
-from roamcheck.nodes.timing import CLOCK, PATIENT_CLOCK, PAUSED, RESUMING
 from roamcheck.programs.runtime.precision import Precision
 from roamcheck.programs.runtime.settings import NO_BOUNDS, Bounds
+from roamcheck.programs.timing import CLOCK, PATIENT_CLOCK, PAUSED, RESUMING
 
 from .bounds import ClockBounds
 from .readings import ABSOLUTE, PHASE, RELATIVE, Readings

@@ -1,11 +1,11 @@
-"""What the sockets of programs send each other. The compiler needs this without asyncio."""
+"""What the sockets of programs send each other. Stored traces have these class and field names."""
 
 from __future__ import annotations
 
 from typing import Literal
 
-from .records import record
-from .sends import Open
+from roamcheck.nodes.records import record
+from roamcheck.nodes.sends import Open
 
 Kind = Literal[
     # The handshake. A dial gets exactly one of the three answers.

@@ -281,16 +281,6 @@ def covers(f: Filter, g: Filter, order: Order = "values") -> bool:
     return find_event((g,), (f,), order) is None
 
 
-def overlaps(f: Filter, g: Filter, order: Order = "values") -> bool:
-    """Return whether some event matches both filters."""
-    return find_event((f, g), (), order) is not None
-
-
-def equivalent(f: Filter, g: Filter, order: Order = "values") -> bool:
-    """Return whether both filters match the same events."""
-    return covers(f, g, order) and covers(g, f, order)
-
-
 # ---- reporting -----------------------------------------------------------------------------------
 
 

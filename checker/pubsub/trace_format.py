@@ -36,7 +36,7 @@ from roamcheck.model.scenario import (
     assumed_values,
     from_data,
 )
-from roamcheck.model.scenario.data import BROKERS_APART
+from roamcheck.model.scenario.data import BROKERS_APART, LocatedError
 from roamcheck.model.scenario.tables import FieldError, Table, format_path
 from roamcheck.nodes.errors import UsageError
 from roamcheck.nodes.quoting import printable, show
@@ -133,18 +133,8 @@ _HEADER_KEYS: Final = (
 _LINK: Final = re.compile(f"{NAME.pattern}–{NAME.pattern}")
 
 
-class TraceError(UsageError):
-    """A malformed trace file. `str()` gives one line: `FILE:LINE: PROBLEM; HINT`."""
-
-    def __init__(self, where: str, line: int, problem: str, hint: str) -> None:
-        super().__init__(where, line, problem, hint)
-        self.where = where
-        self.line = line
-        self.problem = problem
-        self.hint = hint
-
-    def __str__(self) -> str:
-        return f"{printable(self.where)}:{self.line}: {self.problem}; {self.hint}"
+class TraceError(LocatedError):
+    """A malformed trace file."""
 
 
 @dataclass(frozen=True)

@@ -39,8 +39,8 @@ MOVES: Final[Mapping[str, tuple[str, ...]]] = {
 BROKERS_APART: Final = "brokers-apart"
 
 
-class ScenarioError(UsageError):
-    """An invalid scenario. `str()` gives one line: `FILE:LINE: PROBLEM; HINT`."""
+class LocatedError(UsageError):
+    """A mistake in a file. `str()` gives one line: `FILE:LINE: PROBLEM; HINT`."""
 
     def __init__(self, where: str, line: int | None, problem: str, hint: str) -> None:
         """`where` names the file, `line` is None if unknown, and `hint` says how to fix it."""
@@ -57,6 +57,10 @@ class ScenarioError(UsageError):
             if self.hint
             else f"{location}: {self.problem}"
         )
+
+
+class ScenarioError(LocatedError):
+    """An invalid scenario."""
 
 
 @dataclass(frozen=True, slots=True)

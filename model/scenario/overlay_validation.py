@@ -11,6 +11,13 @@ from .data import Scenario
 from .tables import FieldError, choices_hint, format_names
 
 
+def require_broker(scenario: Scenario, name: str, path: tuple[str, ...], actual: str) -> None:
+    """Raise FieldError for the field at `path`, which reads `actual`, unless `name` is a broker."""
+    if name not in scenario.brokers:
+        problem = f"{format_names([name])} is not a broker"
+        raise FieldError(path, actual, problem, choices_hint("brokers", scenario.brokers, name))
+
+
 def check_leaders(scenario: Scenario, component: Mapping[str, list[str]]) -> None:
     """Raise FieldError unless each connected component has exactly one leader.
 
@@ -21,13 +28,7 @@ def check_leaders(scenario: Scenario, component: Mapping[str, list[str]]) -> Non
     # For each broker, the leader found so far for its component.
     leader_of: dict[str, str] = {}
     for leader in scenario.leaders:
-        if leader not in component:
-            raise FieldError(
-                path,
-                actual,
-                f"{format_names([leader])} is not a broker",
-                choices_hint("brokers", scenario.brokers, leader),
-            )
+        require_broker(scenario, leader, path, actual)
         if leader in leader_of:
             problem = (
                 f"{leader_of[leader]} and {leader} lead the same component"

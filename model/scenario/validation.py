@@ -9,7 +9,7 @@ from roamcheck.nodes.quoting import show
 from roamcheck.spec.filters import matches, satisfiable
 
 from .data import Scenario, ScenarioMove
-from .overlay_validation import check_leaders, check_overlay, overlay_warnings
+from .overlay_validation import check_leaders, check_overlay, overlay_warnings, require_broker
 from .tables import FieldError, KeyPath, choices_hint, format_names
 
 # The largest bundled peers-* scenario (22 million states) stays just below this.
@@ -130,13 +130,7 @@ def _components(scenario: Scenario) -> dict[str, list[str]]:
     for u, v in scenario.links:
         actual = show([u, v])
         for end in (u, v):
-            if end not in neighbours:
-                raise FieldError(
-                    path,
-                    actual,
-                    f"{format_names([end])} is not a broker",
-                    choices_hint("brokers", scenario.brokers, end),
-                )
+            require_broker(scenario, end, path, actual)
         if u == v:
             raise FieldError(
                 path, actual, "a link from a broker to itself", "a link joins two different brokers"

@@ -6,9 +6,8 @@ from collections.abc import Iterator, Mapping
 
 from roamcheck.model.compiler.budget import FaultBudget
 from roamcheck.model.compiler.faults.base import at_most
-from roamcheck.model.compiler.faults.registry import assumed_faults
+from roamcheck.model.compiler.faults.registry import assumed_faults, node_classes
 from roamcheck.model.network import ALL, Network
-from roamcheck.nodes.class_node import Blueprint
 from roamcheck.nodes.handlers import has_method
 from roamcheck.nodes.learned import Learned
 from roamcheck.nodes.runtime import runtime_of
@@ -47,9 +46,7 @@ def link_assumptions(net: Network) -> Iterator[str]:
 
 
 def timer_assumptions(net: Network) -> Iterator[str]:
-    nodes = (node for nodes in net.initial_nodes() for node in nodes.values())
-    kinds = (node.kind if isinstance(node, Blueprint) else type(node) for node in nodes)
-    timed = [kind for kind in kinds if has_method(kind, "timeout")]
+    timed = [kind for _, kind in node_classes(net) if has_method(kind, "timeout")]
     if timed and net.early_timeouts:
         yield at_most(net.early_timeouts, "early timeout", "early timeouts")
     elif any("timeout" not in runtime_of(kind).own_handlers for kind in timed):

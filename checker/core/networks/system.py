@@ -17,7 +17,7 @@ from roamcheck.model.compiler.durations import model_tick
 from roamcheck.model.compiler.faults.registry import fault_model
 from roamcheck.model.compiler.properties import declared_properties, lambda_location
 from roamcheck.model.compiler.validation import validate_keywords
-from roamcheck.model.interface import Model, PropertyKind
+from roamcheck.model.interface import PropertyKind
 from roamcheck.model.network import ALL, AT_RANDOM, TERMINATES, Network
 from roamcheck.nodes.errors import UsageError
 from roamcheck.nodes.learned import NOTHING_LEARNED, Learned
@@ -289,11 +289,6 @@ def kept_orders(trace: Trace) -> set[str]:
     # `vectors[0]` is the initial state. A `Snapshot` in it is a frozen class node.
     nodes = (getattr(value, "node", None) for value in trace.vectors[0])
     return {n.kind.__name__ for n in nodes if isinstance(n, Snapshot) and not n.is_merged}
-
-
-def model_of(network: Network, name: str = UNNAMED) -> Model:
-    """Return the transition system of a network whose steps never branch."""
-    return NetworkSystem(network, name).with_model(lambda model: model)
 
 
 class RuntimeFacts:

@@ -113,7 +113,6 @@ class ReferenceSearch:
         self.admissions = Admissions(context.cut_offs)
         self.liveness = LivenessResult()
         self.unfair_cycles = self.waiting_cycles = 0  # SCCs, as counted by `count_cycles`
-        self.hit_state_limit = False
         self.is_reduced = False  # whether a subclass skips steps, and so may miss shortest paths
         self.counterexamples: dict[str, Counterexample] = {}
 
@@ -275,7 +274,6 @@ class ReferenceSearch:
     def add(self, state: State, origin: int, arrival: int) -> None:
         """Record a new state with its parent and incoming step, and check it."""
         if len(self.states) == self.max_states:
-            self.hit_state_limit = True
             raise StopSearch
         i = self.ids[state] = len(self.states)
         self.states.append(state)

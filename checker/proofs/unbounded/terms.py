@@ -216,7 +216,3 @@ def restater(state: State) -> Callable[[z3.BoolRef], z3.BoolRef]:
             parameters = [z3.Var(n, NODE) for n in range(declared["arity"])]
             changes.append((value.default, value.at(*parameters)))
     return lambda statement: z3.substitute_funs(statement, *changes)
-
-
-def in_state(statement: z3.BoolRef, state: State) -> z3.BoolRef:
-    return restater(state)(statement)

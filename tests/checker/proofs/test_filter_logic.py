@@ -10,10 +10,8 @@ from hypothesis import strategies as st
 
 from roamcheck.checker.proofs.filter_logic import (
     covers,
-    equivalent,
     find_event,
     number_between,
-    overlaps,
     prefix_upper_bound,
     relations,
     satisfiable,
@@ -21,6 +19,14 @@ from roamcheck.checker.proofs.filter_logic import (
 from roamcheck.spec.filters import Constraint, Filter, matches, parse_filter
 from roamcheck.spec.filters import satisfiable as by_samples
 from support.profiles import examples
+
+
+def overlaps(left, right):
+    return find_event((left, right), (), "values") is not None
+
+
+def equivalent(left, right):
+    return covers(left, right) and covers(right, left)
 
 
 def f(**table):

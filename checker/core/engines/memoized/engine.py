@@ -226,7 +226,6 @@ class MemoizedSearch(MemoTables, reference.ReferenceSearch):
                 return PRUNED
         i = len(self.states)
         if i == self.max_states:
-            self.hit_state_limit = True
             raise StopSearch
         if self.milestone is not None and i >= self.milestone:
             self.pass_milestone()

@@ -21,7 +21,7 @@ from roamcheck import (
     replay,
     search,
 )
-from roamcheck.checker.core.networks.system import model_of
+from roamcheck.checker.core.networks.system import NetworkSystem
 from roamcheck.checker.core.search import reference
 from roamcheck.checker.core.traces.folder import TraceFolder
 from roamcheck.checker.core.verdicts.verdict import Violated
@@ -132,7 +132,8 @@ def test_checkpoint_resumes_after_more_nondeterministic_branches_are_discovered(
 
 
 def test_reference_engine_checks_liveness_of_a_network():
-    assert isinstance(reference.explore(model_of(call())).verdicts["rings_once"], Violated)
+    result = NetworkSystem(call(), "call").with_model(reference.explore)
+    assert isinstance(result.verdicts["rings_once"], Violated)
 
 
 def test_check_result_is_falsy_when_violated_and_escapes_html():

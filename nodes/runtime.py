@@ -64,6 +64,10 @@ class Runtime:
         """
         return None
 
+    def outline(self, node: object) -> object:
+        """Return what traces show of a node."""
+        return node
+
     def outside_state(self, shared: Sequence[object]) -> Sequence[object]:
         """Return those of these shared objects whose changes no state would record."""
         return shared

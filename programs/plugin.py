@@ -26,6 +26,7 @@ from .runtime.readers import READERS, reader_layout
 from .runtime.refusals import REFUSED_FUNCTIONS
 from .runtime.time.functions import TIME_STUBS
 from .timing import JOB, PATIENT_CLOCK, PAUSED, SPINNING
+from .wording.outline import outline
 
 if TYPE_CHECKING:
     from roamcheck.checker.core.networks.system import NetworkSystem
@@ -93,6 +94,10 @@ class ProgramRuntime(Runtime):
         """
         parked = [task for address, task in COPIES.tasks_of(node).items() if address not in met]
         return node._loop.holding(parked) if parked else None
+
+    def outline(self, node: object) -> object:
+        """Return a copy with the user's attributes, and without the loop, for traces to show."""
+        return outline(node)
 
     def outside_state(self, shared: Sequence[object]) -> Sequence[object]:
         """No global can change unseen: each that a program changes becomes part of its state."""

@@ -45,7 +45,6 @@ from .globals.guards import OwningGuards
 from .kinds import is_program_class
 from .runtime.discarded import COPIES
 from .runtime.object_ids import recording_addresses
-from .wording.outline import outline
 
 MANY_INPUTS = 30  # from this many on, a trace avoids running them again
 
@@ -106,7 +105,7 @@ class RerunState(LocalState):
     @cached_property
     def outline(self) -> Form:
         """The form of the user's attributes, without the event loop and its machinery."""
-        return freeze_node(self.definition, outline(self.peek())).form
+        return freeze_node(self.definition, self.kind.__runtime__.outline(self.peek())).form
 
     def displayed(self) -> tuple[Form, Timers]:
         """Show no timers in traces: they are the loop's, and mean nothing to the user."""

@@ -16,7 +16,7 @@ from roamcheck.checker.core.storage.files import FileError, exists, require_writ
 from roamcheck.checker.core.support.output import HandlerOutput, output_shown
 from roamcheck.checker.core.support.text import ITEM, plural, text_width
 from roamcheck.checker.core.system.system import System
-from roamcheck.checker.core.traces.folder import TraceFolder
+from roamcheck.checker.core.traces.stored.folder import TraceFolder
 from roamcheck.checker.core.verdicts.exit_code import ExitCode, worst
 from roamcheck.checker.loader import takes_params
 from roamcheck.nodes.errors import RoamcheckError

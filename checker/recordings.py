@@ -16,12 +16,12 @@ from .core.networks.stored_settings import LOG_MANIFEST
 from .core.networks.system import NetworkSystem
 from .core.storage.files import FileError, read_text
 from .core.system.system import System
-from .core.traces.folder import read_header
+from .core.traces.stored.folder import read_header
 from .core.traces.trace import Trace
 from .loader import Target, is_python, load
 
 if TYPE_CHECKING:
-    from .core.traces.recording import Recording
+    from .core.traces.stored.recording import Recording
     from .pubsub.config import ScenarioConfig
     from .pubsub.trace_format import Header
     from .pubsub.variants.variant import ProtocolChoice

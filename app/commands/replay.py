@@ -20,7 +20,7 @@ from roamcheck.checker.core.results.schedule import replay_schedule
 from roamcheck.checker.core.storage.files import FileError
 from roamcheck.checker.core.support.output import HandlerOutput
 from roamcheck.checker.core.system.system import System
-from roamcheck.checker.core.traces.recording import Recording
+from roamcheck.checker.core.traces.stored.recording import Recording
 from roamcheck.checker.core.traces.trace import Trace
 from roamcheck.checker.core.verdicts.verdict import ExitCode
 from roamcheck.checker.core.wording.display import display_violation

@@ -23,7 +23,7 @@ from roamcheck.app.options import (
 from roamcheck.app.sampling_options import SEED, Seconds, format_span
 from roamcheck.app.simulation import COLUMNS, SimulationResult, simulate_system
 from roamcheck.checker.core.storage.files import require_writable_folder
-from roamcheck.checker.core.traces.folder import TraceFolder
+from roamcheck.checker.core.traces.stored.folder import TraceFolder
 from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
 from roamcheck.nodes.errors import RoamcheckError
 from roamcheck.simulator.radio.parameters import CONFIGURATIONS

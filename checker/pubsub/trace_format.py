@@ -16,7 +16,7 @@ from typing import Any, Final, NoReturn
 
 from roamcheck import __version__
 from roamcheck.checker.core.storage.jsonlines import content_lines, encode_line, without_comments
-from roamcheck.checker.core.traces.recording import RecordedHeader, RecordedStep, Recording
+from roamcheck.checker.core.traces.stored.recording import RecordedHeader, RecordedStep, Recording
 from roamcheck.checker.core.traces.trace import Trace, TraceStep
 from roamcheck.checker.core.traces.violations import is_same_violation
 from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION

@@ -19,7 +19,7 @@ from roamcheck.nodes.values.set_order import SkippedOrders
 
 from .external import CONVERSIONS, NO_SOURCE, external_name
 from .reachability import CachedFunction, Scan
-from .set_flow import SetFlow
+from .sets.flow import SetFlow
 from .shared_state import SharedState
 
 ONE_ORDER = "a set may be iterated at {}, where only one of its orders is checked; "

@@ -14,7 +14,7 @@ from functools import partial
 from types import CodeType
 from typing import Any
 
-from roamcheck.model.compiler.properties import function_label
+from roamcheck.model.compiler.predicates.properties import function_label
 from roamcheck.nodes.analysis.bytecode import nested_code
 from roamcheck.nodes.analysis.origins import is_roamcheck
 from roamcheck.nodes.class_node import Node

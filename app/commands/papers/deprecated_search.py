@@ -10,7 +10,7 @@ from roamcheck.app import api, report
 from roamcheck.app.options import given_options, load_target, reject_options
 from roamcheck.app.sampling_options import SearchOptions
 from roamcheck.checker.core.storage.files import write_text
-from roamcheck.checker.core.traces.folder import TraceFolder
+from roamcheck.checker.core.traces.stored.folder import TraceFolder
 from roamcheck.checker.explorer.enumeration.space import EnumerationBounds, ScenarioSize
 from roamcheck.checker.explorer.sampling import search
 from roamcheck.checker.pubsub.config import split_protocol

@@ -24,7 +24,7 @@ from roamcheck.app.results import save_traces, trace_folder
 from roamcheck.checker.core.check import check_system
 from roamcheck.checker.core.support.interrupts import check_interrupt, defer_interrupts
 from roamcheck.checker.core.support.options import EngineOptions
-from roamcheck.checker.core.traces.folder import TraceFolder
+from roamcheck.checker.core.traces.stored.folder import TraceFolder
 from roamcheck.checker.core.verdicts.verdict import ExitCode
 from roamcheck.checker.explorer.enumeration.space import (
     DEFAULT_KINDS,

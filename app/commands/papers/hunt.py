@@ -11,7 +11,7 @@ from roamcheck.app.options import given_options, load_options, refuse
 from roamcheck.app.results import Reporter, replay_options, wrap_command
 from roamcheck.app.sampling_options import SearchOptions
 from roamcheck.checker.core.storage.files import FileError, read_text, write_text
-from roamcheck.checker.core.traces.folder import TraceFolder
+from roamcheck.checker.core.traces.stored.folder import TraceFolder
 from roamcheck.checker.core.verdicts.exit_code import ExitCode
 from roamcheck.checker.explorer.hunts.result import FindingFiles, HuntResult, SeedFinding
 from roamcheck.checker.explorer.hunts.search import HuntSearch

@@ -13,7 +13,7 @@ from roamcheck.app.results import trace_folder
 from roamcheck.app.sampling_options import SearchOptions
 from roamcheck.checker.core.storage.files import FileError, require_writable_folder
 from roamcheck.checker.core.support.interrupts import defer_interrupts
-from roamcheck.checker.core.traces.folder import TraceFolder
+from roamcheck.checker.core.traces.stored.folder import TraceFolder
 from roamcheck.checker.core.verdicts.exit_code import worst
 from roamcheck.checker.core.verdicts.verdict import ExitCode
 from roamcheck.checker.pubsub.scenario_files import load_scenario

@@ -22,7 +22,7 @@ from roamcheck.model.compiler.faults.base import Fault
 from roamcheck.model.compiler.faults.timer_resets import TimerResets
 from roamcheck.model.compiler.layout import Inputs
 from roamcheck.model.compiler.network_compiler import NetworkCompiler
-from roamcheck.model.compiler.properties import declared_properties
+from roamcheck.model.compiler.predicates.properties import declared_properties
 from roamcheck.model.compiler.steps import (
     Act,
     Arguments,

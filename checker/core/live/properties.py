@@ -8,10 +8,10 @@ from itertools import product
 from operator import itemgetter
 from typing import TYPE_CHECKING, Any, NamedTuple
 
-from roamcheck.model.compiler.lazy_net import LazyNet
 from roamcheck.model.compiler.network_compiler import NetworkCompiler
-from roamcheck.model.compiler.projections import PropertyReads
-from roamcheck.model.compiler.properties import (
+from roamcheck.model.compiler.predicates.lazy_net import LazyNet
+from roamcheck.model.compiler.predicates.projections import PropertyReads
+from roamcheck.model.compiler.predicates.properties import (
     PropertyCaller,
     PropertyFunction,
     function_label,
@@ -24,7 +24,7 @@ from roamcheck.nodes.snapshot import PropertyCall, is_snapshot, node_class
 from .structure import Comparison
 
 if TYPE_CHECKING:
-    from roamcheck.model.compiler.node_copies import NodeIdentity
+    from roamcheck.model.compiler.predicates.node_copies import NodeIdentity
 
 Test = Callable[[], bool]
 
@@ -164,7 +164,7 @@ class DirectStepProperty:
     """A function of `every_step`, called on a real node and on that node before the step."""
 
     def __init__(self, layout: NetworkCompiler, func: PropertyFunction) -> None:
-        from roamcheck.model.compiler.step_properties import StepFunction
+        from roamcheck.model.compiler.predicates.step_properties import StepFunction
 
         self.layout = layout
         self.function = StepFunction(layout, func)

@@ -26,7 +26,7 @@ from roamcheck.model.compiler.bounds import OUTSIDE_CONSTRAINT, StateConstraints
 from roamcheck.model.compiler.guards import NetworkGuards
 from roamcheck.model.compiler.layout import NodeLayout
 from roamcheck.model.compiler.network_compiler import NetworkCompiler
-from roamcheck.model.compiler.properties import (
+from roamcheck.model.compiler.predicates.properties import (
     compile_constraint,
     compile_properties,
     function_label,
@@ -53,7 +53,7 @@ from .review import NetworkReview
 
 if TYPE_CHECKING:
     from roamcheck.model.classes.lowering import ClassNodes, Lowering
-    from roamcheck.model.compiler.step_properties import StepChecks
+    from roamcheck.model.compiler.predicates.step_properties import StepChecks
 
 
 class NetworkBuilder(ModelBuilder):
@@ -190,7 +190,7 @@ class NetworkBuilder(ModelBuilder):
 
     def make_step_checks(self, compiler: NetworkCompiler) -> StepChecks:
         """Return the compiled `every_step`, which verifies the symmetry if that is used."""
-        from roamcheck.model.compiler.step_properties import StepChecks
+        from roamcheck.model.compiler.predicates.step_properties import StepChecks
 
         checks = StepChecks(compiler, self.system.selected)
         if self.uses_symmetry:

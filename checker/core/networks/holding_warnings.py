@@ -14,7 +14,7 @@ from roamcheck.model.compiler.network_layout import (
     WAITING_RECONNECT,
     is_history,
 )
-from roamcheck.model.compiler.properties import (
+from roamcheck.model.compiler.predicates.properties import (
     KINDS,
     class_of,
     declared_properties,

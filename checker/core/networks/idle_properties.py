@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING, NoReturn
 from roamcheck.checker.core.verdicts.unreached import Caveat, CaveatForGoals
 from roamcheck.checker.core.verdicts.verdict import Holds, Verdict, path_of
 from roamcheck.model.compiler.network_compiler import NetworkCompiler
-from roamcheck.model.compiler.properties import (
+from roamcheck.model.compiler.predicates.properties import (
     PropertyFunction,
     callable_by_name,
     class_name,

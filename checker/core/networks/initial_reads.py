@@ -11,7 +11,7 @@ from typing import Any
 
 from roamcheck.checker.core.verdicts.unreached import CaveatForGoals
 from roamcheck.model.compiler.network_compiler import NetworkCompiler
-from roamcheck.model.compiler.properties import (
+from roamcheck.model.compiler.predicates.properties import (
     PropertyFunction,
     declared_properties,
     function_label,

@@ -18,7 +18,7 @@ from pathlib import PurePath
 from types import FunctionType
 
 from roamcheck.model.compiler.network_compiler import NetworkCompiler
-from roamcheck.model.compiler.properties import (
+from roamcheck.model.compiler.predicates.properties import (
     PropertyFunction,
     nodes_of_class,
     required_parameters,

@@ -12,8 +12,8 @@ from roamcheck.checker.core.loading.projects import FILE_TARGET
 from roamcheck.checker.core.results.recorded import replay_recording, starts_in
 from roamcheck.checker.core.storage.files import FileError
 from roamcheck.checker.core.system.system import System
-from roamcheck.checker.core.traces import network_reader
-from roamcheck.checker.core.traces.recording import Recording
+from roamcheck.checker.core.traces.stored import network_reader
+from roamcheck.checker.core.traces.stored.recording import Recording
 from roamcheck.model.compiler.faults.ticks import Scale
 from roamcheck.model.compiler.network_layout import Pairing
 from roamcheck.model.network import ALL, Network

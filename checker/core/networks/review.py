@@ -15,7 +15,7 @@ from roamcheck.checker.core.verdicts.verdict import Exploration
 from roamcheck.model.compiler.guards import NetworkGuards
 from roamcheck.model.compiler.network_compiler import NetworkCompiler
 from roamcheck.model.compiler.network_layout import Pairing
-from roamcheck.model.compiler.properties import (
+from roamcheck.model.compiler.predicates.properties import (
     ambiguous_pairs,
 )
 from roamcheck.model.interface import Model

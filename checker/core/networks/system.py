@@ -15,7 +15,7 @@ from roamcheck.checker.core.storage.filenames import TraceFiles
 from roamcheck.checker.core.system.system import json_digest
 from roamcheck.model.compiler.durations import model_tick
 from roamcheck.model.compiler.faults.registry import fault_model
-from roamcheck.model.compiler.properties import declared_properties, lambda_location
+from roamcheck.model.compiler.predicates.properties import declared_properties, lambda_location
 from roamcheck.model.compiler.validation import validate_keywords
 from roamcheck.model.interface import PropertyKind
 from roamcheck.model.network import ALL, AT_RANDOM, TERMINATES, Network
@@ -243,7 +243,7 @@ class NetworkSystem(BuildableNetwork):
 
 def encode_trace(system: NetworkSystem, trace: Trace) -> str:
     """Return a trace file, with all that `load_recording` needs to build the same steps."""
-    from roamcheck.checker.core.traces import network_format
+    from roamcheck.checker.core.traces.stored import network_format
 
     inputs: dict[str, Any] = {
         "network": system.name,

@@ -13,7 +13,7 @@ from roamcheck.checker.core.verdicts.verdict import Exploration, Holds, path_of
 from roamcheck.model.compiler.guards import property_functions
 from roamcheck.model.compiler.layout import Channel
 from roamcheck.model.compiler.network_compiler import NetworkCompiler
-from roamcheck.model.compiler.properties import (
+from roamcheck.model.compiler.predicates.properties import (
     misplaced_step_properties,
     nodes_of_class,
     required_parameters,

@@ -10,7 +10,7 @@ from functools import partial
 from roamcheck.checker.core.support.options import NUMBERED_STEPS
 from roamcheck.checker.core.system.system import System
 from roamcheck.checker.core.traces.lassos import is_recurrent
-from roamcheck.checker.core.traces.recording import RecordedStep, Recording
+from roamcheck.checker.core.traces.stored.recording import RecordedStep, Recording
 from roamcheck.checker.core.traces.trace import Presenter, Trace, TraceStep, with_times
 from roamcheck.checker.core.traces.widened import in_real_time
 from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION, summarize

@@ -33,7 +33,7 @@ from roamcheck.checker.core.verdicts.verdict import (
     Verdict,
     Violated,
 )
-from roamcheck.model.compiler.properties import function_label
+from roamcheck.model.compiler.predicates.properties import function_label
 from roamcheck.model.interface import Model
 from roamcheck.nodes.errors import UsageError
 from roamcheck.nodes.records import record

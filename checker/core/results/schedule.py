@@ -25,8 +25,8 @@ from roamcheck.checker.core.liveness.graph import cyclic_sccs
 from roamcheck.checker.core.system.system import System
 from roamcheck.checker.core.traces.elapsed import is_tick, tick_seconds
 from roamcheck.checker.core.traces.lassos import is_recurrent, why_unfair
-from roamcheck.checker.core.traces.recording import RecordedStep, Recording
 from roamcheck.checker.core.traces.spaces import ReferenceSpace
+from roamcheck.checker.core.traces.stored.recording import RecordedStep, Recording
 from roamcheck.checker.core.traces.trace import Trace
 from roamcheck.checker.core.traces.violations import find_violations
 from roamcheck.checker.core.traces.widened import ImpossibleTiming

@@ -22,7 +22,7 @@ from roamcheck import (
 from roamcheck.app.pages.explorer import Explorer
 from roamcheck.checker.core.results.replay import Execution
 from roamcheck.checker.loader import load
-from roamcheck.model.compiler.step_properties import StepChecks
+from roamcheck.model.compiler.predicates.step_properties import StepChecks
 from support.commands import roamcheck as command
 from support.logs import random_logs, save_logs
 

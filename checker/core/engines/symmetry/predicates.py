@@ -13,7 +13,7 @@ from functools import partial
 from typing import Any
 
 from roamcheck.model.compiler.network_layout import slot_label
-from roamcheck.model.compiler.step_properties import StepChecks
+from roamcheck.model.compiler.predicates.step_properties import StepChecks
 from roamcheck.model.interface import Predicate, Projection, Slot, State
 from roamcheck.nodes.interface import NodeState
 from roamcheck.nodes.learned import Learned, RebuildWith

@@ -11,7 +11,7 @@ from roamcheck.checker.core.search.context import SearchContext, SymmetryGroup
 from roamcheck.checker.core.verdicts.verdict import LIVENESS_KINDS, SYMMETRY, Exploration
 from roamcheck.model.compiler.network_compiler import NetworkCompiler
 from roamcheck.model.compiler.network_layout import NetworkLayout
-from roamcheck.model.compiler.properties import declared_properties
+from roamcheck.model.compiler.predicates.properties import declared_properties
 from roamcheck.model.interface import Model, Predicate, Property, Step
 
 from .applicability import SymmetryUnavailable

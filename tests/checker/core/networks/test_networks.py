@@ -23,7 +23,7 @@ from roamcheck import (
 )
 from roamcheck.checker.core.networks.system import NetworkSystem
 from roamcheck.checker.core.search import reference
-from roamcheck.checker.core.traces.folder import TraceFolder
+from roamcheck.checker.core.traces.stored.folder import TraceFolder
 from roamcheck.checker.core.verdicts.verdict import Violated
 
 EXAMPLES = Path(__file__).parents[4] / "examples"

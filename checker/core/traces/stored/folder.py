@@ -11,7 +11,7 @@ from roamcheck.checker.core.storage.files import FileError, read_text, write_tex
 from roamcheck.checker.core.storage.jsonlines import content_lines, parse_object
 
 if TYPE_CHECKING:
-    from .trace import Trace
+    from roamcheck.checker.core.traces.trace import Trace
 
 
 # The header fields, in either format, that say which model and property a trace belongs to.

@@ -13,6 +13,7 @@ from typing import Any
 from roamcheck.checker.core.storage import jsonlines
 from roamcheck.checker.core.storage.files import FileError
 from roamcheck.checker.core.storage.manifests import reject_newer
+from roamcheck.checker.core.traces.trace import TraceStep
 from roamcheck.checker.core.verdicts.verdict import NOT_QUIESCENT
 from roamcheck.model.compiler.layout import without_origin
 from roamcheck.model.formats import NETWORK_TRACE, NETWORK_TRACE_1, NETWORK_TRACE_2
@@ -33,7 +34,6 @@ from .network_format import (
     state_digest,
 )
 from .recording import RecordedHeader, RecordedStep, Recording
-from .trace import TraceStep
 
 MAX_LANES = 1_024  # each is a slot per channel, so a damaged file could exhaust the memory
 MAX_TICKS = 1_000_000  # before one step; more than any search takes

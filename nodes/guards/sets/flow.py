@@ -32,6 +32,7 @@ from roamcheck.nodes.analysis.set_usage import (
 )
 from roamcheck.nodes.analysis.syntax_trees import Def, Function
 from roamcheck.nodes.analysis.usage import Usage
+from roamcheck.nodes.guards.reachability import Scan, defaults
 
 from .blind_uses import (
     COMBINING,
@@ -45,8 +46,7 @@ from .blind_uses import (
     is_users,
     single_members,
 )
-from .reachability import Scan, defaults
-from .set_taints import (
+from .taints import (
     ADDED,
     ANY_SET,
     BUILT,

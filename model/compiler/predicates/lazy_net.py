@@ -5,6 +5,9 @@ from __future__ import annotations
 from collections.abc import Collection, Sequence
 from typing import TYPE_CHECKING, Any
 
+from roamcheck.model.compiler.channels import payload
+from roamcheck.model.compiler.layout import has_tag
+from roamcheck.model.compiler.network_compiler import NetworkCompiler
 from roamcheck.model.interface import Projection, Slot
 from roamcheck.model.network import Net
 from roamcheck.nodes.analysis.field_reads import NodeReads
@@ -12,10 +15,6 @@ from roamcheck.nodes.class_node import Node
 from roamcheck.nodes.snapshot import unpack
 from roamcheck.nodes.values.set_order import convert_sets, property_view
 from roamcheck.nodes.values.sets import CHOICE_SETS, SetView
-
-from .channels import payload
-from .layout import has_tag
-from .network_compiler import NetworkCompiler
 
 if TYPE_CHECKING:
     from .node_copies import Show

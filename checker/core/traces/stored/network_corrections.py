@@ -7,16 +7,16 @@ from dataclasses import replace
 from itertools import islice, permutations, product
 from typing import Any
 
+from roamcheck.checker.core.traces.links import LinkSlots
+from roamcheck.checker.core.traces.trace import TraceStep
 from roamcheck.model.compiler.channels import with_payload
 from roamcheck.model.compiler.dialling import Dial, make_request, sends_of
 from roamcheck.model.compiler.moves import MOVE_SUFFIX
 from roamcheck.model.interface import Model, State, Step, step_input
 from roamcheck.nodes.sends import Close, Open
 
-from .links import LinkSlots
 from .network_format import lane_count
 from .recording import RecordedStep
-from .trace import TraceStep
 
 REQUESTS = "(links of "  # how the label of a node's queue of link requests begins
 CROSSING = "a dial that crosses another one makes a second connection, and is no longer dropped"

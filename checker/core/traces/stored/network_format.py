@@ -22,6 +22,8 @@ from typing import Any
 
 from roamcheck import __version__
 from roamcheck.checker.core.storage import jsonlines
+from roamcheck.checker.core.traces.links import LinkSlots
+from roamcheck.checker.core.traces.trace import Trace
 from roamcheck.model.compiler.layout import without_origin
 from roamcheck.model.formats import NETWORK_TRACE, NETWORK_TRACE_1, NETWORK_TRACE_2
 from roamcheck.model.interface import Model, State
@@ -29,9 +31,6 @@ from roamcheck.model.text import digest_text
 from roamcheck.nodes.snapshot import Digested
 from roamcheck.nodes.values.identity import SCALARS, canonical
 from roamcheck.nodes.violation import Violation
-
-from .links import LinkSlots
-from .trace import Trace
 
 PYTHON = f"{sys.version_info.major}.{sys.version_info.minor}"
 VERSION_2_KEYS = frozenset({"lanes", "clocks", "horizon_ticks"})

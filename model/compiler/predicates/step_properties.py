@@ -20,6 +20,9 @@ from operator import itemgetter
 from types import UnionType
 from typing import Any, NamedTuple, Union, get_args, get_origin
 
+from roamcheck.model.compiler.execution import Outcome
+from roamcheck.model.compiler.network_compiler import NetworkCompiler
+from roamcheck.model.compiler.steps import Act, SlotValues
 from roamcheck.model.interface import (
     Disabled,
     Layout,
@@ -36,8 +39,6 @@ from roamcheck.nodes.snapshot import PropertyCall, is_snapshot, node_class
 from roamcheck.nodes.values.identity import identity, is_same, node_identity
 from roamcheck.nodes.violation import Violation
 
-from .execution import Outcome
-from .network_compiler import NetworkCompiler
 from .projections import PropertyReads
 from .properties import (
     PropertyFunction,
@@ -49,7 +50,6 @@ from .properties import (
     required_parameters,
     to_violation,
 )
-from .steps import Act, SlotValues
 
 MOMENTS = ("before", "after")
 # In a parameter's name, these say which of the two it is.

@@ -11,6 +11,7 @@ from copy import copy
 from dataclasses import field
 from typing import TYPE_CHECKING, Any
 
+from roamcheck.model.compiler.network_compiler import NetworkCompiler
 from roamcheck.model.interface import Projection, Slot
 from roamcheck.nodes.analysis.field_reads import NodeReads, field_getter, fields_behind, node_reads
 from roamcheck.nodes.class_node import is_record
@@ -18,8 +19,6 @@ from roamcheck.nodes.interface import NodeState
 from roamcheck.nodes.records import record
 from roamcheck.nodes.snapshot import ObjectLayer, is_snapshot, node_class
 from roamcheck.nodes.values.identity import encode_tuple, identity
-
-from .network_compiler import NetworkCompiler
 
 if TYPE_CHECKING:
     from .node_copies import NodeIdentity

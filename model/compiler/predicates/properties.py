@@ -16,6 +16,9 @@ from operator import is_, or_
 from types import UnionType
 from typing import TYPE_CHECKING, Annotated, Any, Union, get_args, get_origin
 
+from roamcheck.model.compiler.bounds import OUTSIDE_CONSTRAINT
+from roamcheck.model.compiler.network_compiler import NetworkCompiler
+from roamcheck.model.compiler.network_layout import Pairing, is_history
 from roamcheck.model.interface import Predicate, Property, PropertyKind
 from roamcheck.model.network import Network
 from roamcheck.model.text import stable_str
@@ -28,9 +31,6 @@ from roamcheck.nodes.values.identity import MUTABLE, node_identity
 from roamcheck.nodes.values.set_order import decisive_result, property_view
 from roamcheck.nodes.violation import Violation
 
-from .bounds import OUTSIDE_CONSTRAINT
-from .network_compiler import NetworkCompiler
-from .network_layout import Pairing, is_history
 from .projections import PropertyReads
 
 if TYPE_CHECKING:

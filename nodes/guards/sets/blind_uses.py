@@ -24,7 +24,7 @@ from roamcheck.nodes.analysis.set_usage import (
 from roamcheck.nodes.analysis.syntax_trees import Function, callable_name
 from roamcheck.nodes.values.sets import PLAIN_SETS
 
-from .set_taints import ANY_SET, Taint, contents
+from .taints import ANY_SET, Taint, contents
 
 ORDERING = {"sorted", "min", "max", "sum"}  # ties and rounding reveal the order
 DISPLAYING = {"print", "debug", "info", "warning", "error", "exception"}

@@ -6,10 +6,9 @@ from abc import ABC, abstractmethod
 from dataclasses import dataclass
 from typing import Any
 
+from roamcheck.checker.core.traces.trace import TraceStep
 from roamcheck.model.interface import Model, State
 from roamcheck.nodes.violation import Violation
-
-from .trace import TraceStep
 
 
 @dataclass(frozen=True, slots=True)

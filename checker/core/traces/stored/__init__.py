@@ -1,0 +1,1 @@
+"""Traces as files: their formats, their names, and the corrections since earlier releases."""

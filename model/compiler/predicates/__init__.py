@@ -1,0 +1,1 @@
+"""Compile the properties of a network into predicates over its slots."""

@@ -1,1 +1,5 @@
-"""A disk for each program: it survives a crash, is part of the state, and changes no real file."""
+"""A disk for each program: it survives a crash, is part of the state, and changes no real file.
+
+Read `tree.py` first, which has the data. `calls.py`, `files.py` and `databases.py` build `os`,
+`open` and `sqlite3` on it. `mounting.py` sends a program's calls there.
+"""

@@ -2,6 +2,9 @@
 
 An import, a traceback or the checker may need a file in the middle of a step. Whether they do
 depends on their caches, so they get the real files, and leave no trace in the state.
+
+Both call the same `open`, so only the stack tells them apart. Each frame has the `Role` of its
+module.
 """
 
 from __future__ import annotations
@@ -21,10 +24,12 @@ STEP_MODULE = "roamcheck.programs.program"
 
 
 class Role(Enum):
-    PROGRAM = auto()
-    HELPER = auto()  # it acts for its caller
-    MACHINERY = auto()
-    LOGGER = auto()
+    """What a frame on the stack says about whose files a call is meant for."""
+
+    PROGRAM = auto()  # the user's code, its libraries, and the loop that calls them
+    HELPER = auto()  # the standard library, such as `pathlib`, which acts for its caller
+    MACHINERY = auto()  # the checker, or a reader of installed files, such as `linecache`
+    LOGGER = auto()  # like machinery; what it writes to a program's text file is dropped
     IMPORTER = auto()  # also the top level of the module is outside the program
     STEP = auto()  # the frames beyond are the checker's
 
@@ -33,12 +38,18 @@ ROLES: dict[object, Role] = {}  # by the file of a module, or else its name
 
 
 def role_of(frame: FrameType) -> Role:
+    """Return the role of a frame's module. It is cached, since each file call walks the stack."""
     namespace = frame.f_globals
     key = namespace.get("__file__") or namespace.get("__name__")
     return ROLES.get(key) or ROLES.setdefault(key, module_role(namespace))
 
 
 def module_role(namespace: dict[str, Any]) -> Role:
+    """Classify the module that has these globals, by its name and by who has supplied it.
+
+    The user's code comes first, whatever its name. `OWN_PROGRAMS` is the bundled broker, which can
+    be checked like the user's code.
+    """
     name = str(namespace.get("__name__"))
     origin = origin_of(namespace)
     if origin is Origin.USER or name.startswith(OWN_PROGRAMS):
@@ -57,11 +68,19 @@ def module_role(namespace: dict[str, Any]) -> Role:
 
 
 def is_called_by_program(depth: int = 2) -> bool:
-    """Return whether the frame at this depth of the stack acts for the running program."""
+    """Return whether the frame at this depth of the stack acts for the running program.
+
+    Depth 1 is the function that asks, and 2 is its caller. Between steps, no program is running.
+    """
     return RUNNING.effects is not None and acts_for_program(sys._getframe(depth - 1).f_back)
 
 
 def acts_for_program(frame: FrameType | None) -> bool:
+    """Return whether a file call from `frame` is meant for the program's disk.
+
+    The innermost frame that is no helper decides: program → `pathlib` is, and program → `linecache`
+    → `tokenize` is not. Nor is any call during an import, since all programs share the module.
+    """
     is_program = False
     previous = None
     while frame is not None:
@@ -78,6 +97,7 @@ def acts_for_program(frame: FrameType | None) -> bool:
 
 
 def is_logging(frame: FrameType | None) -> bool:
+    """Return whether a logging library is on the stack, from `frame` out to the step's start."""
     while frame is not None and (role := role_of(frame)) is not Role.STEP:
         if role is Role.LOGGER:
             return True

@@ -2,6 +2,19 @@
 
 `pathlib`, `shutil`, `glob` and the rest are written in terms of these. Each has the signature of
 its namesake in `os` or `fcntl`, and fails as on Linux. Permissions are kept, but not enforced.
+
+`own_disk()` is the running program's file system, which is in memory. An *inode* is a file, folder
+or symbolic link on it. Its methods are:
+
+* `locate(path)` returns a `Place`: the folder, the last name, and the inode or None.
+* `find(path)` and `folder(path)` return the inode of a path or a descriptor, or raise OSError.
+* `opened(fd)` returns the open file, with its inode, flags and position, or raises OSError.
+* `touch(inode)` sets the time of the last change, and `store` also replaces the content.
+
+`fail` raises an OSError, which the program may handle. `refuse` and `refuse_real` end the check.
+
+Invariant: a function that changes an inode's content or mode sets its `modified`. States leave out
+a real file that is still in its place and has no such time.
 """
 
 from __future__ import annotations
@@ -48,7 +61,12 @@ CALLS: list[tuple[Any, Any]] = []  # each real function, with its replacement
 
 
 def replaces(*names: str, module: Any = os, by_descriptor: bool = False) -> Callable[[F], F]:
-    """With `by_descriptor`, a call for a real descriptor, such as a terminal's, stays real."""
+    """Return a decorator that lists a function in `CALLS`, to answer these names of `module`.
+
+    Names that this platform lacks are skipped. Nothing is redirected until a step begins.
+
+    With `by_descriptor`, a call for a real descriptor, such as a terminal's, stays real.
+    """
 
     def register(function: F) -> F:
         for original in filter(None, (getattr(module, name, None) for name in names)):
@@ -62,6 +80,12 @@ def replaces(*names: str, module: Any = os, by_descriptor: bool = False) -> Call
 
 
 def unless_real(original: Any, function: Any) -> Any:
+    """Wrap `function`, so that the operating system's own descriptors still go to `original`.
+
+    Those of a program's disk are larger than any real one. As in `fcntl`, a file object may be
+    passed in place of its descriptor.
+    """
+
     def call(fd: Any, *arguments: Any, **options: Any) -> Any:
         number = fd if isinstance(fd, int) else fd.fileno()
         return (original if is_real(number) else function)(number, *arguments, **options)
@@ -70,7 +94,7 @@ def unless_real(original: Any, function: Any) -> Any:
 
 
 def like(path: Any, text: str) -> Any:
-    """Return text as bytes if the path was given so."""
+    """Return `text` as bytes if `path` is bytes, since `os.listdir(b".")` must return bytes."""
     is_bytes = not isinstance(path, int) and isinstance(os.fspath(path), bytes)
     return os.fsencode(text) if is_bytes else text
 
@@ -93,6 +117,7 @@ replaces("fstat", by_descriptor=True)(stat)
 
 @replaces("access")
 def access(path: Any, mode: int, *, effective_ids: bool = False, **options: Any) -> bool:
+    """Allow anything on a file that exists, except to execute one that has no `x` bit."""
     try:
         return bool(stat(path, **options).st_mode & 0o111 or not mode & os.X_OK)
     except OSError:
@@ -101,6 +126,7 @@ def access(path: Any, mode: int, *, effective_ids: bool = False, **options: Any)
 
 @replaces("listdir")
 def listdir(path: Any = None) -> list[Any]:
+    """Return the names sorted. A real order is arbitrary, so the verdict states that assumption."""
     disk = own_disk()
     path = "." if path is None else path
     names = disk.folder(path).names()
@@ -111,6 +137,7 @@ def listdir(path: Any = None) -> list[Any]:
 
 @replaces("scandir")
 def scandir(path: Any = None) -> Entries:
+    """List the whole folder at once. Given a descriptor, the entries' paths are relative to it."""
     path = "." if path is None else path
     folder = own_disk().folder(path)
     dir_fd, prefix = (path, "") if isinstance(path, int) else (None, path)
@@ -120,6 +147,7 @@ def scandir(path: Any = None) -> Entries:
 
 @replaces("readlink")
 def readlink(path: Any, *, dir_fd: int | None = None) -> Any:
+    """Return a symbolic link's target, which is stored as its content."""
     inode = own_disk().find(path, dir_fd, follow=False)
     return (
         like(path, os.fsdecode(inode.read())) if S_ISLNK(inode.mode) else fail(errno.EINVAL, path)
@@ -128,6 +156,7 @@ def readlink(path: Any, *, dir_fd: int | None = None) -> Any:
 
 @replaces("getcwd")
 def getcwd() -> str:
+    """Answer without creating a disk: a program that has none is still in the real folder."""
     disk = running_disk()
     return str(REAL.getcwd()) if disk is None else disk.working.path()
 
@@ -137,6 +166,7 @@ replaces("getcwdb")(lambda: os.fsencode(getcwd()))
 
 @replaces("chdir", "fchdir")
 def chdir(path: Any) -> None:
+    """Move only this program. The checker's process and the other programs stay where they are."""
     disk = own_disk()
     disk.working = disk.folder(path)
 
@@ -145,11 +175,13 @@ def chdir(path: Any) -> None:
 
 
 def create(path: Any, dir_fd: int | None, inode: Inode) -> None:
+    """Give a new inode its path. Fails if that is taken, even by a dangling symbolic link."""
     disk = own_disk()
     disk.create(disk.locate(path, dir_fd, follow=False), inode, path)
 
 
 def drop(place: Place, inode: Inode) -> None:
+    """Remove one name of an inode. Its other hard links and open descriptors keep its data."""
     place.folder.remove(place.name)
     inode.links -= 1
     own_disk().touch(place.folder)
@@ -162,6 +194,7 @@ def mkdir(path: Any, mode: int = 0o777, *, dir_fd: int | None = None) -> None:
 
 @replaces("symlink")
 def symlink(src: Any, dst: Any, target_is_directory: bool = False, *, dir_fd: Any = None) -> None:
+    """Store the path `src` as the content of a new link `dst`. It need not exist."""
     inode = Inode(S_IFLNK | 0o777)
     inode.data = os.fsencode(src) or fail(errno.ENOENT, src, dst)
     create(dst, dir_fd, inode)
@@ -176,6 +209,7 @@ def link(
     dst_dir_fd: int | None = None,
     follow_symlinks: bool = False,
 ) -> None:
+    """Make `dst` a second name of the same inode. Linux allows no such hard link to a folder."""
     disk = own_disk()
     inode = disk.find(src, src_dir_fd, follow_symlinks)
     place = disk.locate(dst, dst_dir_fd, follow=False)
@@ -204,6 +238,11 @@ def rmdir(path: Any, *, dir_fd: int | None = None) -> None:
 
 @replaces("rename", "replace")
 def rename(src: Any, dst: Any, *, src_dir_fd: Any = None, dst_dir_fd: Any = None) -> None:
+    """Move `src` to `dst` atomically: all checks come before the first change.
+
+    A file may replace a file, and a folder an empty folder. No folder can move into itself. If both
+    are names of the same inode, both stay.
+    """
     disk = own_disk()
     source = disk.locate(src, src_dir_fd, follow=False)
     target = disk.locate(dst, dst_dir_fd, follow=False)
@@ -226,6 +265,7 @@ def rename(src: Any, dst: Any, *, src_dir_fd: Any = None, dst_dir_fd: Any = None
 
 
 def is_within(folder: Folder, outer: Inode) -> bool:
+    """Return whether `folder` is `outer` or lies below it. The root is its own parent."""
     return folder is outer or (folder.parent is not folder and is_within(folder.parent, outer))
 
 
@@ -234,6 +274,7 @@ def is_within(folder: Folder, outer: Inode) -> bool:
 
 @replaces("chmod", "fchmod")
 def chmod(path: Any, mode: int, *, dir_fd: Any = None, follow_symlinks: bool = True) -> None:
+    """Change the permissions. Setting `modified`, to the old time, puts the file in the state."""
     disk = own_disk()
     inode = disk.find(path, dir_fd, follow_symlinks)
     inode.mode = S_IFMT(inode.mode) | S_IMODE(mode)
@@ -242,11 +283,16 @@ def chmod(path: Any, mode: int, *, dir_fd: Any = None, follow_symlinks: bool = T
 
 @replaces("chown", "fchown", "lchown")
 def chown(path: Any, uid: int, gid: int, **options: Any) -> None:
+    """Only fail if the file is missing. Owners are not modelled."""
     stat(path, **options)
 
 
 @replaces("utime")
 def utime(path: Any, times: Any = None, *, ns: Any = None, **options: Any) -> None:
+    """Set the time of the last write, by default to now. The time of access is not kept.
+
+    A time from the program's clock may be a stand-in for a number; `revealed` returns the number.
+    """
     disk = own_disk()
     inode = stat(path, **options)._inode
     disk.touch(inode)
@@ -257,6 +303,7 @@ def utime(path: Any, times: Any = None, *, ns: Any = None, **options: Any) -> No
 
 @replaces("listxattr")
 def listxattr(path: Any = None, *, follow_symlinks: bool = True) -> list[str]:
+    """Report no extended attributes, so that `shutil.copy2` has none to copy."""
     return []
 
 
@@ -265,6 +312,11 @@ def listxattr(path: Any = None, *, follow_symlinks: bool = True) -> list[str]:
 
 @replaces("open")
 def open_descriptor(path: Any, flags: int, mode: int = 0o777, *, dir_fd: Any = None) -> int:
+    """Find or create a file as `os.open` does, and return a new descriptor of the disk.
+
+    With `O_TMPFILE`, the file is in no folder. Real devices, pipes and the files in /proc and /sys
+    are refused: they could give other data when the step is run again.
+    """
     disk = own_disk()
     is_exclusive = flags & os.O_CREAT and flags & os.O_EXCL
     place = disk.locate(path, dir_fd, follow=not (is_exclusive or flags & os.O_NOFOLLOW))
@@ -292,18 +344,20 @@ def open_descriptor(path: Any, flags: int, mode: int = 0o777, *, dir_fd: Any = N
 @replaces("close", by_descriptor=True)
 def close(fd: int) -> None:
     disk = own_disk()
-    disk.opened(fd)
+    disk.opened(fd)  # raises unless it is open
     del disk.descriptors[fd]
 
 
 @replaces("dup", by_descriptor=True)
 def dup(fd: int) -> int:
+    """Return a second descriptor that shares the position, flags and lock of the first."""
     disk = own_disk()
     return disk.add_descriptor(disk.opened(fd))
 
 
 @replaces("pread")
 def pread(fd: int, length: int, offset: int) -> bytes:
+    """Read at `offset`, without moving the position. Fails for a folder or a write-only file."""
     opened = own_disk().opened(fd)
     if opened.flags & os.O_WRONLY or S_ISDIR(opened.inode.mode):
         fail(errno.EBADF if opened.flags & os.O_WRONLY else errno.EISDIR)
@@ -320,6 +374,10 @@ def read(fd: int, length: int) -> bytes:
 
 @replaces("pwrite")
 def pwrite(fd: int, data: Any, offset: int) -> int:
+    """Write at `offset`, without moving the position. A gap after the old end becomes zeros.
+
+    With `O_APPEND`, the data goes to the end whatever the offset, as on Linux.
+    """
     disk = own_disk()
     opened = disk.opened(fd)
     if not opened.flags & ACCESS_MODE:
@@ -333,6 +391,7 @@ def pwrite(fd: int, data: Any, offset: int) -> int:
 
 @replaces("write")
 def write(fd: int, data: Any) -> int:
+    """Write at the position, and advance it. That of a device such as /dev/null stays 0."""
     opened = own_disk().opened(fd)
     if written := pwrite(fd, data, opened.position):
         end = opened.position + written
@@ -357,6 +416,7 @@ def lseek(fd: int, position: int, whence: int) -> int:
 
 @replaces("truncate", "ftruncate")
 def truncate(path: Any, length: int) -> None:
+    """Cut a file to `length`, or pad it with zeros. A descriptor must be open for writing."""
     disk = own_disk()
     inode = disk.find(path)
     if length < 0 or (isinstance(path, int) and not disk.opened(path).flags & ACCESS_MODE):
@@ -368,17 +428,23 @@ def truncate(path: Any, length: int) -> None:
 
 @replaces("posix_fallocate")
 def posix_fallocate(fd: int, offset: int, length: int) -> None:
+    """Only extend the file. The disk never fills up, so there is no space to reserve."""
     truncate(fd, max(offset + length, stat(fd).st_size))
 
 
 @replaces("fsync", "fdatasync", "set_inheritable", "posix_fadvise", by_descriptor=True)
 @replaces("lockf", module=fcntl, by_descriptor=True)  # only another process could hold that lock
 def require_open(fd: int, *_: object) -> None:
+    """Do nothing but fail for a bad descriptor. Here each write is durable even without `fsync`."""
     own_disk().opened(fd)
 
 
 @replaces("fcntl", module=fcntl, by_descriptor=True)
 def control(fd: int, command: int, argument: Any = 0) -> Any:
+    """Answer `F_GETFL` with the file's flags. Other commands of `fcntl` succeed without effect.
+
+    Like the real function, return a buffer if one was passed, and otherwise 0.
+    """
     flags = own_disk().opened(fd).flags
     return flags if command == fcntl.F_GETFL else argument if isinstance(argument, bytes) else 0
 
@@ -387,12 +453,14 @@ def control(fd: int, command: int, argument: Any = 0) -> Any:
 def copy_file_range(
     src: int, dst: int, count: int, offset_src: int | None = None, offset_dst: int | None = None
 ) -> int:
+    """Copy up to `count` bytes. Where an offset is None, use and advance that file's position."""
     data = read(src, count) if offset_src is None else pread(src, count, offset_src)
     return write(dst, data) if offset_dst is None else pwrite(dst, data, offset_dst)
 
 
 @replaces("sendfile")
 def sendfile(out_fd: int, in_fd: int, offset: int | None, count: int) -> int:
+    """Copy between two files of the disk, which is how `shutil.copyfile` may work on Linux."""
     if is_real(out_fd):  # a socket; asyncio then reads and sends
         fail(errno.EINVAL)
     return copy_file_range(in_fd, out_fd, count, offset)
@@ -400,6 +468,11 @@ def sendfile(out_fd: int, in_fd: int, offset: int | None, count: int) -> int:
 
 @replaces("flock", module=fcntl, by_descriptor=True)
 def flock(fd: int, operation: int) -> None:
+    """Release this open file's lock, and then take the one that `operation` asks for, if any.
+
+    Each program has its own disk, so a conflict means that it has opened the file twice. To wait
+    would block the loop that has to release the other lock, so that ends the check.
+    """
     disk = own_disk()
     opened = disk.opened(fd)
     opened.lock = 0

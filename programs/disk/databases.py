@@ -4,6 +4,19 @@ SQLite is written in C, and would open a real file. So each connection works on 
 in memory. It loads that from the program's file whenever the file has changed, and stores it there
 when a transaction commits. A crash therefore rolls back, and the file can be copied or deleted.
 The locks between the connections of one program are kept here.
+
+A lock is one of four levels. Many connections may be `READING`, and one of them `WRITING`. A commit
+needs `EXCLUSIVE`, which allows no reader, unless the file has a write-ahead log (is *logged*). A
+*rival* is another open connection to the same file.
+
+Invariants:
+
+* The file, an `Inode` in memory, holds only committed data.
+* Each statement of the program goes through `perform`. This module's own use `run`.
+* `disk.transactions` lists the connections that hold a lock. A cursor with unfetched rows also
+  counts as a reader.
+* Outside a step, as in a property or a finalizer, no file changes. `RUNNING.effects` and
+  `running_disk()` are then None.
 """
 
 from __future__ import annotations
@@ -52,7 +65,7 @@ class Session:
     """The link between a connection and its file."""
 
     def __init__(self, disk: Disk, inode: Inode, is_read_only: bool) -> None:
-        self.life = disk.life
+        self.life = disk.life  # a token, which the disk replaces at each crash
         self.clock = disk.clock
         self.inode = inode
         self.is_read_only = is_read_only
@@ -62,16 +75,19 @@ class Session:
         # What SQLite does not show is compared by the calls that have led to it.
         self.transaction: list[tuple[str, Any]] = []
         self.settings: dict[object, object] = {}
-        self.has_temporaries = False
-        self.is_unreadable = False
+        self.has_temporaries = False  # whether it may have temporary tables, which no file holds
+        self.is_unreadable = False  # whether it has attached a database, which is not compared
 
     def is_logged(self) -> bool:
+        """Return whether the file's header says WAL mode, in which readers block no writer."""
         return self.inode.read(FORMAT.start, len(LOGGED)) == LOGGED
 
     def is_stale(self) -> bool:
+        """Return whether the file has changed since this connection last loaded or stored it."""
         return self.loaded is not self.inode.data
 
     def prepare_commit(self) -> None:
+        """Take the exclusive lock, and keep it even if a reader makes the commit fail."""
         self.lock = EXCLUSIVE  # a commit that waits for the readers lets no new one in
         self.require_no_rival()
 
@@ -88,14 +104,21 @@ class Session:
         return self.rival_lock() >= WRITING
 
     def require_no_rival(self) -> None:
+        """Raise SQLite's own error if another connection holds any lock, except in WAL mode."""
         if self.rival_lock() and not self.is_logged():
             raise_error("BUSY", "database is locked")
 
 
 class Connection(sqlite3.Connection):
+    """What `sqlite3.connect` gives a program: a database in memory that mirrors its file.
+
+    The shortcuts such as `execute` are overridden, so that they use this module's `Cursor`.
+    """
+
     _session: Session
 
     def __init__(self, database: Any, *arguments: Any, **options: Any) -> None:
+        """Open the file on the program's disk. The first statement that needs its data loads it."""
         options = dict(zip(PARAMETERS, arguments, strict=False)) | options
         self._session = open_session(os.fsdecode(database), options.pop("uri", False))
         options["check_same_thread"] = False  # the checker may compare it in another thread
@@ -108,6 +131,7 @@ class Connection(sqlite3.Connection):
             self._session.transaction.append(("BEGIN", ()))
 
     def cursor(self, factory: Any = sqlite3.Cursor) -> Any:
+        """Mix this module's `Cursor` into the class, so that no statement escapes the locks."""
         return super().cursor(combined(factory, Cursor))
 
     def execute(self, sql: str, parameters: Any = (), /) -> Any:
@@ -126,6 +150,7 @@ class Connection(sqlite3.Connection):
         perform(self, "ROLLBACK", (), super().rollback)
 
     def __exit__(self, kind: Any, *_: Any) -> Any:
+        """Commit, or roll back after an error. The inherited method would not store the file."""
         if RUNNING.effects is None:  # a discarded copy is being freed
             return
         try:
@@ -149,6 +174,7 @@ class Connection(sqlite3.Connection):
         Base.close(self)  # without a ResourceWarning, which would appear outside any step
 
     def backup(self, target: Any, **options: Any) -> None:
+        """Copy the database to `target`. If that has a file on the disk too, write the file."""
         if isinstance(target, Connection):
             begin_reading(target)
             begin_writing(target._session)
@@ -157,20 +183,30 @@ class Connection(sqlite3.Connection):
             store(target, own_disk())
 
     def serialize(self, **options: Any) -> bytes:
+        """Count as a query, so that the latest commits of other connections are loaded first."""
         return bytes(perform(self, "SELECT", (), partial(super().serialize, **options)))
 
     def blobopen(self, *arguments: Any, **options: Any) -> NoReturn:
+        """End the check: a blob writes without a statement, so its data would miss the file."""
         refuse_real("blobopen()")
 
     def deserialize(self, *arguments: Any, **options: Any) -> NoReturn:
+        """End the check: it would replace the database in memory, apart from its file."""
         refuse_real("deserialize()")
 
     @property
     def total_changes(self) -> int:
+        """This count only grows. As a `Detail`, it stays out of states until it is needed."""
         return Detail(self._session.clock, super().total_changes).read()
 
 
 def recording(name: str) -> Callable[..., Any]:
+    """Return a version of a setter, such as `create_function`, that keeps its arguments.
+
+    SQLite does not show these settings, yet states must differ by them. The key has the call's
+    strings and numbers, so defining the same SQL function again replaces the earlier record.
+    """
+
     def method(connection: Connection, *arguments: Any, **options: Any) -> Any:
         key = name, *(each for each in arguments if isinstance(each, str | int))
         connection._session.settings[key] = arguments, options
@@ -189,6 +225,10 @@ class Cursor(sqlite3.Cursor):
     _rows: Any = ()
 
     def execute(self, sql: str, parameters: Any = (), /) -> Any:
+        """Run a statement, and keep its rows. Until they are fetched, they hold a read lock.
+
+        `PRAGMA journal_mode` would answer "memory", so it becomes a query for the file's mode.
+        """
         connection: Any = self.connection
         self._rows = ()
         if match := JOURNAL_MODE.match(sql):
@@ -199,13 +239,18 @@ class Cursor(sqlite3.Cursor):
         return self
 
     def executemany(self, sql: str, parameters: Any, /) -> Any:
+        """List the parameters first: `perform` may try the statement twice, and records them."""
         connection: Any = self.connection
         self._rows = ()
         parameters = [*parameters]
         return perform(connection, sql, parameters, partial(super().executemany, sql, parameters))
 
     def executescript(self, script: str, /) -> Any:
-        """Run one statement at a time, as each may commit."""
+        """Run one statement at a time, as each may commit.
+
+        As in `sqlite3`, an open transaction is committed first, unless `autocommit` is set. A
+        script gets no implicit BEGIN, so the isolation level is None meanwhile.
+        """
         connection: Any = self.connection
         level = connection.isolation_level
         if is_legacy(connection):
@@ -223,6 +268,7 @@ class Cursor(sqlite3.Cursor):
         return self
 
     def fetchone(self) -> Any:
+        """Take a kept row. Without one, the base class returns None, or raises if it is closed."""
         return self._rows.popleft() if self._rows else super().fetchone()
 
     def fetchmany(self, size: int | None = None) -> list[Any]:
@@ -236,6 +282,7 @@ class Cursor(sqlite3.Cursor):
         return self._rows.popleft() if self._rows else super().__next__()
 
     def close(self) -> None:
+        """Drop the rows, and so their read lock. `_is_closed` only serves to tell states apart."""
         super().close()
         self._rows = ()
         self._is_closed = True
@@ -245,7 +292,15 @@ class Cursor(sqlite3.Cursor):
 
 
 def perform(connection: Connection, sql: str, parameters: Any, action: Callable[[], Any]) -> Any:
-    """Lock and load the file for `action`, which runs a statement, and store what it commits."""
+    """Lock and load the file for `action`, which runs a statement, and store what it commits.
+
+    Return the result of `action`. `sql` and `parameters` only describe it: the first words say
+    which lock it needs. A statement that may write is first tried as a read.
+
+    Afterwards, even after an error, an open transaction keeps its lock and records the statement,
+    which stands for its uncommitted data in states. Otherwise the lock is released, and any write
+    goes to the file. A connection from before a crash counts as closed.
+    """
     session = connection._session
     disk = running_disk()
     if RUNNING.effects is not None and (disk is None or disk.life is not session.life):
@@ -291,6 +346,7 @@ def perform(connection: Connection, sql: str, parameters: Any, action: Callable[
 
 
 def fetch(cursor: Cursor, sql: str, parameters: Any) -> deque[Any]:
+    """Run a statement to its last row, with the base class's methods, which take no lock."""
     return deque(sqlite3.Cursor.fetchall(sqlite3.Cursor.execute(cursor, sql, parameters)))
 
 
@@ -300,17 +356,26 @@ def is_legacy(connection: Connection) -> bool:
 
 
 def begins_implicitly(connection: Connection) -> bool:
+    """Return whether Python would now issue a deferred BEGIN before an INSERT or the like."""
     is_deferred = connection.isolation_level in ("", "DEFERRED")
     return is_deferred and is_legacy(connection) and not connection.in_transaction
 
 
 def first_words(sql: str) -> tuple[str, str]:
+    """Skip leading comments: "/* x */ begin immediate" gives ("BEGIN", "IMMEDIATE")."""
     match: Any = FIRST_WORDS.match(sql)
     return match[1].upper(), match[2].upper()
 
 
-def run_unless_writing(connection: Connection, sql: str, action: Any) -> tuple[bool, Any]:
-    """Only SQLite can tell whether a statement writes, such as `CREATE TABLE IF NOT EXISTS`."""
+def run_unless_writing(
+    connection: Connection, sql: str, action: Callable[[], Any]
+) -> tuple[bool, Any]:
+    """Try `action` with writes forbidden. Return (True, result), or (False, None) if it writes.
+
+    If the program uses `PRAGMA query_only` itself, the setting and its errors are left to it.
+
+    Only SQLite can tell whether a statement writes, such as `CREATE TABLE IF NOT EXISTS`.
+    """
     if "query_only" in sql.lower() or run(connection, "PRAGMA query_only")[0][0]:
         return True, action()
     run(connection, "PRAGMA query_only = ON")
@@ -325,6 +390,7 @@ def run_unless_writing(connection: Connection, sql: str, action: Any) -> tuple[b
 
 
 def begin_reading(connection: Connection) -> None:
+    """Catch up with the file, or fail as "locked" if another connection keeps readers out."""
     session = connection._session
     if session.rival_lock() == EXCLUSIVE:
         session.require_no_rival()
@@ -333,7 +399,11 @@ def begin_reading(connection: Connection) -> None:
 
 
 def begin_writing(session: Session, is_exclusive: bool = False) -> int:
-    """Return the lock. SQLite would first wait, but the program cannot free it meanwhile."""
+    """Return the level of lock that a write gets, or raise if it cannot have one.
+
+    A transaction that has read an outdated database may not write. SQLite would wait for another
+    writer, but the program cannot free that lock meanwhile, so this fails at once.
+    """
     if RUNNING.effects is None:
         raise ModelError("a property cannot change the database of a program")
     if session.is_read_only:
@@ -346,6 +416,7 @@ def begin_writing(session: Session, is_exclusive: bool = False) -> int:
 
 
 def set_lock(connection: Connection, lock: int) -> None:
+    """Change a connection's lock, and keep the disk's list of those that hold one up to date."""
     session = connection._session
     disk = running_disk()
     if disk is not None and disk.life is session.life and bool(lock) != bool(session.lock):
@@ -354,6 +425,11 @@ def set_lock(connection: Connection, lock: int) -> None:
 
 
 def load(connection: Connection) -> None:
+    """Replace the database in memory by the file's content.
+
+    SQLite cannot do so inside a transaction. So one that is open is rolled back, and its BEGIN and
+    savepoints are then repeated. The header loses WAL mode, which does not work in memory.
+    """
     session = connection._session
     if connection.in_transaction:  # it has not used the file yet
         run(connection, "ROLLBACK")
@@ -369,6 +445,11 @@ def load(connection: Connection) -> None:
 
 
 def store(connection: Connection, disk: Disk, format: bytes | None = None) -> None:
+    """Write the database in memory to its file, if they differ. `format` changes the journal mode.
+
+    If another connection's lock makes this fail, the session stays marked as stale. Its next
+    statement then loads the file again, which undoes the write.
+    """
     session = connection._session
     format = format or (LOGGED if session.is_logged() else JOURNALED)
     data = with_header(image_of(connection), format)
@@ -380,6 +461,7 @@ def store(connection: Connection, disk: Disk, format: bytes | None = None) -> No
 
 
 def image_of(connection: Connection, name: str = "main") -> bytes:
+    """Return the bytes of the database "main" or "temp". `serialize` fails for an empty one."""
     is_empty = not run(connection, f"PRAGMA {name}.page_count")[0][0]
     return b"" if is_empty else bytes(Base.serialize(connection, name=name))
 
@@ -396,7 +478,10 @@ def with_header(data: bytes, format: bytes) -> bytes:
 
 
 def journal_mode(connection: Connection, mode: str | None) -> str:
-    """A database in memory has no write-ahead log. Only its effect on the locks is modelled."""
+    """Answer `PRAGMA journal_mode`, and note in the file's header whether a new `mode` is WAL.
+
+    A database in memory has no write-ahead log. Only its effect on the locks is modelled.
+    """
     session = connection._session
     if mode is None:
         return "wal" if session.is_logged() else "delete"
@@ -410,6 +495,7 @@ def journal_mode(connection: Connection, mode: str | None) -> str:
 
 
 def statements_of(script: str) -> Iterator[str]:
+    """Split a script at its semicolons, except those in strings, comments and triggers."""
     start = 0
     for semicolon in re.finditer(";", script):
         if sqlite3.complete_statement(sql := script[start : semicolon.end()]):
@@ -419,16 +505,19 @@ def statements_of(script: str) -> Iterator[str]:
 
 
 def copied(parameters: Any) -> Any:
+    """Turn a statement's lists and dicts into tuples, since the program may change them later."""
     if isinstance(parameters, dict):
         return tuple(parameters.items())
     return tuple(map(copied, parameters)) if isinstance(parameters, list | tuple) else parameters
 
 
 def run(connection: Connection, sql: str) -> list[Any]:
+    """Run a statement on the database in memory alone: no lock, no record and no row factory."""
     return sqlite3.Cursor(connection).execute(sql).fetchall()
 
 
 def raise_error(code: str, text: str) -> NoReturn:
+    """Raise an error like SQLite's own, whose code a program may test: "BUSY" is SQLITE_BUSY."""
     error = sqlite3.OperationalError(text)
     error.sqlite_errorname = f"SQLITE_{code}"
     error.sqlite_errorcode = getattr(sqlite3, error.sqlite_errorname)
@@ -440,6 +529,7 @@ def raise_error(code: str, text: str) -> NoReturn:
 
 @calls.replaces("connect", module=sqlite3)
 def connect(database: Any, *arguments: Any, **options: Any) -> Any:
+    """Answer `sqlite3.connect`. A database without a file, such as ":memory:", stays ordinary."""
     options = dict(zip(PARAMETERS, arguments, strict=False)) | options
     if not names_a_file(database):
         return CONNECT(database, **options)
@@ -447,6 +537,10 @@ def connect(database: Any, *arguments: Any, **options: Any) -> Any:
 
 
 def open_session(path: str, is_uri: bool) -> Session:
+    """Find or create a database's file. A URI such as "file:a.db?mode=ro" can forbid creating it.
+
+    A real database with data in its "-wal" file is refused: those commits would be missed.
+    """
     disk = own_disk()
     mode = "rwc"
     if is_uri and path.startswith("file:"):
@@ -479,6 +573,11 @@ def combined(factory: Any, own: type) -> Any:
 
 
 def read_connection(connection: Connection) -> Iterable[object]:
+    """Yield the parts by which states compare a connection: what may affect later statements.
+
+    Its data is covered by the file and the statements of the open transaction. ValueError tells the
+    checker that the connection cannot be read.
+    """
     session = connection._session
     yield {name: part for name, part in vars(connection).items() if part is not session}
     if session.is_closed:
@@ -497,6 +596,7 @@ def read_connection(connection: Connection) -> Iterable[object]:
 
 
 def read_cursor(cursor: Cursor) -> Iterable[object]:
+    """Return the parts by which states compare a cursor, among them its unfetched rows."""
     names = ("connection", "description", "rowcount", "lastrowid", "arraysize", "row_factory")
     return dict(vars(cursor)), *(getattr(cursor, name) for name in names)
 

@@ -2,6 +2,12 @@
 
 What waits in a file's buffer is part of the state, and is lost in a crash. The classes of `io` hide
 their buffers. So these are built on `_pyio`, the standard library's version of them in Python.
+
+As in `io`, a text file wraps a buffer, which wraps a `FileIO`. Only the last touches the disk.
+`posing_as` makes `isinstance` take each class for its namesake in `io`.
+
+A file object may outlive its program's crash, or be finalized when the checker discards a copy of
+the program. Invariant: it then changes no disk. `RUNNING.effects` is None outside a program's step.
 """
 
 from __future__ import annotations
@@ -32,7 +38,10 @@ FLAGS = {
 
 
 class Stream:
+    """Makes each layer of a file print like its namesake in `io`, and close quietly when freed."""
+
     def __del__(self: Any) -> None:
+        """Ignore errors: the descriptor may be lost in a crash, or `__init__` may have failed."""
         try:  # noqa: SIM105  # `suppress` would take longer than the call
             self.close()
         except (OSError, ValueError, AttributeError):
@@ -43,6 +52,8 @@ class Stream:
 
 
 class FileIO(Stream, pyio.RawIOBase):  # type: ignore[misc]
+    """An unbuffered file. Its data and position are on the disk, under its descriptor."""
+
     __class__ = posing_as(io.FileIO)
 
     def __init__(self, name: Any, mode: str, descriptor: int, closefd: bool) -> None:
@@ -53,11 +64,15 @@ class FileIO(Stream, pyio.RawIOBase):  # type: ignore[misc]
         self._opened = own_disk().opened(descriptor)
 
     def _is_current(self) -> bool:
-        """It is not after a crash, nor in the finalizer of a discarded copy of the program."""
+        """Return whether the descriptor is still this file's, on the running program's disk.
+
+        It is not after a crash, nor in the finalizer of a discarded copy of the program.
+        """
         disk = running_disk()
         return disk is not None and disk.descriptors.get(self._descriptor) is self._opened
 
     def _usable(self) -> int:
+        """Return the descriptor. Raises if it is closed, lost in a crash, or outside a step."""
         self._checkClosed()
         if RUNNING.effects is None:
             raise ModelError(UNSEEN_DISK)
@@ -94,6 +109,7 @@ class FileIO(Stream, pyio.RawIOBase):  # type: ignore[misc]
         return len(data)
 
     def write(self, data: Any) -> int:
+        """Outside a step, drop the data: a discarded copy's buffer flushes as it is freed."""
         self._checkWritable()
         return len(data) if RUNNING.effects is None else calls.write(self._usable(), data)
 
@@ -113,6 +129,7 @@ class FileIO(Stream, pyio.RawIOBase):  # type: ignore[misc]
         return size
 
     def close(self) -> None:
+        """Free the descriptor only if it is still ours. After a crash, its number is used again."""
         if not self.closed and self.closefd and self._is_current():
             calls.close(self._descriptor)
         super().close()
@@ -150,6 +167,10 @@ def open_file(
     closefd: bool = True,
     opener: Any = None,
 ) -> Any:
+    """Answer the built-in `open`: stack a raw file, a buffer and a decoder, as `mode` asks.
+
+    The disk keeps track of the outermost layer, to flush it if the program exits normally.
+    """
     letter = kind_of(mode)
     if "b" in mode and (encoding, errors, newline) != (None, None, None):
         raise ValueError("binary mode doesn't take an encoding, errors or newline argument")
@@ -169,7 +190,7 @@ def open_file(
 
 @cache
 def kind_of(mode: str) -> str:
-    """Return the letter of a mode that is in FLAGS."""
+    """Validate a mode, and return which of "r", "w", "x" and "a" it has: "ab+" gives "a"."""
     letters = set(mode)
     kinds = letters & FLAGS.keys()
     is_repeated = len(letters) < len(mode) or letters >= {"b", "t"}
@@ -179,6 +200,11 @@ def kind_of(mode: str) -> str:
 
 
 def open_raw(file: Any, kind: str, is_updated: bool, closefd: bool, opener: Any) -> FileIO:
+    """Return the unbuffered layer for a path or a descriptor.
+
+    `kind` is "r", "w", "x" or "a", and `is_updated` says that the mode has a "+". As in `io`, a
+    file that is opened with "w+" reports its mode as "rb+".
+    """
     if isinstance(file, int):
         descriptor = file
     elif not closefd:

@@ -1,4 +1,9 @@
-"""The parts of `tempfile` and `dbm` that would not work on a program's disk as they are."""
+"""The parts of `tempfile` and `dbm` that would not work on a program's disk as they are.
+
+`tempfile` draws random names, so no state would recur. `dbm`, on which `shelve` is built, opens
+files from C. Both get *stubs*: functions that replace others by name during a step, and that take
+the running program as an extra first argument.
+"""
 
 from __future__ import annotations
 
@@ -12,6 +17,7 @@ from pkgutil import resolve_name
 from typing import TYPE_CHECKING, Any
 from zlib import crc32
 
+from roamcheck.nodes.class_node import Node
 from roamcheck.nodes.guards.outside import VirtualDatabase
 from roamcheck.programs.runtime.refusals import RUNNING
 
@@ -21,19 +27,29 @@ from .tree import own_disk, refuse_real, running_disk
 DumbDatabase = Any if TYPE_CHECKING else dbm.dumb._Database
 
 
-def temporary_names(program: Any) -> Iterator[str]:
-    """The first unused name is taken, so a program that cleans up returns to an earlier state."""
+def temporary_names(program: Node) -> Iterator[str]:
+    """Return the names for `tempfile` to try: always the same sequence for one program.
+
+    The first unused name is taken, so a program that cleans up returns to an earlier state.
+    """
     return (f"{crc32(f'{program.name} {number}'.encode()):08x}" for number in count())
 
 
-def temporary_folder(program: Any, *_: object) -> str:
-    """The original writes a file to try each folder, but only in the first copy of a program."""
+def temporary_folder(program: Node, *_: object) -> str:
+    """Return the first of `tempfile`'s candidate folders that exists.
+
+    The original tries each by writing a file, and its answer is cached. So only the first copy of a
+    program would make that write, and would differ from the others.
+    """
     folders = vars(tempfile)["_candidate_tempdir_list"]()
     return str(os.path.abspath(next(filter(os.path.isdir, folders))))
 
 
 class Database(DumbDatabase, VirtualDatabase):  # type: ignore[misc, valid-type]
-    """Its finalizer, and that of a shelf, write by name. Outside a step, that is a real file."""
+    """A `dbm.dumb` database that ignores writes once its program has crashed or is discarded.
+
+    Its finalizer, and that of a shelf, write by name. Outside a step, that is a real file.
+    """
 
     def __init__(self, *arguments: Any) -> None:
         self._life = own_disk().life
@@ -41,6 +57,7 @@ class Database(DumbDatabase, VirtualDatabase):  # type: ignore[misc, valid-type]
         own_disk().add_stream(self)
 
     def _is_current(self) -> bool:
+        """Return whether the program that opened it is running, and has not crashed since."""
         disk = running_disk()
         return disk is not None and disk.life is self._life
 
@@ -55,8 +72,11 @@ class Database(DumbDatabase, VirtualDatabase):  # type: ignore[misc, valid-type]
     sync = _commit
 
 
-def open_database(program: Any, file: Any, flag: str = "r", mode: int = 0o666) -> Database:
-    """The other kinds of `dbm` are written in C, and would open a real file."""
+def open_database(program: Node, file: Any, flag: str = "r", mode: int = 0o666) -> Database:
+    """Answer `dbm.open` with a `dbm.dumb` database, and refuse an existing one of another kind.
+
+    The other kinds of `dbm` are written in C, and would open a real file.
+    """
     if flag not in ("r", "w", "c", "n"):
         raise ValueError("Flag must be one of 'r', 'w', 'c', or 'n'")
     kind = None if flag == "n" else dbm.whichdb(file)
@@ -67,14 +87,20 @@ def open_database(program: Any, file: Any, flag: str = "r", mode: int = 0o666) -
     return Database(file, mode, flag)
 
 
-def open_dumb_database(program: Any, file: Any, flag: str = "c", mode: int = 0o666) -> Database:
+def open_dumb_database(program: Node, file: Any, flag: str = "c", mode: int = 0o666) -> Database:
+    """Answer `dbm.dumb.open` with the subclass whose finalizer cannot write to a real file."""
     return Database(file, mode, flag)
 
 
 def on_own_disk(name: str, replacement: Callable[..., Any]) -> Callable[..., Any]:
+    """Return a stub for the function with the dotted `name`, such as "dbm.open".
+
+    It calls `replacement` for the program's own calls. An import, a logger and a model that has
+    asked for the real files get the original.
+    """
     original = resolve_name(name)
 
-    def stub(program: Any, /, *arguments: Any, **options: Any) -> Any:
+    def stub(program: Node, /, *arguments: Any, **options: Any) -> Any:
         effects: Any = RUNNING.effects
         # Its callers begin behind the stub's dispatcher.
         if effects and effects.definition.guards.has_disks and is_called_by_program(depth=3):

@@ -1,4 +1,11 @@
-"""All that the rest of a program's runtime needs of its disk."""
+"""All that the rest of a program's runtime needs of its disk.
+
+A program may hold `open` or `os.stat` under any name. So during a step, the function objects
+themselves are redirected to a `stand_in`. The checker uses the same objects, so each call decides
+anew between the disk and the real files.
+
+`DISK_READERS` says which parts of the disk's objects count when two states are compared.
+"""
 
 from __future__ import annotations
 
@@ -31,12 +38,17 @@ FILE_FUNCTIONS = {name for function, _ in CALLS if (name := external_name(functi
 
 
 def stand_in(original: Any, replacement: Any) -> ModuleType:
-    """Return a module that can be called. A function of anything else would look like a method."""
+    """Return a callable that is `replacement` for a program's own calls, and else `original`.
+
+    It becomes the `__self__` of the redirected function. So it is a module: with any other owner,
+    the function would look like a method.
+    """
 
     class StandIn(ModuleType):
         # A method would leave its frame on the stack, from which the barrier tells who is calling.
         @property
         def __call__(self) -> Any:
+            """Choose the function, which Python then calls with the arguments."""
             effects: Any = RUNNING.effects
             # `stepping` holds the redirections even if the model has asked for the real files.
             has_disk = effects is not None and effects.definition.guards.has_disks
@@ -53,5 +65,9 @@ REDIRECTIONS = Redirections(
 
 
 def mounted(effects: Any) -> AbstractContextManager[None]:
-    """Return a context in which the running program's calls on files go to its own disk."""
+    """Return a context in which the running program's calls on files go to its own disk.
+
+    `effects` is the record of the running step. A model has no disks on Windows, or if it has asked
+    for the real files with `harmless=["open"]`.
+    """
     return REDIRECTIONS if effects.definition.guards.has_disks else nullcontext()

@@ -1,6 +1,9 @@
 """SQL's clock and random numbers, which SQLite would take from the real machine.
 
 A column with `DEFAULT CURRENT_TIMESTAMP` would otherwise differ each time that a step is run.
+
+So they are overridden by Python functions. During a step, `datetime.now` and `os.urandom` give the
+program's own time and repeatable bytes.
 """
 
 from __future__ import annotations
@@ -22,6 +25,10 @@ KEYWORDS = {"current_date": "date", "current_time": "time", "current_timestamp":
 
 
 def date_function(name: str, *arguments: Any) -> Any:
+    """Evaluate an SQL call such as `date('now', '+1 day')` at the program's time.
+
+    Only "now" is replaced. A new connection, which has SQLite's own functions, does the rest.
+    """
     values = [*arguments]
     position = DATE_FUNCTIONS[name]
     if len(values) == position or str(values[position]).lower() == "now":
@@ -33,14 +40,20 @@ def date_function(name: str, *arguments: Any) -> Any:
 
 
 def random_bytes(size: int) -> bytes:
+    """Answer SQL's `randomblob`, which returns at least one byte."""
     return os.urandom(max(size, 1))
 
 
 def random_integer() -> int:
+    """Answer SQL's `random`, whose result is a signed number of 64 bits."""
     return int.from_bytes(os.urandom(8), signed=True)
 
 
 def add_functions(connection: sqlite3.Connection) -> None:
+    """Override the built-in functions of time and chance on a new connection.
+
+    This bypasses the subclass's `create_function`, which would record each in the state.
+    """
     create = partial(sqlite3.Connection.create_function, connection)
     for name in DATE_FUNCTIONS:  # an index or a constraint may use these
         create(name, -1, partial(date_function, name), deterministic=True)

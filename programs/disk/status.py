@@ -2,6 +2,9 @@
 
 Nearly every use of a path calls `stat`. If that made the time of the last write part of the state,
 a program that saves a file every second would never be in the same state twice.
+
+An *inode* is a file, folder or link on the program's disk. Its `real` is the path of the real one
+that it began as, or None. `REAL` has the functions that still see the real files.
 """
 
 from __future__ import annotations
@@ -25,6 +28,8 @@ def posing_as(kind: type) -> Any:
 
 
 class Status:
+    """An `os.stat_result` with lazy fields. All three times are that of the last write."""
+
     __class__ = posing_as(os.stat_result)
     st_blksize = BLOCK_SIZE
     st_rdev = 0
@@ -40,6 +45,7 @@ class Status:
 
     @property
     def st_ino(self) -> int:
+        """A real file keeps its number. The program's own get one only when it is first read."""
         inode = self._inode
         if inode.real:
             return int(REAL.lstat(inode.real).st_ino)
@@ -51,10 +57,15 @@ class Status:
 
     @property
     def st_blocks(self) -> int:
+        """The size in units of 512 bytes, rounded up."""
         return -(-self.st_size // 512)
 
     @property
     def st_mtime_ns(self) -> int:
+        """Reading the time of the program's own write makes the absolute time part of the state.
+
+        An unchanged file has its real time. An unchanged folder has `EPOCH`, when clocks start.
+        """
         if self._modified:
             return self._modified.read()
         # Other processes change a real folder, such as /tmp, during the check.
@@ -72,6 +83,7 @@ class Status:
         return len(FIELDS)
 
     def __getitem__(self, index: Any) -> Any:
+        """Act as the tuple of `FIELDS`, but evaluate only those that are asked for."""
         if isinstance(index, slice):
             return tuple(self[each] for each in range(len(FIELDS))[index])
         return int(getattr(self, f"st_{FIELDS[index]}"))
@@ -84,6 +96,8 @@ class Status:
 
 
 class Entry:
+    """An `os.DirEntry`. If a descriptor was scanned, `path` is relative to that, `dir_fd`."""
+
     __class__ = posing_as(os.DirEntry)
 
     def __init__(self, name: Any, path: Any, inode: Inode, dir_fd: int | None) -> None:
@@ -98,6 +112,7 @@ class Entry:
         return Status(self._inode)
 
     def _mode(self, follow_symlinks: bool) -> int:
+        """Return `st_mode`, or 0 for a dangling link, which is then neither file nor folder."""
         with suppress(FileNotFoundError):
             return self.stat(follow_symlinks=follow_symlinks).st_mode
         return 0
@@ -125,6 +140,8 @@ class Entry:
 
 
 class Entries:
+    """The iterator and context manager that `os.scandir` returns. It holds only what is left."""
+
     def __init__(self, entries: list[Entry]) -> None:
         self._left = entries[::-1]
 

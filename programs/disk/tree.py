@@ -2,6 +2,16 @@
 
 A name is looked up in the real folder only if the program has not used it yet, and a real file is
 read only when its data is needed. So a state has just what differs from the real file system.
+
+Invariants:
+
+* Real files are only read, through `REAL`, whose functions are never redirected to a disk.
+* A look-up caches an inode in its folder, but that is no change: states have only `Folder.changes`.
+* Descriptors and inode numbers are the lowest that are free, so a loop can return to a known state.
+* A crash keeps the files, and loses all that is open.
+
+Each method `compared` returns the parts by which the checker tells two states apart.
+`RUNNING.effects` is the record of the running program's step, and None between steps.
 """
 
 from __future__ import annotations
@@ -15,7 +25,7 @@ from collections.abc import Iterator
 from contextlib import suppress
 from itertools import count
 from types import FrameType, SimpleNamespace
-from typing import Any, NamedTuple, NoReturn, TypeVar
+from typing import Any, NamedTuple, NoReturn, Protocol, TypeVar
 
 from roamcheck.nodes.guards.barrier import find_caller
 from roamcheck.nodes.guards.outside import FIRST_VIRTUAL_DESCRIPTOR, OUTPUT_PATHS, is_real
@@ -26,7 +36,7 @@ from roamcheck.programs.runtime.time.readings import ABSOLUTE
 
 from .callers import acts_for_program
 
-T = TypeVar("T")
+T = TypeVar("T", bound="Closable")
 REAL = SimpleNamespace(
     open=unredirected(open),
     **{
@@ -49,10 +59,12 @@ class Detail:
         self.value = value
 
     def read(self) -> int:
+        """Hand the number to the program. States must then hold it, so the search may restart."""
         self.clock.readings.need_absolute()
         return self.value
 
     def compared(self) -> tuple[int, ...]:
+        """Leave the number out of states, unless they hold the absolute time."""
         return (self.value,) if self.clock.readings.level >= ABSOLUTE else ()
 
 
@@ -68,6 +80,7 @@ class Inode:
         self.number = 0  # given when `st_ino` is first read
 
     def read(self, offset: int = 0, length: int | None = None) -> bytes:
+        """Return the program's own data, or else the real file's. A link's data is its target."""
         if self.data is not None:
             return self.data[offset : None if length is None else offset + length]
         if stat.S_ISLNK(self.mode):
@@ -80,11 +93,17 @@ class Inode:
         return int(REAL.lstat(self.real).st_size) if self.data is None else len(self.data)
 
     def compared(self) -> tuple[object, ...]:
+        """The real path stands for unchanged data, so a large file adds nothing to states."""
         origin = self.real and portable(self.real)
         return self.mode, origin, self.data, self.modified, self.links, self.number
 
 
 class Folder(Inode):
+    """`entries` has the names that were used, and overrides the real folder.
+
+    The root is its own `parent`.
+    """
+
     def __init__(self, mode: int, real: str | None = None) -> None:
         super().__init__(mode, real)
         self.data = b""
@@ -93,6 +112,7 @@ class Folder(Inode):
         self.name = ""
 
     def get(self, name: str) -> Inode | None:
+        """Look a name up. A real entry is cached, so that all its users share one inode."""
         if name in self.entries:
             return self.entries[name]
         if name in (".", ".."):
@@ -102,6 +122,7 @@ class Folder(Inode):
         return found
 
     def real_entry(self, name: str) -> Inode | None:
+        """Return a new inode for the real folder's entry, whatever the program has done."""
         if self.real is None:
             return None
         path = f"{self.real.rstrip('/')}/{name}"
@@ -112,18 +133,21 @@ class Folder(Inode):
         return (Folder if stat.S_ISDIR(mode) else Inode)(mode, path)
 
     def put(self, name: str, inode: Inode) -> None:
+        """Add or replace an entry. A folder learns its new place, which `..` and `path` need."""
         self.entries[name] = inode
         if isinstance(inode, Folder):
             inode.parent = self
             inode.name = name
 
     def remove(self, name: str) -> None:
+        """Hide a real entry behind None. One that the program has made leaves no trace."""
         if self.real_entry(name) is None:
             del self.entries[name]
         else:
             self.entries[name] = None
 
     def names(self) -> list[str]:
+        """Merge the real names with the program's own, and leave out those that it has deleted."""
         names = {*self.entries, *(REAL.listdir(self.real) if self.real else ())}
         return sorted(name for name in names if self.entries.get(name, True))
 
@@ -131,7 +155,11 @@ class Folder(Inode):
         return "/" if self.parent is self else os.path.join(self.parent.path(), self.name)
 
     def changes(self, path: str = "") -> Iterator[tuple[str, Inode | None]]:
-        """Yield what differs from the real file system, here and below."""
+        """Yield what differs from the real file system, here and below.
+
+        That is each (path, inode) that was written, created or moved, and (path, None) for a
+        deletion. `path` is this folder's own, and "" for the root.
+        """
         if self.modified or self.real != (path or "/"):
             yield path or "/", self
         for name, inode in self.entries.items():
@@ -153,7 +181,10 @@ class OpenFile:
 
 
 class Life:
-    """Stands for one copy of a program, from its start to its crash."""
+    """Stands for one copy of a program, from its start to its crash.
+
+    Only its identity matters. An open database keeps it, to notice that its program is gone.
+    """
 
 
 class Place(NamedTuple):
@@ -162,6 +193,25 @@ class Place(NamedTuple):
     folder: Folder
     name: str
     inode: Inode | None
+
+
+class Closable(Protocol):
+    def close(self) -> object: ...
+
+
+class DatabaseLock(Protocol):
+    """How strongly one connection to SQLite has locked its file."""
+
+    inode: Inode
+    lock: int
+    is_closed: bool
+
+
+class LockHolder(Protocol):
+    """A connection to SQLite, as the program's other connections see it."""
+
+    @property
+    def _session(self) -> DatabaseLock: ...
 
 
 class Disk:
@@ -173,12 +223,13 @@ class Disk:
         self.life = Life()
         self.descriptors: dict[int, OpenFile] = {}
         # The connections to SQLite that hold a lock. They keep it if the program drops them.
-        self.transactions: list[Any] = []
+        self.transactions: list[LockHolder] = []
         self.cursors: weakref.WeakSet[Any] = weakref.WeakSet()  # those that have had rows
-        self.streams: weakref.WeakValueDictionary[int, Any] = weakref.WeakValueDictionary()
+        self.streams: weakref.WeakValueDictionary[int, Closable] = weakref.WeakValueDictionary()
         self.first_working = self.working = self.folder(REAL.getcwd())
 
     def compared(self) -> tuple[object, ...]:
+        """Return what is open and what has changed, sorted so that the order of use is ignored."""
         changes = {portable(path): inode for path, inode in self.root.changes()}
         opened = tuple(sorted(self.descriptors.items()))
         return self.life, self.working, opened, tuple(self.transactions), *sorted(changes.items())
@@ -190,6 +241,7 @@ class Disk:
                 yield portable(path)[:-1], None if inode is None else inode.read()
 
     def crash(self) -> None:
+        """Forget what a killed process loses. No buffer is flushed, and no transaction commits."""
         self.life = Life()
         self.descriptors.clear()
         self.working = self.first_working
@@ -198,17 +250,22 @@ class Disk:
         self.streams.clear()
 
     def close_streams(self) -> None:
-        """Write what is still in their buffers, as Python does when it exits."""
+        """Write what is still in the buffers of open files, as Python does when it exits."""
         for stream in [*self.streams.values()]:
             with suppress(OSError, ValueError):
                 stream.close()
 
     def add_stream(self, stream: T) -> T:
+        """Note a file object for `close_streams`; weakly, so that dropping it still closes it."""
         self.streams[id(stream)] = stream
         return stream
 
     def refuse_bypass(self, name: str, frame: FrameType | None, file: Any) -> None:
-        """Refuse C code that would see the real file in place of the program's own."""
+        """Refuse C code that would see the real file in place of the program's own.
+
+        `frame` is about to call `name`, such as "io.FileIO", on the path or descriptor `file`. That
+        may pass if the program has not changed the file, or if this module is the caller.
+        """
         if frame is None or frame.f_globals is globals() or not acts_for_program(frame):
             return
         if isinstance(file, int):
@@ -220,7 +277,11 @@ class Disk:
             refuse(name, BYPASS)
 
     def touch(self, *inodes: Inode) -> None:
-        """Note that the program changes these."""
+        """Stamp changed inodes with the program's time, which also makes them part of the state.
+
+        From the first write on, the verdict states what it assumes of crashes. And `has_written`
+        has the guards refuse a property that uses files, since it would see the real ones.
+        """
         effects: Any = RUNNING.effects
         effects.precision.assume(effects.name, NEVER_LOST)
         effects.definition.guards.has_written = True
@@ -245,7 +306,12 @@ class Disk:
     # ---- paths -----------------------------------------------------------------------------------
 
     def locate(self, path: Any, dir_fd: int | None = None, follow: bool = True) -> Place:
-        """Follow a path. Raises OSError unless all but its last name exist."""
+        """Follow a path. Raises OSError unless all but its last name exist.
+
+        A relative path starts at the open folder `dir_fd`, or else at the working folder. Symbolic
+        links are followed; one at the end only with `follow`, or before a final slash. Output
+        paths, such as /dev/stdout, lead to a device that discards what it gets.
+        """
         text = os.fsdecode(path)
         if "\0" in text:
             raise ValueError("embedded null byte")
@@ -284,6 +350,7 @@ class Disk:
         return inode if isinstance(inode, Folder) else fail(errno.ENOTDIR, path)
 
     def create(self, place: Place, inode: Inode, path: Any) -> Inode:
+        """Put an inode at a free place, unless its folder is deleted. `path` is for the errors."""
         if place.inode is not None:
             fail(errno.EEXIST, path)
         if not place.folder.links:
@@ -295,28 +362,34 @@ class Disk:
     # ---- descriptors -----------------------------------------------------------------------------
 
     def add_descriptor(self, opened: OpenFile) -> int:
+        """Assign the lowest free number, in a range that no real descriptor reaches."""
         numbers = count(FIRST_VIRTUAL_DESCRIPTOR)
         descriptor = next(number for number in numbers if number not in self.descriptors)
         self.descriptors[descriptor] = opened
         return descriptor
 
     def opened(self, descriptor: int) -> OpenFile:
+        """Look a descriptor up. A closed one is the program's error; a real one ends the check."""
         if descriptor >= 0 and is_real(descriptor):
             refuse_real(f"the real descriptor {descriptor}")
         return self.descriptors.get(descriptor) or fail(errno.EBADF)
 
 
 def names_in(path: str) -> list[str]:
-    """Return the names of a path, the last one first."""
+    """Return a path's names as a stack: "/a//b" gives ["b", "a"], and "/" gives ["."]."""
     return [name for name in reversed(path.split("/")) if name] or ["."]
 
 
 def portable(path: str) -> str:
-    """Return a path that is the same in each checkout, so that equal states compare equal."""
+    """Return a path that is the same in each checkout, so that equal states compare equal.
+
+    If the checker runs in /repo, "/repo/a" gives "a/", and "/etc/a" gives "/etc/a/".
+    """
     return f"{path}/".removeprefix(f"{REAL.getcwd()}/")
 
 
 def fail(code: int, path: Any = None, other: Any = None) -> NoReturn:
+    """Raise what `os` would for this `errno`. `other` is a second path, as of `rename`."""
     if path is None:
         raise OSError(code, os.strerror(code))
     path, other = (os.fspath(p) if isinstance(p, os.PathLike) else p for p in (path, other))
@@ -336,7 +409,7 @@ def running_disk() -> Disk | None:
 
 
 def own_disk() -> Disk:
-    """Return the disk of the running program. One that uses no files has none in its state."""
+    """Return the running program's disk, made on first use: most programs' states need none."""
     effects: Any = RUNNING.effects
     loop = effects.node._loop
     if loop.disk is None:

@@ -2,6 +2,9 @@
 
 A cached function often makes a singleton, or returns a stale result. So its entries are state.
 Only those of a plain memo table are not: they would tell states apart that behave alike.
+
+The entries are reached through the cache's C struct, of which `words` gives a writable view.
+Invariant: nothing reads or writes them unless `has_known_layout()`.
 """
 
 from __future__ import annotations
@@ -33,10 +36,15 @@ IMPURE_BUILTINS = frozenset({"__import__", "eval", "exec", "globals", "id", "ope
 
 
 def object_at(address: int) -> Any:
+    """Turn a pointer from a C struct into its object. A wrong address crashes the interpreter."""
     return ctypes.cast(address, ctypes.py_object).value
 
 
 def read_entries(cache: Any) -> Entries:
+    """Return the (key, result) pairs, without calling the cache, which would reorder them.
+
+    An unbounded cache has them in a dict. A bounded one has a ring of links, in order of eviction.
+    """
     fields = words(cache)
     if cache.cache_info().maxsize is None:
         return tuple(object_at(fields[TABLE]).items())
@@ -48,7 +56,10 @@ def read_entries(cache: Any) -> Entries:
 
 
 def write_entries(cache: Any, entries: Entries) -> None:
-    """Call the cache with each key, while it wraps a function that returns the results in turn."""
+    """Replace a cache's entries, without running the cached function.
+
+    Call the cache with each key, while it wraps a function that returns the results in turn.
+    """
     cache.cache_clear()
     results = (result for _, result in entries)
 
@@ -67,13 +78,18 @@ def write_entries(cache: Any, entries: Entries) -> None:
 
 @lru_cache
 def has_known_layout() -> bool:
+    """Test the positions on an empty cache of `len`, whose ring must lead back to itself."""
     sample = lru_cache(len)
     is_large = type(sample).__basicsize__ > object.__basicsize__ + FUNCTION * WORD
     return is_large and words(sample)[FUNCTION] == id(len) and words(sample)[NEXT] == id(sample)
 
 
 def may_hold_state(cache: Any) -> bool:
-    """Return False for a library's function with parameters, which is taken for a memo table."""
+    """Return whether each program needs its own entries of this cache.
+
+    It does for a class, for any function of the user, and for a library's singleton, such as
+    `get_settings()`. A library's function with parameters is taken for a memo table.
+    """
     function = vars(cache).get("__wrapped__")
     if type(function) is not FunctionType:  # such as `cache(Settings)`
         return isinstance(function, type)
@@ -84,7 +100,12 @@ def may_hold_state(cache: Any) -> bool:
 
 
 def is_pure(function: Any, seen: tuple[object, ...] = ()) -> bool:
-    """Return whether a function plainly uses nothing but its arguments."""
+    """Return whether a function plainly uses nothing but its arguments.
+
+    It has no closure, mutable default or import, and each global that it names is pure in turn,
+    such as `math` or a compiled pattern. `seen` has its callers, which ends a recursion. In doubt
+    the answer is False, which only costs states.
+    """
     if type(function) is CachedFunction:
         function = vars(function).get("__wrapped__")
     if type(function) is not FunctionType or not origin_of(function.__globals__).is_checked:

@@ -3,6 +3,11 @@
 States hold a class by its name. But each copy of a program runs a `class` statement anew, and the
 methods may capture that copy's variables. So such a class is data, like a closure: its bases and
 members are part of the state, and each instance refers to it.
+
+A *copy* is one of the many live instances of a program that a search makes. A `ClassLayout` tells
+the checker which parts of an object to compare, and `references.classes` caches one for each class.
+
+Invariant: two runs of one `class` statement compare equal if their members do.
 """
 
 from __future__ import annotations
@@ -37,6 +42,7 @@ class StepClasses:
     """Tells the classes that steps have made from those that existed before the first."""
 
     def __init__(self, references: References) -> None:
+        """Note every class that exists now, and extend the layouts that are cached already."""
         self.references = references
         self.earlier: WeakValueDictionary[int, type] = WeakValueDictionary()
         self.codes: dict[CodeType, CodeType] = {}
@@ -49,12 +55,17 @@ class StepClasses:
             references.classes[kind] = self.layout(layout, is_step_class=False), name
 
     def __contains__(self, item: object) -> bool:
+        """Return whether `item` is a new class, other than an immutable one from a C module."""
         if not isinstance(item, type) or id(item) in self.earlier:
             return False
         return item.__flags__ & (HEAP_TYPE | IMMUTABLE_TYPE) == HEAP_TYPE
 
     def layout(self, layout: ClassLayout, is_step_class: bool) -> ClassLayout:
-        """Return how to read a class, if `layout` is a metaclass's, or an instance of one."""
+        """Extend the layout for the instances of `layout.kind` to what a step can define.
+
+        If they are classes, they are compared by their members; if cached functions, by their
+        entries. With `is_step_class`, a step has made their class, which then counts as a field.
+        """
         if issubclass(layout.kind, type):
             adapter = Adapter(OPAQUE, read_class)
             layout = replace(layout, adapter=adapter, slots={}, has_dict=False, has_identity=True)
@@ -76,10 +87,16 @@ class StepClasses:
 
 
 def read_cache(cache: Any) -> tuple[object, ...]:
+    """Return what states compare of an `lru_cache` that a step has made: its limit and entries."""
     return cache.cache_parameters()["maxsize"], read_entries(cache)
 
 
 def read_class(kind: Any) -> Iterator[object]:
+    """Yield what states compare of a class: its names, bases and members.
+
+    What Python generates anew for each copy is reduced to what the user wrote: fields to their
+    defaults, a wrapper such as `property` to its functions, and a slot to its name.
+    """
     yield from (kind.__name__, kind.__qualname__, kind.__bases__)
     for name, member in vars(kind).items():
         if name in METADATA:

@@ -37,12 +37,16 @@ def words(value: object) -> Any:
 
 
 def exchange_fields(fields: slice, first: object, second: object) -> None:
+    """Swap these words of two structs of one type. Each pointer still has exactly one owner."""
     a, b = words(first), words(second)
     a[fields], b[fields] = b[fields], a[fields]
 
 
 def exchange_dicts(first: Any, second: Any, tables: slice = DICT_TABLES) -> None:
-    """Exchange the sizes and hash tables. The word between them, a version tag, stays."""
+    """Exchange the sizes and hash tables. The word between them, a version tag, stays.
+
+    Either may now hold a cycle, so the garbage collector must track both.
+    """
     a, b = words(first), words(second)
     if a[DICT_VALUES]:  # an object's `__dict__`, whose values may be inside that object
         former = dict.copy(first)
@@ -62,7 +66,10 @@ def exchange_dicts(first: Any, second: Any, tables: slice = DICT_TABLES) -> None
 
 
 def exchange_sets(first: Any, second: Any) -> None:
-    """A small set points to a table inside itself, so that pointer must follow the copy."""
+    """Swap the sizes and hash tables, which keeps each content's order of iteration.
+
+    A small set points to a table inside itself, so that pointer must follow the copy.
+    """
     a, b = words(first), words(second)
     for_a, for_b = b[:], a[:]
     for fields, own, other in ((for_a, a, b), (for_b, b, a)):

@@ -1,13 +1,22 @@
-"""The guards of a network with programs, for which a change to a global is no fault."""
+"""The guards of a network with programs, for which a change to a global is no fault.
+
+*Guards* watch each call of a node, and refuse one that changes anything outside that node. Yet
+ordinary programs and their libraries change globals all the time. So here such a global becomes
+*owned*: from then on, `shared` swaps in each program's own version for the length of its steps.
+
+Invariant: after each guarded call, every change that was found is owned, listed in the model's
+`harmless`, or refused. A `Watch` finds changes, by keeping a shallow copy of one object.
+"""
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from types import FrameType
 from typing import Any, TypeVar
 
 from roamcheck.nodes.guards.watches import Watch
 from roamcheck.nodes.learned import NOTHING_LEARNED, RebuildWith
+from roamcheck.nodes.objects.references import References
 from roamcheck.programs.kinds import is_program_class
 from roamcheck.programs.runtime.guards import ProgramGuards
 from roamcheck.programs.runtime.refusals import RUNNING
@@ -27,7 +36,18 @@ class OwningGuards(ProgramGuards):
     shared_class = OwnGlobals
     shared: OwnGlobals
 
-    def __init__(self, kinds: Any, harmless: Any, references: Any, roots: Any) -> None:
+    def __init__(
+        self,
+        kinds: Iterable[object],
+        harmless: Iterable[str],
+        references: References,
+        roots: Iterable[object],
+    ) -> None:
+        """Guard the node classes `kinds`. `roots` are the arguments, messages and properties.
+
+        Steps and properties can reach `references`, the network's table of code and constants, so
+        the objects that swap globals for them are stored there.
+        """
         roots = [*roots]
         super().__init__(kinds, harmless, references, roots)
         self.properties = PropertyGlobals(self.shared, self.kinds, [*filter(callable, roots)])
@@ -38,7 +58,10 @@ class OwningGuards(ProgramGuards):
         references.step_classes = StepClasses(references)
 
     def should_repeat(self) -> bool:
-        """Also doubt sets, whose order may depend on addresses, and clocks that are not served."""
+        """Return whether the next call must run twice, to show that it is deterministic.
+
+        Also doubt sets, whose order may depend on addresses, and clocks that are not served.
+        """
         references: Any = self.shared.references
         if super().should_repeat() or self.names_sets or references.hashes.has_loose_order:
             return True
@@ -46,9 +69,15 @@ class OwningGuards(ProgramGuards):
         return self.live_watch.needs_hook
 
     def live_run(self, execute: Callable[[], T]) -> T:
+        """Return `execute()`, a run on live nodes. Repeat it if it changes a shared global."""
         return self.live_watch.run(execute)
 
     def finish_call(self, node: Any) -> bool:
+        """Give a program the shared globals that its step has changed. Return whether to rerun it.
+
+        It must run again if there were any. If an import has changed the initial value of an owned
+        global, all known states are wrong, so `RebuildWith` restarts the search.
+        """
         if not is_program_class(type(node)):
             return False
         shared = self.shared
@@ -61,27 +90,43 @@ class OwningGuards(ProgramGuards):
         return must_repeat
 
     def after_call(self, where: object) -> None:
+        """Raise ModelError, blaming the call `where`, if shared state is still changed.
+
+        For a program, `finish_call` has just compared everything, so only its suspects are left.
+        """
         suspects, self.suspects = self.suspects, None
         self.require_unchanged(self.shared.scan.watches if suspects is None else suspects, where)
 
     def note_cached(self, frame: FrameType, result: object) -> None:
+        """Watch what a cached function returns outside programs, since later callers share it."""
         if RUNNING.effects is None:  # a program has a cache of its own
             super().note_cached(frame, result)
 
     def rebase(self) -> None:
+        """Take the globals as they are now for the initial ones, as when a new check begins."""
         super().rebase()
         self.shared.is_outdated = False
 
     def verify(self, *others: Any) -> None:
+        """Before a verdict, refuse any unexplained change, and a property that has missed a global.
+
+        `others` are the guards of the rest of the model's code.
+        """
         self.shared.accept_imports()
         super().verify(*others)
         self.properties.verify()
 
     def observed_warnings(self) -> Iterator[str]:
+        """Also warn of a property that names a global, but takes no program that changes it."""
         yield from super().observed_warnings()
         yield from self.properties.warnings()
 
     def unrepeatable_advice(self, kind: Any) -> str:
+        """Say what to do about a step that gave two results for the same input.
+
+        A variable in `harmless` is never swapped, so the second run sees what the first has left.
+        If one was seen to change, blame it alone. Otherwise name them all before the usual advice.
+        """
         advice = super().unrepeatable_advice(kind)
         changed = self.shared.changed_harmless
         # The content of a harmless object is not watched, so it may have changed unseen.

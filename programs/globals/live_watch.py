@@ -8,6 +8,12 @@ new code for a while. The barrier and the stubs stand in every run.
 The other runs compare the likeliest globals after each step, and all at their end. A run that has
 changed a shared global, or needs an import, is void. It is repeated, watched, once that global is
 owned. So a run does not depend on what earlier runs have found.
+
+A *run on live objects* is one execution from the start, without snapshots, as in `search`. A global
+is *shared* until it is *owned*, when each program gets its own version. The *scan* has found the
+objects that the code can reach, and keeps a `Watch`, a shallow copy, of each. The *profile hook*
+sees every call, to scan new code and refuse real clocks and I/O. The *barrier* stops changes to the
+outside world, and *stubs* replace functions such as `time.time`.
 """
 
 from __future__ import annotations
@@ -78,7 +84,11 @@ class LiveWatch:
     # ---- runs ------------------------------------------------------------------------------------
 
     def run(self, execute: Callable[[], T]) -> T:
-        """Return the result of the first call of `execute` that is not void."""
+        """Return the result of the first call of `execute` that is not void.
+
+        A repeat is watched beyond the step where the void run ended, so that it meets the cause. If
+        an import has changed the globals that programs start from, the whole search restarts.
+        """
         guards, shared = self.guards, self.shared
         shared.accept_imports()
         self.review_scan()
@@ -100,10 +110,18 @@ class LiveWatch:
             void_length = max(void_length, self.steps - start)
 
     def watch_length(self) -> int:
-        """It grows with the search, so that code which only late steps reach is seen in the end."""
+        """Return for how many steps a run stays watched after it has last met new code.
+
+        It grows with the search, so that code which only late steps reach is seen in the end.
+        """
         return max(MIN_WATCHED_STEPS, self.steps // STEPS_PER_WATCHED_STEP)
 
     def attempt(self, execute: Callable[[], T]) -> T | None:
+        """Call `execute` once, and set `is_void` if its result or its exception cannot be trusted.
+
+        Meanwhile each step goes through `call`, and each import through `find_spec`. At the end,
+        all globals are compared, and the changed ones become owned and get their old values back.
+        """
         shared = self.shared
         known = self.knowledge()
         self.is_void = False
@@ -130,12 +148,20 @@ class LiveWatch:
         return len(self.shared.owned), len(references.hashes.twins)
 
     def find_spec(self, *_: object, **__: object) -> None:
-        """Stop an import in an unwatched step. The module would keep the stubs that it saw."""
+        """Stop an import in an unwatched step. The module would keep the stubs that it saw.
+
+        Python calls this for each new module, since `attempt` puts this object on `sys.meta_path`.
+        """
         if RUNNING.effects is not None and self.shared.running and not self.is_watching:
             self.is_void = True
             raise Refused
 
     def review_scan(self) -> None:
+        """If the scan has grown, decide again how much guarding the steps need.
+
+        `needs_hook` is set once the code can reach a real clock, file or socket. `likeliest` gets
+        the watches to compare after each unwatched step: the user's data first, within a budget.
+        """
         scan = self.shared.scan
         if self.reviewed == (len(scan.visited), len(scan.watches)):
             return
@@ -154,7 +180,13 @@ class LiveWatch:
     # ---- steps -----------------------------------------------------------------------------------
 
     def call(self, effects: LiveCall, handle: Callable[[], T], where: object) -> T:
-        """Return `handle()`, which is one call of a node, with its stubs."""
+        """Return `handle()`, which is one call of a node, with its stubs.
+
+        `effects` is the record of that call, and `where` names it in messages. The globals are
+        compared even if it raises, since another program's change may be the cause. A ModelError is
+        kept as the refusal of the model, or voids an unwatched run, unless the step has only asked
+        for a more precise clock (`precision.needed`).
+        """
         self.steps += 1
         if self.is_watching and self.steps > self.watch_until:
             self.review_scan()
@@ -178,7 +210,10 @@ class LiveWatch:
         return result
 
     def compare(self, node: Any, where: object) -> None:
-        """Raise VoidRun if a step has changed a shared global, or ModelError if it may not."""
+        """Raise VoidRun if a step has changed a shared global, or ModelError if it may not.
+
+        A watched step compares all globals. Any other does so only if a likely one has changed.
+        """
         shared = self.shared
         if self.is_watching:
             self.watched_steps += 1
@@ -194,7 +229,11 @@ class LiveWatch:
             raise VoidRun
 
     def inspect(self, effects: LiveCall) -> None:
-        """Look at a program's state as `check` does at each, if its tasks wait in new places."""
+        """Look at a program's state as `check` does at each, if its tasks wait in new places.
+
+        A live run takes no snapshots, so it would miss the sets and the gaps of the model that they
+        reveal. They are slow, so at known places only an occasional one is taken.
+        """
         node = effects.node
         position = effects.name, frozenset(map(task_position, COPIES.tasks_of(node).values()))
         if position not in self.positions or not self.watched_steps % WATCHED_STEPS_PER_INSPECTION:
@@ -205,6 +244,7 @@ class LiveWatch:
 
 
 def task_position(task: Any) -> object:
+    """Return the code and instruction at which a task's outermost coroutine waits, or None."""
     frame = getattr(task.get_coro(), "cr_frame", None)
     return frame and (frame.f_code, frame.f_lasti)
 

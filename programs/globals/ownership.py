@@ -6,6 +6,20 @@ has changed it. From then on each step swaps its program's version in, and out a
 Everything is compared after each new step, so the step that is found to change a global is the
 first to do so. All earlier states therefore remain right, and only that step is run again. A state
 does not depend on when a global was found, so `replay` and `search` need not be told.
+
+The *scan* finds the objects that the code can reach. It keeps a `Watch` of each: a shallow copy of
+that `target`, with a *path* such as "app.SESSIONS". `touched` returns the watches that may differ.
+What the model lists in `harmless` may change, and stays shared.
+
+A program's versions are in two dicts. `changed` has those that differ from the import's, and is
+part of its state. `kept` has what must last without being compared. It is in the program's
+*remains*, a record beside each live program, which `COPIES.hold` returns.
+
+Invariants:
+
+* Between steps, `running` is None, and the globals have the values that the imports left.
+* During a step, only the versions of `running` are swapped in.
+* A global that is owned stays so, for all programs.
 """
 
 from __future__ import annotations
@@ -20,7 +34,7 @@ from functools import cached_property, partial
 from itertools import islice
 from operator import call
 from types import CodeType
-from typing import Any
+from typing import TYPE_CHECKING, Any, Protocol
 
 from roamcheck.model.classes.packets import is_immutable
 from roamcheck.nodes.analysis.origins import is_user_code
@@ -44,9 +58,18 @@ from .classes import StepClasses
 from .real_times import WARNING, real_times
 from .variables import Cache, Environment, Global, Store, Variable, changed_global, native_variable
 
+if TYPE_CHECKING:
+    from roamcheck.programs.runtime.loop import Loop
+
 ADDRESS = re.compile(r"(0x|\.\.\.x?)[0-9a-f]+(?=>)")  # in the text of a dict's key, maybe shortened
 ASYNCIO = frozenset({"asyncio", "_asyncio"})
 SERVED_MODULES = frozenset({"time", "random", "secrets", "uuid"})  # other nodes get the real ones
+
+
+class ProgramNode(Protocol):
+    """What this package needs of a `Program`: the loop, which stores its changed globals."""
+
+    _loop: Loop
 
 
 class ImportAlarm:
@@ -69,16 +92,20 @@ class OwnGlobals(SharedState):
     """
 
     def __init__(self, kinds: list[object], *arguments: Any) -> None:
+        """Scan from the node classes `kinds`, and own `os.environ` from the start.
+
+        `modelled` names the packages whose use does not make these nodes nondeterministic.
+        """
         are_programs = all(is_program_class(kind) for kind in kinds)
         self.modelled = ASYNCIO | SERVED_MODULES if are_programs else ASYNCIO
         self.owned: dict[str, Global] = {}  # by label
         self.keys: set[tuple[int, str | None]] = set()  # the targets' addresses, and the names
         self.changers = defaultdict[str, set[str]](set)  # by label, the nodes that changed it
         self.changed_harmless: dict[str, None] = {}  # the paths that were seen to change
-        self.running: Any = None  # the program whose versions are swapped in
+        self.running: ProgramNode | None = None  # the program whose versions are swapped in
         self.is_outdated = False  # whether an import has changed what programs start from
         self.is_undiscovered = False  # whether the running step has changed a shared global
-        self.watches_seen = 0
+        self.watches_seen = 0  # how many of the scan's watches `update` has looked at
         self.is_clock_read = False  # by any program
         self.missing_modules: dict[tuple[str, ...], str] = {}  # see `import_unless_missing`
         self.modules = len(sys.modules)  # when the changes of imports were last accepted
@@ -90,8 +117,11 @@ class OwnGlobals(SharedState):
     # ---- swapping --------------------------------------------------------------------------------
 
     @contextmanager
-    def applied(self, program: Any) -> Iterator[None]:
-        """Give the globals the values that they have in this program, and store its changes."""
+    def applied(self, program: ProgramNode | None) -> Iterator[None]:
+        """Give the globals the values that they have in this program, and store its changes.
+
+        With None, they have the import's values. Contexts may nest.
+        """
         outer = self.running
         # The profile hook would suspend a swap that is half done.
         unguarded = call if RUNNING.effects is None else RUNNING.effects.unguarded
@@ -101,7 +131,8 @@ class OwnGlobals(SharedState):
         finally:
             unguarded(self.switch_to, outer)
 
-    def switch_to(self, program: Any) -> None:
+    def switch_to(self, program: ProgramNode | None) -> None:
+        """Put the running program's versions away, and bring in those of `program`, if any."""
         try:
             if self.running is not None:
                 self.swap_out()
@@ -122,7 +153,11 @@ class OwnGlobals(SharedState):
         if self.running is not None:
             self.reset()
 
-    def swap_in(self, program: Any) -> None:
+    def swap_in(self, program: ProgramNode) -> None:
+        """Move a program's versions from its loop into the real globals.
+
+        It may now change, so the cache of what properties can read from it is dropped.
+        """
         remains = COPIES.hold(program)
         remains.shared = self
         remains.reads.clear()
@@ -132,6 +167,7 @@ class OwnGlobals(SharedState):
             each.swap_in(changed, remains.globals)
 
     def swap_out(self) -> None:
+        """Move the running program's versions into its loop, and restore the import's values."""
         program, self.running = self.running, None
         changed: Store = {}
         remains = COPIES.hold(program)
@@ -140,7 +176,8 @@ class OwnGlobals(SharedState):
         self.store(program, changed)
         self.is_clock_read = self.is_clock_read or remains.loop.clock.readings.may_be_read()
 
-    def store(self, program: Any, changed: Store) -> None:
+    def store(self, program: object, changed: Store) -> None:
+        """Add versions to a program's state, sorted so that the order of discovery is ignored."""
         if changed:
             loop = COPIES.hold(program).loop
             loop.globals = dict(sorted((loop.globals | changed).items()))
@@ -150,7 +187,11 @@ class OwnGlobals(SharedState):
 
     @contextmanager
     def suspended(self) -> Iterator[None]:
-        """Leave a step, to scan or import. What an import changes is changed for all programs."""
+        """Leave a step, to scan or import. What an import changes is changed for all programs.
+
+        Just before the first import, the program takes what its step has changed so far. Any later
+        change is then the import's. Without an import, both comparisons are saved.
+        """
         program = self.running
         self.switch_to(None)
         alarm: Any = ImportAlarm(partial(self.own_changes, program))
@@ -167,19 +208,29 @@ class OwnGlobals(SharedState):
     # ---- finding what to own ---------------------------------------------------------------------
 
     def own(self, label: str, found: Global) -> None:
+        """Include a global in every swap from now on. States will know it by `label`."""
         found.label = label
         self.owned[label] = found
         self.keys.add((id(found.target), found.name))
 
     def new_label(self, path: str) -> str:
+        """Turn a path into an unused label, without addresses or the name of the model's module.
+
+        Those differ between processes. If two paths then look alike, the second gets a prime.
+        """
         assert self.references is not None
         label = self.references.portable_path(ADDRESS.sub("", path))
         while label in self.owned:
             label += "'"
         return label
 
-    def own_changes(self, program: Any) -> None:
-        """Move what a program's step has changed in shared globals into that program, if any."""
+    def own_changes(self, program: ProgramNode | None) -> None:
+        """Move what a program's step has changed in shared globals into that program, if any.
+
+        Each such global becomes owned, and gets its old value back; with None, the new value is
+        dropped. `is_undiscovered` then tells the caller to run the step again. A change that cannot
+        be swapped, as in an unknown C object, is left in `unswappable` for the caller to refuse.
+        """
         changed: Store = {}
         kept = {} if program is None else COPIES.hold(program).globals
         self.unswappable = []
@@ -213,12 +264,17 @@ class OwnGlobals(SharedState):
             self.store(program, changed)
 
     def is_declared(self, path: str, watch: Watch) -> bool:
+        """Return whether `harmless` covers a change, by this path or by an alias."""
         if not self.harmless:
             return False
         return self.is_harmless(path) or self.is_in_harmless_object(watch.target)
 
     def update(self) -> None:
-        """Also own the new C objects. A watch could not tell what they held before a change."""
+        """After the scan has grown, own its new C objects, such as an `itertools.count`, at once.
+
+        A watch could not tell what they held before a change. An SQLite connection cannot be owned,
+        so its watch is only made to notice writes.
+        """
         for watch in islice(self.scan.watches, self.watches_seen, None):  # the list may grow
             if type(watch.target) is ContextVar:  # all contexts share its default
                 with suppress(LookupError):
@@ -239,11 +295,13 @@ class OwnGlobals(SharedState):
         super().update()
 
     def warnings(self, executed: Iterable[CodeType]) -> Iterator[str]:
+        """Warn of globals like `STARTED = time.time()`, if a program also reads its own clock."""
         if self.is_clock_read:
             paths = real_times(self.scan.watches, {n for code in executed for n in code.co_names})
             yield from (WARNING.format(path) for path in paths if not self.is_harmless(path))
 
     def find_caches(self) -> None:
+        """Own each newly scanned `lru_cache` that may hold state: no watch sees its entries."""
         values: list[Any] = [*islice(self.scan.visited.values(), self.inspected, None)]
         for cache in values:
             if type(cache) is CachedFunction and may_hold_state(cache) and has_known_layout():
@@ -253,16 +311,22 @@ class OwnGlobals(SharedState):
         super().find_caches()
 
     def shared_results(self, cache: Any) -> list[object]:
+        """Return the results that a cached function hands to all nodes: none, if it is owned."""
         if not has_known_layout():
             return super().shared_results(cache)
         return [] if (id(cache), None) in self.keys else [r for _, r in read_entries(cache)]
 
     def add_running(self, code: CodeType, namespace: dict[str, Any]) -> None:
+        """Watch the globals that `code` names, before it first runs. `namespace` is its module's.
+
+        A program's step removes its stubs for the scan. Another node's may still be in place.
+        """
         if id(code) not in self.scan.code:
             self.scan.add_running(code, namespace, may_have_stubs=RUNNING.effects is None)
             self.update()
 
     def remove(self, watch: Watch) -> None:
+        """Stop watching an object. The list shrinks, so `update` must resume one earlier."""
         super().remove(watch)
         self.watches_seen -= 1
 
@@ -272,6 +336,7 @@ class OwnGlobals(SharedState):
         self.deferred = self.inert = []
 
     def assign_turn(self, watch: Watch) -> None:
+        """Do nothing. The base class decides how often to compare a watch; here it is always."""
         pass
 
     # ---- changes outside steps -------------------------------------------------------------------
@@ -282,6 +347,11 @@ class OwnGlobals(SharedState):
             self.accept_changes(self.scan.watches)
 
     def accept_changes(self, watches: Iterable[Watch]) -> None:
+        """Take the present values for the import's. No program's versions may be swapped in.
+
+        States store only how an owned global differs from that value. So if one has changed, they
+        no longer mean the same, and `is_outdated` asks for a new search.
+        """
         watches = touched(watches)
         for watch in watches:
             for _, name in changes(watch):
@@ -293,7 +363,11 @@ class OwnGlobals(SharedState):
 
     @contextmanager
     def preserved(self) -> Iterator[None]:
-        """Undo what happens meanwhile. The finalizers of discarded copies change globals too."""
+        """Undo what happens meanwhile. The finalizers of discarded copies change globals too.
+
+        This surrounds the garbage collection of programs that the search no longer needs. A watch
+        that differed beforehand gets that content back, so that its change is still noticed.
+        """
         before = {watch: watch.contents() for watch in touched(self.scan.watches)}
         variables = [
             (each, each.read()) for each in self.owned.values() if isinstance(each, Variable)
@@ -316,6 +390,7 @@ class OwnGlobals(SharedState):
 
 
 def read_variable(variable: Variable, _target: object) -> tuple[object]:
+    """Serve as a watch's `read`, so that it compares a C object by the value that is swapped."""
     return (variable.read(),)
 
 
@@ -328,7 +403,11 @@ def read_database(target: Any) -> tuple[object, ...]:
 
 
 def changes(watch: Watch) -> Iterator[tuple[str, str | None]]:
-    """Yield the path of each change, and the attribute's name unless the content has changed."""
+    """Yield the path of each change, and the attribute's name unless the content has changed.
+
+    `app.count = 1` gives ("app.count", "count"), and `app.LOG.append(1)` gives ("app.LOG", None).
+    The checker's own stand-ins, and attributes that the watch finds irrelevant, are left out.
+    """
     if not isinstance(watch, AttributeWatch):
         yield from ((path, None) for path, _ in [*watch.changes()])
         return

@@ -4,6 +4,13 @@ A property of one program sees that program's. With several, each global that a 
 (`reads.py`) must have one candidate: the program whose attributes lead to it or, if the property
 names it, the one that has changed it. Otherwise the property is refused. The import's values would
 make it hold for no reason.
+
+A `Global` is *owned* once a program has changed it. Each program then has its own *version*, which
+is in `_loop.globals` under the global's *label* if it differs from the import's value.
+`shared.applied(program)` swaps in all the versions of one program.
+
+There are two analyses. `Reach` reads code, and finds what any call might read. `Reads` starts from
+the code that an `Observation` has seen one call run, and so finds far less.
 """
 
 from __future__ import annotations
@@ -26,7 +33,7 @@ from roamcheck.nodes.values.identity import attributes
 from roamcheck.programs.kinds import is_program_class
 from roamcheck.programs.runtime.discarded import COPIES
 
-from .ownership import OwnGlobals
+from .ownership import OwnGlobals, ProgramNode
 from .reads import Found, Observation, Reads
 from .variables import Global
 
@@ -43,10 +50,16 @@ class Reach(Scan):
 
     Of a class or a node, only the members that the code names count. Its other methods are the
     program itself, which leads to all of its globals.
+
+    The base class empties `queue`, whose items are (path, value), and calls a `visit_` method for
+    each. It collects their addresses in `visited`, and the names that code uses in `attributes`.
     """
 
     def __init__(self, values: Iterable[object], reader: Reach | None = None) -> None:
-        """`reader` is the reach of the code that gets these values."""
+        """Walk all that `values` lead to.
+
+        `reader` is the reach of the code that gets these values.
+        """
         super().__init__(lambda _: False)
         self.attributes = dict(reader.attributes) if reader else {}
         self.reflects: bool = reader is not None and reader.reflects
@@ -55,12 +68,14 @@ class Reach(Scan):
         self.finish()
 
     def visit_class(self, kind: type) -> None:
+        """Hold a class's members back until some code names them, and go on to its bases."""
         if is_roamcheck(kind):
             return
         self.members += vars(kind).items()
         self.queue.extend(("", base) for base in kind.__bases__ if base is not object)
 
     def visit_data(self, path: str, value: object) -> None:
+        """Hold a node's attributes back until named. Skip loops and tasks: they lead to all."""
         if isinstance(value, Node):
             self.members += [item for item in attributes(value).items() if item[0] != "_loop"]
             self.queue.append((path, type(value)))
@@ -68,6 +83,7 @@ class Reach(Scan):
             super().visit_data(path, value)
 
     def finish(self) -> None:
+        """Walk until nothing is new: a member's code may name others that were held back."""
         while self.queue:
             super().finish()
             members, self.members = self.members, []
@@ -78,6 +94,7 @@ class Reach(Scan):
                     self.members.append((name, value))
 
     def visit_code(self, outer: CodeType, namespace: dict[str, Any]) -> None:
+        """Also take strings for names of attributes, and note code that may read any attribute."""
         super().visit_code(outer, namespace)
         for code in nested_code(outer):
             for constant in code.co_consts:  # as in `getattr(node, "log", None)`
@@ -86,10 +103,16 @@ class Reach(Scan):
             self.reflects |= not {*code.co_names}.isdisjoint(REFLECTION)
 
     def is_named(self, name: str, value: object = None) -> bool:
+        """Return whether the code may read a member. With `vars`, it may read any data."""
         is_data = not (name.startswith("__") or callable(value))
         return name in self.attributes or (self.reflects and is_data)
 
     def includes(self, owned: Global) -> bool:
+        """Return whether the walk has met a global: the attribute `name` of `target`, or all of it.
+
+        A variable of a module or a class must also be named. For `os.environ`, a name such as
+        `getenv` is enough, since the walk does not enter the standard library.
+        """
         address = id(owned.target)
         if (namespace := self.namespaces.get(address)) is not None and owned.name is not None:
             return owned.name in namespace.names
@@ -134,12 +157,13 @@ class PropertyGlobals:
             return any(map(Reach(objects, self.reach).includes, owned))
 
     def adapt(self, function: Callable[..., Any], call: PropertyCall) -> PropertyCall:
-        """Return a version of `call`, which evaluates `function` on live nodes, that swaps."""
+        """Wrap `call`, which evaluates the property `function`, to show it the right globals."""
         if id(function) not in self.known:
             self.known[id(function)] = function, Reach([function])
         _, named = self.known[id(function)]
 
         def call_with_globals(arguments: dict[str, Any]) -> bool | str:
+            """Use the versions of the programs among the arguments; of all, with `net.nodes`."""
             nodes = [value for name, value in arguments.items() if name != "net"]
             if "net" in arguments and "nodes" in named.attributes:
                 nodes += arguments["net"].nodes.values()
@@ -156,12 +180,21 @@ class PropertyGlobals:
         return call_with_globals
 
     def call_on_several(
-        self, function: Any, call: PropertyCall, arguments: dict[str, Any], programs: list[Any]
+        self,
+        function: Callable[..., Any],
+        call: PropertyCall,
+        arguments: dict[str, Any],
+        programs: list[ProgramNode],
     ) -> bool | str:
-        """Repeat a call until it has had the right version of each global that it has read."""
+        """Repeat a call until it has had the right version of each global that it has read.
+
+        The first call sees the import's values. With other versions it may take another branch, and
+        read further globals. `chosen` only grows, so this ends. An exception, like a result, counts
+        only if no version was missing.
+        """
         seen = Observation(self.reflective)
         candidates = partial(self.candidates, function, seen, arguments, programs)
-        chosen: dict[Global, Any] = {}
+        chosen: dict[Global, ProgramNode] = {}
         while True:
             try:
                 with self.mixed(chosen) if chosen else nullcontext():
@@ -176,18 +209,30 @@ class PropertyGlobals:
             chosen |= needed
 
     def candidates(
-        self, function: Any, seen: Observation, arguments: dict[str, Any], programs: list[Any]
-    ) -> dict[Global, Any]:
-        """Return the program whose version of each global the executed code is to see."""
+        self,
+        function: Callable[..., Any],
+        seen: Observation,
+        arguments: dict[str, Any],
+        programs: list[ProgramNode],
+    ) -> dict[Global, ProgramNode]:
+        """Return the program whose version of each global the executed code is to see.
+
+        A *holder* of a global is a program whose attributes lead to it, or one that has changed it
+        if the property names it directly. So `a.store.size() > b.limit` sees a's version of what
+        `size` reads. Raises ModelError for two holders, or for a *stray* global: one that is read
+        by code to which neither the property nor a program is seen to lead.
+        """
         key = len(self.shared.owned), id(function), *seen.executed
 
         def reads_of(reflects: bool, others: tuple[str, ...] = ()) -> Reads:
+            """Reuse the analysis of the executed code: most calls of a property run the same."""
             if (reads := self.reads.get((key, reflects, others))) is None:
                 reads = Reads(self.shared, seen.executed, reflects, function, others)
                 self.reads[key, reflects, others] = reads
             return reads
 
         def others(program: object) -> tuple[str, ...]:
+            """Return the parameters for other nodes: `b.log` reads nothing from the program `a`."""
             return (*(n for n, node in arguments.items() if node is not program and n != "net"),)
 
         reflects = bool(seen.inspected) and has_globals(reads_of(True).reach(seen.inspected))
@@ -213,8 +258,11 @@ class PropertyGlobals:
             chosen[owned] = holders[0]
         return chosen
 
-    def reach_from(self, program: Any, reads: Reads) -> Found:
-        """Return what a program leads the code to. Most steps leave most programs unchanged."""
+    def reach_from(self, program: ProgramNode, reads: Reads) -> Found:
+        """Return the globals and code that the property can have reached through one program.
+
+        Most steps leave most programs unchanged, so this is cached until it is next swapped in.
+        """
         remains = COPIES.hold(program)
         if (found := remains.reads.get(reads)) is None:
             found = reads.reach(program)
@@ -225,7 +273,11 @@ class PropertyGlobals:
         return found
 
     @contextmanager
-    def mixed(self, chosen: dict[Global, Any]) -> Iterator[None]:
+    def mixed(self, chosen: dict[Global, ProgramNode]) -> Iterator[None]:
+        """Swap in each global from the program that was chosen for it, and out again afterwards.
+
+        A swap moves entries of the dict that it gets, so it gets a copy of the program's.
+        """
         stores = {
             owned: (dict(program._loop.globals), COPIES.hold(program).globals)
             for owned, program in chosen.items()
@@ -243,7 +295,10 @@ class PropertyGlobals:
             raise
 
     def unseen(self) -> Iterator[tuple[Any, Global, set[str]]]:
-        """Yield each property that names a global which only other programs than its own change."""
+        """Yield each property that names a global which only other programs than its own change.
+
+        With it come that global, and the names of the programs that the property has taken.
+        """
         for address, given in self.given.items():
             function, named = self.known[address]
             for label, changers in self.shared.changers.items():
@@ -251,11 +306,13 @@ class PropertyGlobals:
                     yield function, self.shared.owned[label], given
 
     def verify(self) -> None:
+        """Refuse a property that names a changed global but takes no program: it sees no change."""
         for function, owned, given in self.unseen():
             if not given:
                 raise ambiguity(function, owned)
 
     def warnings(self) -> Iterator[str]:
+        """Warn of a property that takes programs, but none that changes a global which it names."""
         for function, owned, given in self.unseen():
             if given:
                 changer = min(self.shared.changers[owned.label])
@@ -266,6 +323,7 @@ class PropertyGlobals:
 
 
 def has_globals(found: Found) -> bool:
+    """Return whether a walk has met a global, and not just the addresses of executed code."""
     return any(isinstance(each, Global) for each in found)
 
 
@@ -274,10 +332,12 @@ def is_program(node: object) -> bool:
 
 
 def shown(owned: Global) -> str:
+    """Return a global's name for messages: "<model>.COUNT" gives "COUNT", and "lib.COUNT" stays."""
     return owned.label.partition(">.")[2] if owned.label.startswith("<") else owned.label
 
 
-def ambiguity(function: Any, owned: Global) -> ModelError:
+def ambiguity(function: Callable[..., Any], owned: Global) -> ModelError:
+    """Return the refusal of a property for which no single program's version is the right one."""
     return ModelError(
         f"{function_label(function)} may read {shown(owned)}, of which each program has its own;"
         " let it take exactly one program, or keep a copy of the value in self"

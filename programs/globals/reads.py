@@ -4,6 +4,13 @@ Through its server, its peers and their classes, a program's data leads to nearl
 its libraries. A property reads few of them. So the call is traced, and the data is followed only
 through the attributes that are named by the code that really ran. A container counts as a whole,
 since C code may compare or copy all of it.
+
+Only *owned* globals matter: those of which each program has its own version. Such a `Global` is the
+attribute `name` of its `target` or, without a name, the target's content. Code *reflects* if it
+reads attributes without naming them, as `vars` does. *Checked* code is the user's or a library's.
+
+Invariant: in doubt, a global counts as read. One too many may refuse a property. One too few would
+show it the import's value, and it could hold wrongly.
 """
 
 from __future__ import annotations
@@ -48,12 +55,12 @@ class Observation:
 
     def __init__(self, reflective: dict[int, tuple[CodeType, bool]]) -> None:
         self.executed: Executed = {}
-        self.reflective = (
-            reflective  # by address: standard code, and whether it reads any attribute
-        )
+        # By address: code, and whether it is the standard library's and may read any attribute.
+        self.reflective = reflective
         self.inspected: list[object] = []  # the arguments of such code, as of `asdict`
 
     def call(self, function: Callable[[Any], Any], argument: object) -> Any:
+        """Return `function(argument)`, and record each Python function that runs meanwhile."""
         previous = sys.gettrace()
         sys.settrace(self.note)  # the guards have the profile hook
         try:
@@ -62,6 +69,10 @@ class Observation:
             sys.settrace(previous)
 
     def note(self, frame: FrameType, _event: str, _argument: object) -> None:
+        """Record the code of a new frame. As a trace function, it returns None to skip the lines.
+
+        Standard code that reflects, such as `asdict`, is taken to do so only on its arguments.
+        """
         code = frame.f_code
         self.executed[id(code)] = code, frame.f_globals
         if id(code) not in self.reflective:
@@ -86,6 +97,7 @@ class Reads:
         function: object,
         others: Collection[str],
     ) -> None:
+        """Collect in `names` the attributes that the code reads, apart from the checker's own."""
         self.executed = {**executed}  # keeps the addresses in use
         self.code = {
             address: (code, namespace)
@@ -111,7 +123,11 @@ class Reads:
         self.known: dict[int, Found] = {}
 
     def reach(self, root: object, is_between_steps: bool = True) -> Found:
-        """Return what the code can have read by starting from `root`."""
+        """Return what the code can have read by starting from `root`.
+
+        Pass `is_between_steps=False` while a program's versions are swapped in. The cached answers
+        for the import's objects do not apply then.
+        """
         found: Found = set()
         seen = {}
         stack = [root]
@@ -129,19 +145,28 @@ class Reads:
         return found
 
     def reach_from_import(self, value: object) -> Found:
+        """Cache `reach` for an object from import time, which is the same between any two steps."""
         if id(value) not in self.known:
             self.known[id(value)] = self.reach(value, is_between_steps=False)
         return self.known[id(value)]
 
     def is_named(self, name: str | None) -> bool:
+        """Return whether the code may read an attribute. None, the content, always counts."""
         return name is None or self.reflects or name in self.names
 
     def named(self, members: Any) -> list[object]:
+        """Return those values of a `__dict__` that the code may read as attributes."""
         if self.reflects:
             return [value for name, value in members.items() if not str(name).endswith("__")]
         return [members[name] for name in self.names if name in members]
 
     def parts(self, value: Any, found: Found) -> Iterable[object]:
+        """Return the objects that the code can get from `value` in one move, for `reach` to follow.
+
+        Those are all items of a container, but only the named attributes of an object or module. A
+        class adds its operators, which run without being named. An unknown C object gives all that
+        it refers to. Globals and executed code that are met on the way are added to `found`.
+        """
         kind: type = type(value)
         if kind in CONTAINERS:
             return gc.get_referents(value)
@@ -174,6 +199,10 @@ class Reads:
         return gc.get_referents(value)
 
     def function_parts(self, function: FunctionType, found: Found) -> Iterator[object]:
+        """Yield a function's named attributes; if it has run, also the variables that it uses.
+
+        Its executed code is added to `found`, so that `stray` knows that it was met.
+        """
         yield from self.named(vars(function))
         if id(function.__code__) in self.executed:
             yield from function.__closure__ or ()
@@ -184,6 +213,10 @@ class Reads:
                     yield from self.code_parts(id(code), found)
 
     def code_parts(self, address: int, found: Found) -> list[object]:
+        """Return the globals and imported modules that the executed code at `address` may use.
+
+        With `eval` or `globals()`, that is any global of its module. Owned ones go into `found`.
+        """
         code, namespace = self.code[address]
         names = {*global_names(code)}
         if not names.isdisjoint(ANY_GLOBAL):
@@ -196,13 +229,20 @@ class Reads:
         return [*self.variables(namespace, names, found), *map(sys.modules.get, modules)]
 
     def variables(self, namespace: dict[str, Any], names: set[str], found: Found) -> list[object]:
+        """Return the values of these globals of a module, and add the owned ones to `found`.
+
+        Of the standard library, only `os` is followed, for the sake of `os.environ`.
+        """
         if not origin_of(namespace).is_checked and namespace is not vars(os):
             return []
         found.update(each for each in self.owned.get(id(namespace), ()) if each.name in names)
         return [namespace.get(name) for name in names if not name.endswith("__")]
 
     def stray(self, met: Found) -> Found:
-        """Return what is read by the code that has run although it was not `met` on the way."""
+        """Return what is read by the code that has run although it was not `met` on the way.
+
+        Nothing tells through which program such code was called, and so whose versions it needs.
+        """
         found: Found = set()
         for address in self.code.keys() - met:
             if address not in self.known:
@@ -213,12 +253,19 @@ class Reads:
 
 
 def variables_of(instruction: dis.Instruction) -> tuple[str, ...]:
-    """From Python 3.13, one instruction may load or store two."""
+    """Return the names of the variables that a load or store uses.
+
+    From Python 3.13, one instruction may load or store two.
+    """
     value = instruction.argval
     return value if type(value) is tuple else (value,)
 
 
 def assigned_variables(outer: CodeType) -> set[str]:
+    """Return the locals that this code or its inner functions assign to.
+
+    After `a = b`, the parameter `a` no longer stands for the node that was passed.
+    """
     instructions = (each for code in nested_code(outer) for each in dis.get_instructions(code))
     stores = (
         each for each in instructions if each.opname.startswith(("STORE_FAST", "STORE_DEREF"))
@@ -230,6 +277,9 @@ def attribute_names(code: CodeType, ignored: Collection[str] = ()) -> Iterator[s
     """Yield the attributes that some code may read. None stands for all.
 
     Those of a chain like `a.raft.term` are left out if its parameter is `ignored`.
+
+    `getattr` with a computed name may read any, as may a pattern like `case Point(x, y)`.
+    `net.nodes` is the checker's own, and reads no program's attribute `nodes`.
     """
     if not ANY_ATTRIBUTE.isdisjoint(code.co_names):
         yield None

@@ -23,6 +23,11 @@ WARNING = (
 
 
 def is_real_time(value: object) -> bool:
+    """Guess whether a value has come from the machine's clock.
+
+    It has if it is within a day of now. A reading of `monotonic` may be as small as any constant,
+    so it must be recent and also have more than four decimals.
+    """
     if type(value) is datetime:
         value = (value.replace(tzinfo=None) - datetime(1970, 1, 1)).total_seconds()
     if type(value) is not float and type(value) is not int:
@@ -33,9 +38,10 @@ def is_real_time(value: object) -> bool:
 
 
 def real_times(watches: Iterable[Watch], used: Container[str]) -> Iterator[str]:
-    """Yield the paths of the user's globals and their attributes that hold one.
+    """Yield paths such as "app.STARTED", for the user's globals that seem to hold a real time.
 
-    An attribute counts only if its name is `used` by code that has run.
+    Each watch has `recorded` the attributes or items of one object, as the import left them. An
+    attribute counts only if its name is `used` by code that has run.
     """
     for watch in watches:
         if module_origin(watch.path.partition(".")[0]) is not Origin.USER:

@@ -2,6 +2,12 @@
 
 Between steps, every global has its value from after the import. A program stores only those that
 differ from that, so its state does not depend on which globals other programs have changed.
+
+Invariant: a swap keeps the identity of each object, since `from app import LOG` and the like have
+made aliases. So a name is bound anew, but a container or C object is changed in place.
+
+A *label* is a global's name in states. A `Watch` has `recorded` a shallow copy of its target from
+before a change. `UNSET` is the value of a missing variable. `words` views an object's C struct.
 """
 
 from __future__ import annotations
@@ -53,9 +59,11 @@ class Global:
     name: str | None = None
 
     def swap_in(self, changed: Store, kept: Store) -> None:
+        """Before a step, install the program's version, and take it out of `changed`."""
         raise NotImplementedError
 
     def swap_out(self, changed: Store, kept: Store) -> None:
+        """After a step, restore the import's value. Put a version that differs into `changed`."""
         raise NotImplementedError
 
     def reset(self) -> None:
@@ -78,11 +86,13 @@ class Variable(Global):
         self.initial = read()
 
     def swap_in(self, changed: Store, kept: Store) -> None:
+        """Write the program's value. If it has none, the import's is in place already."""
         if self.label in changed:
             value = changed.pop(self.label)
             self.write(UNSET if value is DELETED else value)
 
     def swap_out(self, changed: Store, kept: Store) -> None:
+        """Store a value that differs. Even after an equal one, put the import's own object back."""
         if (value := self.read()) is self.initial:
             return
         if not is_same(value, self.initial):
@@ -105,11 +115,16 @@ class Cache(Variable):
         self.is_pure = is_pure(cache)
 
     def swap_in(self, changed: Store, kept: Store) -> None:
+        """Install the program's entries, or else the import's, over any that others have added."""
         entries = changed.pop(self.label, kept.pop(self.label, self.initial))
         if not is_same(self.read(), entries):
             self.write(entries)
 
     def swap_out(self, changed: Store, kept: Store) -> None:
+        """Put the program's entries away, and restore the import's.
+
+        Immutable results of a pure function cannot affect behaviour, so they stay out of the state.
+        """
         if not is_same(entries := self.read(), self.initial):
             is_memo = self.is_pure and is_immutable(entries)
             (kept if is_memo else changed)[self.label] = entries
@@ -133,22 +148,29 @@ class Container(Global):
         self.exchange = partial(EXCHANGES[kind], target)
 
     def members(self, container: Any) -> tuple[Any, ...]:
+        """Return the items, or a dict's keys and values, without running a subclass's methods."""
         if issubclass(self.kind, dict):
             return read_dict(container)
         return tuple(self.kind.__iter__(container))
 
     def body(self, members: tuple[Any, ...]) -> Any:
+        """Build a plain container from a result of `members`, to be exchanged with the target."""
         if self.kind is deque:
             return deque(members, self.target.maxlen)
         return self.kind(as_dict(members) if issubclass(self.kind, dict) else members)
 
     def swap_in(self, changed: Store, kept: Store) -> None:
+        """Exchange the target with the program's body, which begins as a copy of the import's."""
         changed.pop(self.label, None)
         if self.label not in kept:
             kept[self.label] = self.body(self.members(self.target))
         self.exchange(kept[self.label])
 
     def swap_out(self, changed: Store, kept: Store) -> None:
+        """Exchange them back, and make the body part of the state if it differs from the import's.
+
+        This runs after each step, so lengths and identities are compared before values.
+        """
         self.exchange(body := kept[self.label])
         if len(body) != self.kind.__len__(self.target):
             changed[self.label] = body
@@ -161,6 +183,7 @@ class Container(Global):
             changed[self.label] = body
 
     def reset(self) -> None:
+        """Rebuild the import's content. After Ctrl-C, it is unknown which of the two holds it."""
         self.exchange(self.body(self.initial))
 
     def rebase(self) -> None:
@@ -178,6 +201,10 @@ class Environment(Global):
         self.initial: dict[Any, Any] | None = None  # during a step
 
     def swap_in(self, changed: Store, kept: Store) -> None:
+        """Apply the program's (key, value) pairs, in which None deletes a variable.
+
+        They go to the dict behind `os.environ`, so the real process's environment is not changed.
+        """
         self.initial = self.data.copy()
         for key, value in changed.pop(self.label, ()):
             if value is None:
@@ -186,6 +213,7 @@ class Environment(Global):
                 self.data[key] = value
 
     def swap_out(self, changed: Store, kept: Store) -> None:
+        """Store the variables that were set or deleted, as sorted pairs, and undo those changes."""
         if self.initial is not None and self.data != self.initial:
             keys = {key for key, _ in self.data.items() ^ self.initial.items()}
             changed[self.label] = tuple((key, self.data.get(key)) for key in sorted(keys))
@@ -200,7 +228,12 @@ class Environment(Global):
 
 
 def changed_global(watch: Watch, name: str | None, label: str, kept: Store) -> Global | None:
-    """Return what has changed under a watch, ready for `swap_out`; None if it cannot be swapped."""
+    """Return what has changed under a watch, ready for `swap_out`; None if it cannot be swapped.
+
+    That is the attribute `name` or, without one, a closure's variable or a container's content. The
+    step has changed it already, so the import's value comes from the watch. For a container, that
+    goes into `kept`, as if `swap_in` had exchanged the two before the step.
+    """
     target = watch.target
     found: Variable
     if isinstance(watch, AttributeWatch) and name is not None:
@@ -221,6 +254,7 @@ def changed_global(watch: Watch, name: str | None, label: str, kept: Store) -> G
 
 
 def write_cell(cell: CellType, value: object) -> None:
+    """Assign to a closure's variable, or unbind it for `UNSET`."""
     if value is UNSET:
         del cell.cell_contents
     else:
@@ -228,15 +262,20 @@ def write_cell(cell: CellType, value: object) -> None:
 
 
 def write_count(counter: object, text: str) -> None:
+    """Set an `itertools.count`, which has no setter, to the state with a `repr` like "count(5)"."""
     exchange_fields(COUNT_FIELDS, counter, itertools.count(*count_arguments(text)))
 
 
 def count_arguments(text: str) -> Any:
+    """Parse a counter's `repr`: "count(5, 2)" gives [5, 2]. Raises unless they are literals."""
     return literal_eval(f"[{text.partition('(')[2][:-1]}]")
 
 
 def read_cycle(cycle: Any) -> tuple[Any, ...]:
-    """Return the items that it has yet to take from its source, those taken, and its position."""
+    """Read an `itertools.cycle` without advancing it.
+
+    Return the items that it has yet to take from its source, those taken, and its position.
+    """
     fields = words(cycle)
     source = object_at(fields[CYCLE_SOURCE]) if fields[CYCLE_SOURCE] else iter(())
     if not hasattr(source, "__length_hint__"):
@@ -245,6 +284,7 @@ def read_cycle(cycle: Any) -> tuple[Any, ...]:
 
 
 def write_cycle(cycle: Any, state: tuple[Any, ...]) -> None:
+    """Restore a result of `read_cycle`: build such a cycle, and exchange their C fields."""
     remaining, saved, index = state
     new = itertools.cycle(remaining)
     object_at(words(new)[CYCLE_SAVED]).extend(saved)
@@ -253,10 +293,12 @@ def write_cycle(cycle: Any, state: tuple[Any, ...]) -> None:
 
 
 def read_stream(kind: Any, stream: Any) -> tuple[object, ...] | None:
+    """Return the content and position of a `BytesIO` or `StringIO`, or None if it is closed."""
     return None if stream.closed else kind.__getstate__(stream)[:-1]  # without its attributes
 
 
 def write_stream(kind: Any, stream: Any, state: tuple[object, ...] | None) -> None:
+    """Restore a result of `read_stream`, even if another program has closed the stream."""
     if state is None:
         kind.close(stream)
     else:

@@ -10,6 +10,14 @@ usually its module. Here they become `PyObject_Vectorcall`, which calls its firs
 replacement. The barrier diverts the original definition instead (`nodes/guards/interception.py`),
 so it still sees each real call. Its way cannot serve here: it passes no keywords, as in
 `now(tz=UTC)`, and has no way to return None.
+
+The *barrier* is the guard that stops a check from changing the outside world. Invariants:
+
+* Building a `Change` alters no function. Only entering `Redirections` does.
+* No Python code runs while a function is half changed.
+* Whatever a changed C function points to is never freed.
+* The structs are private to CPython, so importing this module tests them, and refuses other
+  layouts.
 """
 
 from __future__ import annotations
@@ -73,29 +81,39 @@ class Redirections:
                 self.is_held = was_held
 
     def __enter__(self) -> None:
+        """Make the changes, unless `held` keeps them. The empty deque runs the calls from C."""
         self.depth += 1
         # No bytecode runs in between, so no thread or signal handler sees a function half changed.
         deque(map(call, () if self.is_held else self.make), maxlen=0)
 
     def __exit__(self, *_: object) -> None:
+        """Undo the changes when the outermost context ends."""
         self.depth -= 1
         if not self.depth:
             deque(map(call, self.undo), maxlen=0)
 
 
 def fields_of(function: object) -> memoryview:
+    """Return a writable view of a C function's five pointers, from `DEFINITION` to `VECTORCALL`."""
     return memoryview(Fields.from_address(id(function) + object.__basicsize__)).cast("B").cast("P")
 
 
 def unredirected(function: Any) -> Any:
-    """Return a copy of a function, which stays as it is."""
+    """Return a copy of a C function, by which a replacement can still call the real one.
+
+    Take it while the function is not redirected, since it copies the present pointers.
+    """
     if type(function) is not BuiltinFunctionType:  # without the extension, the barrier wraps some
         return function
     return new_function(*fields_of(function)[:WEAK_REFERENCES])
 
 
 def native_change(function: Any, replacement: object) -> Change:
-    """Make a function that is written in C call `replacement`."""
+    """Return the change that makes a function that is written in C call `replacement`.
+
+    It keeps its name and docstring. CPython builds a `model` function from the new definition, and
+    the change copies the pointers in which that differs.
+    """
     fields = fields_of(function)
     definition = Definition.from_buffer_copy(Definition.from_address(fields[DEFINITION]))
     definition.code = ctypes.cast(pythonapi.PyObject_Vectorcall, c_void_p)
@@ -115,7 +133,11 @@ def native_change(function: Any, replacement: object) -> Change:
 
 
 def class_change(kind: type, members: Mapping[str, object]) -> Change:
-    """Replace members of a class that is written in C, and so may refuse `setattr`."""
+    """Replace members of a class that is written in C, and so may refuse `setattr`.
+
+    `vars(kind)` is a read-only proxy, but the garbage collector reveals the dict behind it. CPython
+    caches look-ups on classes, so it must be told of each change.
+    """
     [namespace] = gc.get_referents(vars(kind))
     old = {name: namespace[name] for name in members}
     forget_lookups = partial(type_modified, kind)
@@ -126,17 +148,27 @@ def class_change(kind: type, members: Mapping[str, object]) -> Change:
 
 
 def attribute_change(owner: object, name: str, value: object) -> Change:
+    """Return a change that sets an attribute. Undoing it restores the value that it has now."""
     assign = partial(setattr, owner, name)
     return Change([partial(assign, value)], [partial(assign, getattr(owner, name))])
 
 
 def forward(*arguments: Any, **options: Any) -> Any:
+    """A template for `code_change`, which puts a function in place of the string constant.
+
+    The code will run with another function's globals and no closure, so only a constant can lead it
+    to its target.
+    """
     target: Any = "replacement"
     return target(*arguments, **options)
 
 
 def code_change(function: FunctionType, replacement: Callable[..., Any]) -> Change:
-    """Make a Python function without a closure call `replacement(original, *arguments)`."""
+    """Make a Python function without a closure call `replacement(original, *arguments)`.
+
+    The change gives it the code of `forward`, under its own name. `original` is a new function with
+    the old code.
+    """
     code = function.__code__
     original = FunctionType(code, function.__globals__, None, function.__defaults__)
     original.__kwdefaults__ = function.__kwdefaults__
@@ -152,7 +184,10 @@ def code_change(function: FunctionType, replacement: Callable[..., Any]) -> Chan
 
 
 def has_known_layout() -> bool:
-    """Try it all on a private copy of a function. Each test makes the next one safe."""
+    """Return whether this Python lays out its C functions as this module assumes.
+
+    Try it all on a private copy of a function. Each test makes the next one safe.
+    """
     if not getattr(sys, "_is_gil_enabled", lambda: True)():
         return False
     if BuiltinFunctionType.__basicsize__ != object.__basicsize__ + ctypes.sizeof(Fields):

@@ -2,6 +2,9 @@
 
 `uuid4` and `secrets` are built on `os.urandom`. The other UUIDs would read the real network card,
 and count in variables of their module, which all programs share.
+
+`draws` belongs to the running step. Its *fresh* values are hashes of the node's name and a counter,
+`draws.loop.draws`. So they differ between nodes and calls, but not when a step is run again.
 """
 
 from __future__ import annotations
@@ -22,22 +25,29 @@ VARIANT = 0b10 << 62  # of RFC 9562
 
 
 def random_bytes(draws: Draws, size: int, flags: int = 0) -> bytes:
+    """Answer `os.urandom` and its like with fresh bytes. The `flags` of `getrandom` are ignored."""
     if operator.index(size) < 0:
         raise ValueError("negative argument not allowed")
     return draws.fresh_bytes(size)
 
 
 def getnode(draws: Draws) -> int:
+    """Derive a hardware address from the node's name, as if each had a machine of its own."""
     return int.from_bytes(shake_128(draws.effects.name.encode()).digest(6))
 
 
 def nanoseconds(draws: Draws) -> int:
+    """Return the program's time since 1970. A UUID reveals it, so states must now hold it."""
     draws.loop.clock.readings.need_absolute()
     return int(draws.loop.clock.time.now)
 
 
 def gregorian(version: int, draws: Draws, node: Any = None, clock_seq: Any = None) -> uuid.UUID:
-    """Return a UUID of version 1 or 6. The number of draws keeps those of one instant in order."""
+    """Return a UUID of version 1 or 6. The number of draws keeps those of one instant in order.
+
+    Both have 60 bits of time, around the four of the version. Version 1 puts the lowest first, and
+    version 6 the highest, so that it sorts by time.
+    """
     sequence = draws.fresh_number(2**14)
     time = GREGORIAN_OFFSET + nanoseconds(draws) // 100 + draws.loop.draws
     if version == 1:
@@ -50,6 +60,7 @@ def gregorian(version: int, draws: Draws, node: Any = None, clock_seq: Any = Non
 
 
 def uuid7(draws: Draws) -> uuid.UUID:
+    """Join the time, the number of draws and a fresh tail, so that later UUIDs sort later."""
     tail = draws.fresh_number(2**40)
     milliseconds = nanoseconds(draws) // 1_000_000
     return uuid.UUID(int=milliseconds << 80 | 7 << 76 | VARIANT | draws.loop.draws << 40 | tail)
@@ -64,12 +75,14 @@ FUNCTIONS: dict[str, Callable[..., Any]] = {
 
 
 def call_function(answer: Any, name: str, original: Any, /, *arguments: Any, **options: Any) -> Any:
+    """Send a program's call of `name`, such as "uuid.uuid1", to `answer`; others to `original`."""
     if (draws := current_draws(name)) is None:
         return original(*arguments, **options)
     return answer(draws, *arguments, **options)
 
 
 def uuid_changes() -> Iterator[Change]:
+    """Yield the patches of `uuid` for a step. Versions 6 and 7 exist only from Python 3.14."""
     for name, answer in FUNCTIONS.items():
         if name in vars(uuid):
             yield code_change(vars(uuid)[name], partial(call_function, answer, f"uuid.{name}"))

@@ -1,4 +1,15 @@
-"""Give a program its own randomness, identifiers and clocks for the length of a step."""
+"""Give a program its own randomness, identifiers and clocks for the length of a step.
+
+A *stub* replaces a module's attribute, and so misses a reference from import time, such as
+`default_factory=time.time`. So the function objects themselves are patched. A `Change` is one such
+patch, and `Redirections` is a context that makes several and undoes them.
+
+Invariants:
+
+* Every thread sees the patches. So a replacement gives the real result unless the caller is a
+  program, for which `current_draws` returns the step's source of random values.
+* A stub that the user has declared for a module's function takes precedence.
+"""
 
 from __future__ import annotations
 
@@ -47,7 +58,11 @@ STUBS_IN_USE: set[str] = set()  # a stub may call the function that it replaces
 
 
 def call_by_path(path: str, real: Any, /, *arguments: Any, **options: Any) -> Any:
-    """Answer a call of a module's C function, which no stub has seen."""
+    """Answer a call of a module's C function, which no stub has seen.
+
+    `path` is its name, such as "time.time", and `real` is an unpatched copy. A program gets the
+    user's stub if there is one, and otherwise its virtual clock or repeatable bytes.
+    """
     draws = current_draws(path)
     # The runtime itself may measure how long a step takes.
     if draws is None or (path in TIMES and module_of(outside_caller()[0]).startswith(CHECKER)):
@@ -67,6 +82,7 @@ def call_by_path(path: str, real: Any, /, *arguments: Any, **options: Any) -> An
 
 @cache
 def fixed_changes() -> list[Change]:
+    """Return the patches that every model needs: of `random`, `uuid`, dates, clocks and bytes."""
     changes = [*generator_changes(), *uuid_changes()]
     changes += [class_change(kind, {name: method}) for kind, name, _, method in DATE_METHODS]
     for path in (*BYTES, *TIMES):
@@ -92,6 +108,7 @@ class BoundMethods:
     """
 
     def __init__(self) -> None:
+        """Note the C definitions of the methods, which all their bound objects point to."""
         self.searched_for: WeakSet[type] = WeakSet()
         self.changes: dict[int, Change] = {}  # by the address of the object, which they keep
         self.redirections = Redirections(())  # also those of `fixed_changes`
@@ -101,7 +118,12 @@ class BoundMethods:
         self.names = {sample.__name__ for sample in samples}
 
     def search(self, kind: type, reachable: Iterable[object]) -> None:
-        """`reachable` has objects that the model leads to, which `gc.freeze` may have hidden."""
+        """Rebuild `redirections` with each bound method that is alive, before `kind` first runs.
+
+        The known ones are held only weakly for a moment, which frees those that nothing else uses.
+
+        `reachable` has objects that the model leads to, which `gc.freeze` may have hidden.
+        """
         self.searched_for.add(kind)
         # Those of earlier checks would slow down each step.
         earlier = [(ref(each.owner), each._replace(owner=None)) for each in self.changes.values()]
@@ -121,6 +143,11 @@ class BoundMethods:
 
 
 def call_method(owner: Any, name: str, /, *arguments: Any, **options: Any) -> Any:
+    """Pass the call of a stored bound method on to the replacement that its class now has.
+
+    `owner` is a class for `datetime.now`, and a generator for `random.random`. A subclass's
+    override is skipped, since the stored method was the base's.
+    """
     if isinstance(owner, type):
         base = next(kind for kind, known, _, _ in DATE_METHODS if known == name)
         return vars(base)[name].__get__(None, owner)(*arguments, **options)
@@ -132,7 +159,11 @@ BOUND_METHODS = BoundMethods()
 
 @contextmanager
 def own_entropy(effects: Any) -> Iterator[None]:
-    """Run a step, inside `Loop.running`."""
+    """Apply the patches for the step that `effects` records. Enter it inside `Loop.running`.
+
+    If an earlier search has found that the program depends on addresses, `id` also gives repeatable
+    numbers, unless the user has stubbed it.
+    """
     kind = type(effects.node)
     if kind not in BOUND_METHODS.searched_for:
         reachable = effects.definition.guards.shared.scan.visited.values()

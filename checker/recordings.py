@@ -49,7 +49,7 @@ def load_recording(
     A trace of a TOML scenario contains the scenario.
     """
     from .core.networks.recordings import load_network_recording
-    from .core.traces import network_reader
+    from .core.traces.stored import network_reader
 
     if protocol is not None and (is_python(target) or isinstance(target, NetworkSystem)):
         raise UsageError("--protocol applies only to a scenario's trace, which needs no --model")
@@ -122,7 +122,7 @@ def replay_loaded(system: System, recording: Recording) -> Trace:
     """Replay the result of `load_recording`, with a warning if the model has been edited."""
     from .core.networks.recordings import is_edited
     from .core.results.recorded import replay_recording
-    from .core.traces import network_reader
+    from .core.traces.stored import network_reader
 
     trace = replay_recording(system, recording)
     if isinstance(recording, network_reader.NetworkRecording):
@@ -136,7 +136,7 @@ def replay_loaded(system: System, recording: Recording) -> Trace:
 
 def protocol_change(system: System, recording: Recording) -> str | None:
     """Return how the algorithms differ from those that recorded a scenario's trace, if they do."""
-    from .core.traces import network_reader
+    from .core.traces.stored import network_reader
 
     if isinstance(recording, network_reader.NetworkRecording):
         return None

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections import Counter
 from pathlib import PurePath
-from typing import Any
+from typing import Any, Final
 
 from roamcheck.app import report
 from roamcheck.app.options import given_options, reject_options, warn_unused
@@ -15,7 +15,7 @@ from roamcheck.checker.sweeps.hunts.plan import DEFAULT_SEEDS, plan_hunts
 from roamcheck.checker.sweeps.hunts.results import Tally, finding_files, tally
 from roamcheck.checker.sweeps.local_store import FINDINGS, LocalStore
 from roamcheck.checker.sweeps.scenarios.jobs import Axes
-from roamcheck.checker.sweeps.schema import Row
+from roamcheck.checker.sweeps.schema import JobRow, Row
 from roamcheck.checker.sweeps.store import Store
 from roamcheck.checker.sweeps.sweep import Plan
 from roamcheck.nodes.errors import UsageError
@@ -23,7 +23,7 @@ from roamcheck.nodes.errors import UsageError
 from .papers.options import reject_enumeration_bounds
 from .sweep_tables import print_hunt_tables
 
-FINDING_KEYS = (
+FINDING_KEYS: Final = (
     *("outcome", "failed_property", "failed_conjunct", "cause_key", "cause_text", "cause_readings"),
     *("brokers", "subscribers", "moves", "steps"),
 )
@@ -110,7 +110,7 @@ def hunt_json(number: int, counts: Tally, has_files: bool) -> Row:
     }
 
 
-def finding_json(row: Row, has_files: bool) -> Row:
+def finding_json(row: JobRow, has_files: bool) -> Row:
     """Return a finding, with the paths of its files within the sweep's folder."""
     names = finding_files(row) if has_files else ()
     paths = {PurePath(name).suffix: f"{FINDINGS}/{name}" for name in names}

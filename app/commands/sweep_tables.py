@@ -22,6 +22,7 @@ from roamcheck.checker.sweeps.report import changes, hunt_overview, overview, pr
 from roamcheck.checker.sweeps.report.overview import Counts, Row
 
 if TYPE_CHECKING:
+    from roamcheck.checker.sweeps.schema import JobRow
     from roamcheck.checker.sweeps.store import Store
 
 MAX_PRINTED_ROWS = 20  # the JSON output and the trace files are complete
@@ -184,7 +185,7 @@ def print_slowest(jobs: list[Row], names: Sequence[str]) -> None:
     print_section("slowest jobs", ["seconds", "states", "job"], rows)
 
 
-def print_probabilities(rows: Sequence[Row]) -> None:
+def print_probabilities(rows: Sequence[JobRow]) -> None:
     """Print the probabilities of each property. `rows` are those of the sweep's jobs."""
     for title, columns, cells in probabilities.tables(rows):
         print_section(title, columns, cells, keys=len(columns))

@@ -20,7 +20,7 @@ from roamcheck.checker.core.storage.files import FileError
 
 from . import frames, store
 from .parquet import table_rows
-from .schema import IDENTITY, JOBS, VIOLATIONS, Row
+from .schema import IDENTITY, JOBS, VIOLATIONS, JobRow
 from .spans import Span
 from .store import MANIFEST, Store
 
@@ -39,7 +39,7 @@ class ClusterStore(Store):
     def __post_init__(self) -> None:
         self.waves: list[DataFrame] = []  # those in Spark's cache, in the order of their jobs
 
-    def rows(self, columns: Sequence[str] | None = None) -> Iterator[Row]:
+    def rows(self, columns: Sequence[str] | None = None) -> Iterator[JobRow]:
         with self.translating_errors():
             frame = self.frame().select(*columns or ["*"])
             table = run_with_progress(self.session, frame.toArrow)
@@ -186,7 +186,7 @@ class CachedStore(ClusterStore):
     schema: pa.Schema = JOBS
     location: str = "Spark's cache"
 
-    def rows(self, columns: Sequence[str] | None = None) -> Iterator[Row]:
+    def rows(self, columns: Sequence[str] | None = None) -> Iterator[JobRow]:
         return super().rows(columns) if self.waves else iter(())
 
     def frame(self) -> DataFrame:

@@ -26,7 +26,7 @@ from roamcheck.checker.core.support.interrupts import STOP_SIGNALS, check_interr
 
 from .jobs import Job, JobFunction, bookkeeping, run_job
 from .rows import JobChecker
-from .schema import Row
+from .schema import JobRow, Row
 
 Request = TypeVar("Request")
 Reply = TypeVar("Reply")
@@ -174,7 +174,7 @@ def describe_death(status: int | None) -> str:
 class ReportsDeaths(Protocol):
     """A job function whose error rows name their configuration."""
 
-    def death_row(self, job: Job, how: str) -> Row: ...
+    def death_row(self, job: Job, how: str) -> JobRow: ...
 
 
 class JobProcess:
@@ -204,7 +204,7 @@ class JobProcess:
         try:
             return self.child([job])[0]
         except ProcessDiedError as death:
-            return self.death_row(job, death) | bookkeeping(job, start_time)
+            return {**self.death_row(job, death), **bookkeeping(job, start_time)}
 
     def run_all(self, jobs: Iterable[Job]) -> Iterator[Row]:
         """Yield each job's row, as `run` does. Quick jobs share a call, which costs as much as one.
@@ -227,7 +227,7 @@ class JobProcess:
             del waiting[: len(rows)]
             size = 2 * len(rows)
 
-    def death_row(self, job: Job, death: ProcessDiedError) -> Row:
+    def death_row(self, job: Job, death: ProcessDiedError) -> JobRow:
         if isinstance(self.execute, ReportsDeaths):
             return self.execute.death_row(job, str(death))
         return {"error": f"the job's process {death}"}

@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 import pickle
 import zlib
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass, replace
 from hashlib import sha256
 from itertools import islice
@@ -15,7 +15,7 @@ from typing import Any, Generic, TypeVar
 from roamcheck.checker.probability.rates import Loss
 from roamcheck.nodes.errors import EngineSetupError, RoamcheckError
 
-from .schema import Row
+from .schema import JobRow, Row
 
 DEFAULT_COST = 0.1  # seconds
 BLOCK_JOBS = 256
@@ -35,7 +35,7 @@ class Job:
     loss: Loss | None = None  # if set, the job computes probabilities instead of verdicts
 
 
-JobFunction = Callable[[Job], Row]
+JobFunction = Callable[[Job], Mapping[str, Any]]  # a JobRow, if the store has that schema
 
 
 @dataclass(frozen=True, slots=True)
@@ -109,10 +109,10 @@ def run_job(execute: JobFunction, job: Job) -> Row:
         row = execute(job)
     except Exception as error:
         row = {"error": describe_job_error(error)}
-    return row | bookkeeping(job, start_time)
+    return {**row, **bookkeeping(job, start_time)}
 
 
-def bookkeeping(job: Job, start_time: float) -> Row:
+def bookkeeping(job: Job, start_time: float) -> JobRow:
     return {
         "job": job.key,
         "number": job.number,

@@ -48,7 +48,7 @@ from .parquet import (
     to_table,
     write_table,
 )
-from .schema import BOOKKEEPING, IDENTITY, JOBS, VIOLATIONS, Row, violation_table
+from .schema import BOOKKEEPING, IDENTITY, JOBS, VIOLATIONS, JobRow, Row, violation_table
 from .seeds import RangeSet
 from .sharing import FolderMark, is_seen_by_executors
 from .spans import Span, StoredJobs
@@ -215,7 +215,7 @@ class LocalStore(Store):
         for path in files:
             yield path, without(read_table(path, columns), superseded.get(path))
 
-    def rows(self, columns: Sequence[str] | None = None) -> Iterator[Row]:
+    def rows(self, columns: Sequence[str] | None = None) -> Iterator[JobRow]:
         for path, table in self.tables(columns):
             with reporting_damage(path):
                 yield from table_rows(table)

@@ -28,7 +28,7 @@ from .isolation import CAN_FORK, ForkedFunction, ProcessDiedError
 from .jobs import Job, JobList, signature
 from .kept_models import KeepingBuilder
 from .rows import JobChecker, JobLimits
-from .schema import Row
+from .schema import JobRow
 from .sweep import NETWORK, Plan
 from .warm import WarmSearch
 
@@ -63,11 +63,11 @@ class NetworkChecker(JobChecker):
     late_start_note: str = ""  # as in `Sampling`
     reduce: ClassVar[bool] = False  # so that the state counts of a grid are comparable
 
-    def identify(self, job: Job) -> Row:
+    def identify(self, job: Job) -> JobRow:
         """Return the columns that name the job's model, parameter values and world."""
         point, world = job.payload
         label = " ".join(f"{name}={value}" for name, value in point.items())
-        names = {"place": self.place, "network": self.name}
+        names: JobRow = {"place": self.place, "network": self.name}
         return {**names, "params": point, "label": label, "world": world}
 
     def load(self, job: Job) -> System:
@@ -85,7 +85,7 @@ class NetworkChecker(JobChecker):
         can_keep = sampling_of(system.runtime).can_keep_models(system)
         return NetworkSearch(KeepingBuilder(system)) if can_keep else None
 
-    def columns(self, result: Result) -> Row:
+    def columns(self, result: Result) -> JobRow:
         return super().columns(result) | {"world": result.system.world}
 
 

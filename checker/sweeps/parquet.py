@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import os
 import re
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from pathlib import Path
 from typing import Any, BinaryIO
@@ -14,12 +14,12 @@ import pyarrow.parquet as pq
 
 from roamcheck.checker.core.storage.files import FileError
 
-from .schema import Row
+from .schema import JobRow
 
 DAMAGE_HINT = "restore it, or move it out of the folder and run sweep --resume to redo its jobs"
 
 
-def to_table(rows: Sequence[Row], schema: pa.Schema) -> pa.Table:
+def to_table(rows: Sequence[Mapping[str, Any]], schema: pa.Schema) -> pa.Table:
     """Return the rows as a table. Absent columns are null."""
     try:
         return pa.Table.from_pylist(rows, schema)
@@ -90,13 +90,13 @@ def read_table(path: Path, columns: Sequence[str] | None = None) -> pa.Table:
         return pq.ParquetFile(file, pre_buffer=False).read(columns, use_threads=False)
 
 
-def read_rows(path: Path, columns: Sequence[str] | None = None) -> list[Row]:
+def read_rows(path: Path, columns: Sequence[str] | None = None) -> list[Any]:
     """Return the rows of a file, without the columns that it lacks. Raises FileError."""
     with reporting_damage(path):
         return [*table_rows(read_table(path, columns))]
 
 
-def table_rows(table: pa.Table) -> Iterator[Row]:
+def table_rows(table: pa.Table) -> Iterator[JobRow]:
     """Yield the rows, converted a few at a time, since they take more memory than Arrow data."""
     for batch in table.to_batches(256):
         yield from batch.to_pylist(maps_as_pydicts="strict")

@@ -11,7 +11,7 @@ from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from tempfile import TemporaryFile
-from typing import Any, NamedTuple
+from typing import Any, Final, NamedTuple
 
 import pyarrow as pa
 
@@ -19,7 +19,7 @@ from roamcheck.checker.core.verdicts.exit_code import ExitCode, worst
 
 from .jobs import Job, JobList
 from .parquet import table_rows
-from .schema import Row, fails_only_strict
+from .schema import JobRow, Row, fails_only_strict
 from .store import Store
 
 # A sweep is large if it has more random searches than both of these.
@@ -28,7 +28,7 @@ MAX_LISTED_PER_CONFIGURATION = 10
 MAX_ERRORS_PER_CONFIGURATION = 10  # of a large sweep
 MAX_UNMERGED_TABLES = 64
 # With the parameters and the world, these name a job of probabilities that has no result.
-UNSOLVED_NAMES = ("place", "protocol", "readings", "radio", "loss")
+UNSOLVED_NAMES: Final = ("place", "protocol", "readings", "radio", "loss")
 # By list column: the field that tells its items apart. The shortest of each kind is notable. A
 # verdict has a length without a trace if it is that of a goal which was reached.
 KINDS = {"traces": "cause", "verdicts": "property"}
@@ -49,7 +49,7 @@ def is_large(store: Store) -> bool:
     return stored.searches > max(MAX_LISTED, MAX_LISTED_PER_CONFIGURATION * configurations)
 
 
-def listed_rows(store: Store, columns: Sequence[str]) -> tuple[Iterable[Row], Counter[Outcome]]:
+def listed_rows(store: Store, columns: Sequence[str]) -> tuple[Iterable[JobRow], Counter[Outcome]]:
     """Return the rows that the results list, and how many random searches they omit."""
     if not is_large(store):
         return store.rows(columns), Counter()
@@ -159,13 +159,13 @@ def json_results(store: Store, jobs: JobList[Job] | None = None) -> Iterator[Row
             yield record
 
 
-def json_result(row: Row) -> Row:
+def json_result(row: JobRow) -> Row:
     """Return a job's row as a record of `grid.jsonl`."""
     if row["error"] is not None or row["result"] is None:
-        keys = ["world", "error", "exit_code"]
+        record: Row = {key: row[key] for key in ("world", "error", "exit_code")}
         if row["loss"] is not None:
-            keys += [*UNSOLVED_NAMES, "outcome", "warnings"]
-        return {"set": row["params"], **{key: row[key] for key in keys}}
+            record |= {key: row[key] for key in (*UNSOLVED_NAMES, "outcome", "warnings")}
+        return {"set": row["params"], **record}
     seconds = round(row["seconds"], 3)
     return {**json.loads(row["result"]), "seconds": seconds, "exit_code": row["exit_code"]}
 
@@ -213,7 +213,7 @@ def count_outcomes(store: Store) -> Outcomes:
         counts.exit_code = worst([counts.exit_code, ExitCode(row["exit_code"])])
         # Invalid input is listed apart from other errors. "place" is the model's file or origin.
         if row["exit_code"] == ExitCode.USAGE:
-            counts.rejected.append((row["place"], row["error"]))
+            counts.rejected.append((row["place"], row["error"] or ""))
         elif row["error"] is not None:
             counts.failed.append((f"{row['place']} (job {row['job']})", row["error"]))
     counts.rejected.sort()

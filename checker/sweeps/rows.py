@@ -8,7 +8,7 @@ from abc import ABC, abstractmethod
 from contextlib import ExitStack, suppress
 from dataclasses import dataclass
 from functools import cached_property
-from typing import ClassVar
+from typing import ClassVar, Final
 
 from roamcheck import __version__
 from roamcheck.checker.core.check import check_system
@@ -24,17 +24,21 @@ from roamcheck.nodes.errors import ModelError, RoamcheckError
 
 from .assumptions import stated_phrases
 from .jobs import Job, describe_job_error, signature
-from .schema import Row
+from .schema import JobRow, Row, VerdictEntry, ViolationEntry
 from .seeds import validate_seeds
 from .warm import MemoryLimit, WarmSearch
 
 OUTCOMES = {ExitCode.HOLDS: "holds", ExitCode.VIOLATED: "violated", ExitCode.UNDECIDED: "undecided"}
-NAMING_COLUMNS = ("protocol", "readings", "world", "radio", "loss")
-DEFAULTS: Row = {
+NAMING_COLUMNS: Final = ("protocol", "readings", "world", "radio", "loss")
+DEFAULTS: JobRow = {
     "complete": False,
     "bounded": False,
     "violations": 0,
-    **{name: [] for name in ("verdicts", "traces", "reductions", "warnings", "lines")},
+    "verdicts": [],
+    "traces": [],
+    "reductions": [],
+    "warnings": [],
+    "lines": [],
 }
 
 
@@ -80,7 +84,7 @@ class Kept:
     def clear(self) -> None:
         self.leave_imports()
         self.number: int | None = None  # of the configuration
-        self.blank_row: Row = {}
+        self.blank_row: JobRow = {}
         self.search: WarmSearch | None = None  # None if each seed starts from scratch
         self.descriptions: dict[int, Row] = {}  # by the address of a system of `search`
 
@@ -101,7 +105,7 @@ class JobChecker(ABC):
     reduce: ClassVar[bool] = True
 
     @abstractmethod
-    def identify(self, job: Job) -> Row:
+    def identify(self, job: Job) -> JobRow:
         """Return the columns that name the configuration, even if it cannot be loaded."""
 
     @abstractmethod
@@ -118,7 +122,7 @@ class JobChecker(ABC):
     def __getstate__(self) -> dict[str, object]:
         return {name: value for name, value in vars(self).items() if name != "kept"}
 
-    def columns(self, result: Result) -> Row:
+    def columns(self, result: Result) -> JobRow:
         """Return the columns that hold the result."""
         # A warm search keeps its systems alive, and its warnings are always the same.
         descriptions = {} if self.kept.search is None else self.kept.descriptions
@@ -126,7 +130,7 @@ class JobChecker(ABC):
             descriptions[id(result.system)] = result.system_json()
         return result_columns(result, descriptions[id(result.system)])
 
-    def __call__(self, job: Job) -> Row:
+    def __call__(self, job: Job) -> JobRow:
         """Run the job and return its row.
 
         A failure becomes an error row, unless it is a fault of the machine, which is raised so that
@@ -147,14 +151,14 @@ class JobChecker(ABC):
         except Exception as error:
             return row | exception_columns(error)
 
-    def blank_row(self, job: Job) -> Row:
+    def blank_row(self, job: Job) -> JobRow:
         """Return the row without a result. "tabled" is the default exhaustive engine."""
         engine = "tabled" if job.seed is None else self.limits.strategy
         loss = None if job.loss is None else format_loss(job.loss)
-        row = {"engine": engine, "version": __version__, "loss": loss}
+        row: JobRow = {"engine": engine, "version": __version__, "loss": loss}
         return DEFAULTS | row | self.identify(job)
 
-    def death_row(self, job: Job, how: str) -> Row:
+    def death_row(self, job: Job, how: str) -> JobRow:
         """Return the error row of a job whose process died, as in `how` = "exited with code 1"."""
         row = self.blank_row(job)
         parts = [row.get("label") or row.get("network") or row.get("scenario") or row["place"]]
@@ -195,17 +199,17 @@ class JobChecker(ABC):
         return search_system(self.load(job), options)
 
 
-def error_columns(message: str, code: ExitCode) -> Row:
+def error_columns(message: str, code: ExitCode) -> JobRow:
     return {"outcome": "error", "error": message, "exit_code": int(code)}
 
 
-def exception_columns(error: Exception) -> Row:
+def exception_columns(error: Exception) -> JobRow:
     # A RoamcheckError means invalid input. Any other exception is a fault of the checker.
     code = ExitCode.USAGE if isinstance(error, RoamcheckError) else ExitCode.UNDECIDED
     return error_columns(describe_job_error(error), code)
 
 
-def result_columns(result: Result, description: Row, saves_traces: bool = True) -> Row:
+def result_columns(result: Result, description: Row, saves_traces: bool = True) -> JobRow:
     """Return the columns that every kind of model has. They do not depend on the machine."""
     record = description | result.outcome_json()
     stats = result.stats
@@ -215,10 +219,10 @@ def result_columns(result: Result, description: Row, saves_traces: bool = True) 
         for name, prop in result.properties.items()
         if prop.failed and prop.trace is not None
     ]
-    row = {
+    row: JobRow = {
         "fault_model": stated_phrases(record),
         "digest": record["digest"],
-        "outcome": OUTCOMES.get(result.exit_code),
+        "outcome": OUTCOMES.get(result.exit_code, "error"),
         "exit_code": int(result.exit_code),
         "passes_strict": record["passes_strict"],
         "complete": record["complete"],
@@ -239,13 +243,14 @@ def result_columns(result: Result, description: Row, saves_traces: bool = True) 
         row |= error_columns("; ".join(result.disagreements), result.exit_code)
     # An exhaustive check and a random search have different counts.
     if stats.sampling is None:
-        row |= {key: record[key] for key in ("transitions", "quiescent", "reductions", "bounded")}
+        for key in ("transitions", "quiescent", "reductions", "bounded"):
+            row[key] = record[key]
     else:
         row |= {"runs": stats.examples, "steps": stats.transitions}
     return row | {"states": stats.states, "depth": stats.depth}
 
 
-def probability_columns(system: System, loss: Loss, max_states: int) -> Row:
+def probability_columns(system: System, loss: Loss, max_states: int) -> JobRow:
     """Compute the probability of violating each property, and return the columns that hold it."""
     if (reason := system.why_not_applicable()) is not None:
         return {"outcome": "not-applicable", "exit_code": int(ExitCode.HOLDS), "warnings": [reason]}
@@ -278,14 +283,21 @@ def probability_columns(system: System, loss: Loss, max_states: int) -> Row:
     }
 
 
-def verdict_entry(name: str, prop: PropertyResult) -> Row:
+def verdict_entry(name: str, prop: PropertyResult) -> VerdictEntry:
     """Return a property's item in the column `verdicts`."""
     record = prop.to_json()
-    entry = {key: record[key] for key in ("verdict", "length", "shortest")}
-    return {"property": name, **entry, "why": None if prop.failed else prop.reason}
+    return {
+        "property": name,
+        "verdict": record["verdict"],
+        "length": record["length"],
+        "shortest": record["shortest"],
+        "why": None if prop.failed else prop.reason,
+    }
 
 
-def violation_entry(system: System, name: str, prop: PropertyResult, saves_trace: bool) -> Row:
+def violation_entry(
+    system: System, name: str, prop: PropertyResult, saves_trace: bool
+) -> ViolationEntry:
     """Return a violated property's item in the column `traces`."""
     assert isinstance(prop.verdict, Violated)
     assert prop.trace is not None

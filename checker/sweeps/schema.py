@@ -3,122 +3,131 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from typing import Any
+from types import NoneType
+from typing import Annotated, Any, TypedDict, get_args, get_origin, get_type_hints, is_typeddict
 
 import pyarrow as pa
 
-Row = dict[str, Any]
+Row = dict[str, Any]  # a JSON record, or a row whose columns depend on the query or the store
+Int32 = Annotated[int, "32 bits"]
+_SCALARS = {str: "string", bool: "bool", int: "int64", Int32: "int32", float: "float64"}
 
+
+class VerdictEntry(TypedDict):
+    property: str
+    verdict: str
+    length: Int32 | None
+    shortest: bool | None
+    why: str | None
+
+
+class ViolationEntry(TypedDict):
+    property: str
+    promised: bool
+    length: Int32
+    shortest: bool | None
+    conjunct: str
+    values: dict[str, str]
+    cause: str
+    cause_lines: list[str]
+    trace: str | None
+
+
+class ProbabilityEntry(TypedDict):
+    property: str
+    min: float
+    max: float
+    min_bounds: list[float]
+    max_bounds: list[float]
+
+
+class JobIdentity(TypedDict, total=False):
+    job: str
+    number: int
+    place: str
+    network: str
+    params: dict[str, str]
+    label: str
+    scenario: str
+    protocol: str
+    readings: str
+    world: str | None
+    in_flight: str | None
+    bounce: str | None
+    client_links: str
+    radio: str
+    engine: str
+    seed: int | None
+    version: str
+
+
+class JobRow(JobIdentity, total=False):
+    """Some columns of a row of `jobs`. The order and types of the fields are the stored format.
+
+    A column that its job left out is read back as None, even if its type does not say so.
+    """
+
+    reading_values: dict[str, str]
+    fault_model: list[str] | None
+    digest: str
+    outcome: str
+    exit_code: Int32
+    complete: bool
+    bounded: bool
+    states: int
+    transitions: int
+    depth: Int32
+    quiescent: int
+    reductions: list[str]
+    runs: int | None
+    steps: int
+    verdicts: list[VerdictEntry]
+    violations: Int32
+    traces: list[ViolationEntry]
+    warnings: list[str]
+    lines: list[str]
+    result: str | None
+    error: str | None
+    attempt: Int32
+    seconds: float
+    loss: str | None
+    probabilities: list[ProbabilityEntry]
+    passes_strict: bool | None
+    # Only a hunt has the rest.
+    mutant: str | None
+    brokers: Int32
+    subscribers: Int32
+    moves: Int32
+    failed_property: str
+    failed_conjunct: str
+    suspected: bool
+    # Only a finding has these. Its `seed` is null, so that each seed has one row.
+    shrunk_seed: int
+    scenario_text: str
+    cause_key: str
+    cause_text: str
+    cause_readings: list[str]
+
+
+def _arrow_type(hint: Any) -> pa.DataType:
+    if is_typeddict(hint):
+        fields = get_type_hints(hint, include_extras=True)
+        return pa.struct({name: _arrow_type(field) for name, field in fields.items()})
+    if hint in _SCALARS:
+        return pa.type_for_alias(_SCALARS[hint])
+    parts = [_arrow_type(part) for part in get_args(hint) if part is not NoneType]
+    if NoneType in get_args(hint):  # every Arrow type allows null
+        return parts[0]
+    return {list: pa.list_, dict: pa.map_}[get_origin(hint)](*parts)
+
+
+IDENTITY = pa.schema([*_arrow_type(JobIdentity)])
+JOBS = pa.schema([*_arrow_type(JobRow)])
+VIOLATIONS = pa.schema([*IDENTITY, *_arrow_type(ViolationEntry)])
 # Every table of jobs has these columns, which `jobs.run_job` fills in.
-BOOKKEEPING = pa.schema(
-    [
-        ("job", pa.string()),
-        ("number", pa.int64()),
-        ("seed", pa.int64()),
-        ("attempt", pa.int32()),
-        ("error", pa.string()),
-        ("seconds", pa.float64()),
-    ]
-)
+BOOKKEEPING = pa.schema(map(JOBS.field, ["job", "number", "seed", "attempt", "error", "seconds"]))
 # If a job has several rows, the first in this SQL order counts. `StoredJobs` uses it too.
 PRECEDENCE_SQL = "error IS NOT NULL, attempt DESC, seconds"
-
-_TEXTS = pa.list_(pa.string())
-_TEXT_MAP = pa.map_(pa.string(), pa.string())
-_VERDICT = [
-    ("property", pa.string()),
-    ("verdict", pa.string()),
-    ("length", pa.int32()),
-    ("shortest", pa.bool_()),
-    ("why", pa.string()),
-]
-_VIOLATION = [
-    ("property", pa.string()),
-    ("promised", pa.bool_()),
-    ("length", pa.int32()),
-    ("shortest", pa.bool_()),
-    ("conjunct", pa.string()),
-    ("values", _TEXT_MAP),
-    ("cause", pa.string()),
-    ("cause_lines", _TEXTS),
-    ("trace", pa.string()),
-]
-_PROBABILITY = [
-    ("property", pa.string()),
-    ("min", pa.float64()),
-    ("max", pa.float64()),
-    ("min_bounds", pa.list_(pa.float64())),
-    ("max_bounds", pa.list_(pa.float64())),
-]
-_HUNT = [
-    ("mutant", pa.string()),
-    ("brokers", pa.int32()),
-    ("subscribers", pa.int32()),
-    ("moves", pa.int32()),
-    ("failed_property", pa.string()),
-    ("failed_conjunct", pa.string()),
-    ("suspected", pa.bool_()),
-    # Only a finding has these. Its `seed` is null, so that each seed has one row.
-    ("shrunk_seed", pa.int64()),
-    ("scenario_text", pa.string()),
-    ("cause_key", pa.string()),
-    ("cause_text", pa.string()),
-    ("cause_readings", _TEXTS),
-]
-IDENTITY = pa.schema(
-    [
-        ("job", pa.string()),
-        ("number", pa.int64()),
-        ("place", pa.string()),
-        ("network", pa.string()),
-        ("params", _TEXT_MAP),
-        ("label", pa.string()),
-        ("scenario", pa.string()),
-        ("protocol", pa.string()),
-        ("readings", pa.string()),
-        ("world", pa.string()),
-        ("in_flight", pa.string()),
-        ("bounce", pa.string()),
-        ("client_links", pa.string()),
-        ("radio", pa.string()),
-        ("engine", pa.string()),
-        ("seed", pa.int64()),
-        ("version", pa.string()),
-    ]
-)
-JOBS = pa.schema(
-    [
-        *IDENTITY,
-        ("reading_values", _TEXT_MAP),
-        ("fault_model", _TEXTS),
-        ("digest", pa.string()),
-        ("outcome", pa.string()),
-        ("exit_code", pa.int32()),
-        ("complete", pa.bool_()),
-        ("bounded", pa.bool_()),
-        ("states", pa.int64()),
-        ("transitions", pa.int64()),
-        ("depth", pa.int32()),
-        ("quiescent", pa.int64()),
-        ("reductions", _TEXTS),
-        ("runs", pa.int64()),
-        ("steps", pa.int64()),
-        ("verdicts", pa.list_(pa.struct(_VERDICT))),
-        ("violations", pa.int32()),
-        ("traces", pa.list_(pa.struct(_VIOLATION))),
-        ("warnings", _TEXTS),
-        ("lines", _TEXTS),
-        ("result", pa.string()),
-        ("error", pa.string()),
-        ("attempt", pa.int32()),
-        ("seconds", pa.float64()),
-        ("loss", pa.string()),
-        ("probabilities", pa.list_(pa.struct(_PROBABILITY))),
-        ("passes_strict", pa.bool_()),
-        *_HUNT,
-    ]
-)
-VIOLATIONS = pa.schema([*IDENTITY, *_VIOLATION])
 
 
 def fails_only_strict(row: Mapping[str, Any]) -> bool:

@@ -36,7 +36,7 @@ from roamcheck.nodes.errors import RoamcheckError
 from roamcheck.nodes.quoting import printable, show
 
 from .frames import Summary, summarize_partitions
-from .schema import JOBS, Row
+from .schema import JOBS, JobRow, Row
 from .spans import SPAN_COLUMNS, Span, StoredJobs, find_spans
 
 if TYPE_CHECKING:
@@ -64,7 +64,7 @@ class Store(ABC):
         return task_slots(self.session)
 
     @abstractmethod
-    def rows(self, columns: Sequence[str] | None = None) -> Iterator[Row]:
+    def rows(self, columns: Sequence[str] | None = None) -> Iterator[JobRow]:
         """Yield one row for each job, in no particular order."""
 
     @abstractmethod

@@ -14,7 +14,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import partial
 from itertools import product
-from typing import Any
+from typing import Any, Final
 
 from roamcheck import __version__
 from roamcheck.checker.core.verdicts.exit_code import ExitCode
@@ -28,7 +28,7 @@ from roamcheck.checker.sweeps.pipeline import ProgressCallback, run_batches, run
 from roamcheck.checker.sweeps.rows import JobLimits
 from roamcheck.checker.sweeps.scenarios.jobs import Axes, config_to_json, load_protocols
 from roamcheck.checker.sweeps.scenarios.worker import config_columns
-from roamcheck.checker.sweeps.schema import Row
+from roamcheck.checker.sweeps.schema import JobRow, Row
 from roamcheck.checker.sweeps.seeds import Seeds, seed_ranges
 from roamcheck.checker.sweeps.store import HUNT, LOG, Store
 from roamcheck.checker.sweeps.sweep import Plan
@@ -43,7 +43,15 @@ STAGE_GROWTH = 16  # stages are few, because a cluster is idle between them
 # Estimates, until some jobs have been timed.
 SECONDS_PER_SEED = 0.005
 SECONDS_PER_FINDING = 0.3
-LABEL_COLUMNS = ("mutant", "readings", "radio", "world", "in_flight", "bounce", "client_links")
+LABEL_COLUMNS: Final = (
+    "mutant",
+    "readings",
+    "radio",
+    "world",
+    "in_flight",
+    "bounce",
+    "client_links",
+)
 
 
 @dataclass(frozen=True)
@@ -100,7 +108,7 @@ def plan_hunts(
     require_unassigned()
     axes = replace(axes, protocols=load_protocols(axes.protocols))
     hunts: dict[str, Hunt] = {}
-    names: list[Row] = []
+    names: list[JobRow] = []
     for keywords, mutant in product(axes.combinations(), mutants or [None]):
         hunt = load_hunt(mutant=mutant, **bounds, **keywords).hunt
         key = signature(config_to_json(hunt.config), mutant, hunt.settings(), __version__)
@@ -143,7 +151,7 @@ def review_mutants(hunts: Iterable[Hunt]) -> None:
             LOG.warning("warning: --mutant %s has no effect on %s", name, protocol)
 
 
-def labels(configurations: Sequence[Row]) -> list[str]:
+def labels(configurations: Sequence[JobRow]) -> list[str]:
     """Name each by its protocol, its mutant, and the settings that tell it from the others."""
     names = [row["protocol"] for row in configurations]
     for column in LABEL_COLUMNS:
@@ -156,9 +164,10 @@ def labels(configurations: Sequence[Row]) -> list[str]:
     return names
 
 
-def manifest_entry(key: str, hunt: Hunt, names: Row) -> Row:
+def manifest_entry(key: str, hunt: Hunt, names: JobRow) -> Row:
     """Return what a report needs to know of a configuration, and no row repeats."""
-    return names | {
+    return {
+        **names,
         "key": key,
         "base": hunt.config.protocol,
         "reading_values": hunt.config.reading_values(include_unused=True),

@@ -16,7 +16,7 @@ from roamcheck.checker.core.verdicts.exit_code import ExitCode, worst
 from roamcheck.checker.explorer.hunts.findings import SHRUNK_PER_KIND
 from roamcheck.checker.sweeps.local_store import FINDINGS, LocalStore
 from roamcheck.checker.sweeps.parquet import table_rows
-from roamcheck.checker.sweeps.schema import Row
+from roamcheck.checker.sweeps.schema import JobRow
 from roamcheck.checker.sweeps.store import Store
 
 KIND_COLUMNS = ("number", "failed_property", "failed_conjunct", "suspected")
@@ -53,7 +53,7 @@ class Tally:
     # The lowest seed with an error, by configuration and exit code.
     errors: dict[tuple[int, int], SeedError] = field(default_factory=dict)
     warnings: set[str] = field(default_factory=set)
-    findings: list[Row] = field(default_factory=list)
+    findings: list[JobRow] = field(default_factory=list)
 
     @property
     def exit_code(self) -> ExitCode:
@@ -69,15 +69,17 @@ class Tally:
         self.findings += table_rows(table.filter(table["seed"].is_null()))
         seeds = table.filter(table["seed"].is_valid())
         groups = seeds.group_by(["number", "outcome"], use_threads=False)
-        for row in groups.aggregate([("seed", "count"), ("steps", "sum")]).to_pylist():
-            self.outcomes[row["number"], row["outcome"]] += row["seed_count"]
-            self.steps[row["number"]] += row["steps_sum"] or 0
+        for group in groups.aggregate([("seed", "count"), ("steps", "sum")]).to_pylist():
+            self.outcomes[group["number"], group["outcome"]] += group["seed_count"]
+            self.steps[group["number"]] += group["steps_sum"] or 0
         failed = seeds.filter(seeds["failed_property"].is_valid())
         groups = failed.group_by(list(KIND_COLUMNS), use_threads=False)
-        for row in groups.aggregate([("seed", "list")]).to_pylist():
-            kind = Kind(*(row[name] for name in KIND_COLUMNS))
-            self.add_failures(kind, row["seed_list"], len(row["seed_list"]))
+        for group in groups.aggregate([("seed", "list")]).to_pylist():
+            kind = Kind(*(group[name] for name in KIND_COLUMNS))
+            self.add_failures(kind, group["seed_list"], len(group["seed_list"]))
         for row in table_rows(seeds.filter(seeds["error"].is_valid())):
+            assert row["seed"] is not None
+            assert row["error"] is not None
             self.add_error((row["number"], row["exit_code"]), SeedError(row["seed"], row["error"]))
         for chunk in seeds["warnings"].chunks:
             self.warnings.update(chunk.flatten().unique().to_pylist())
@@ -116,7 +118,7 @@ def tally_tables(tables: Iterable[pa.Table]) -> Tally:
     return part
 
 
-def finding_files(row: Row) -> dict[str, str]:
+def finding_files(row: JobRow) -> dict[str, str]:
     """Return a finding's scenario and trace by file name. A suspect or a mutant has no trace."""
     if row["scenario_text"] is None:  # shrinking ended in an error
         return {}

@@ -21,7 +21,7 @@ from roamcheck.checker.sweeps.rows import (
     result_columns,
 )
 from roamcheck.checker.sweeps.scenarios.worker import worker_caches
-from roamcheck.checker.sweeps.schema import Row
+from roamcheck.checker.sweeps.schema import JobRow
 from roamcheck.model.scenario import to_toml
 from roamcheck.nodes.errors import ModelError
 from roamcheck.spec.protocols import KNOWN_PROTOCOLS
@@ -35,13 +35,13 @@ class HuntWorker:
     """
 
     hunts: Sequence[Hunt]  # by the number of the configuration
-    names: Sequence[Row]  # the columns that name each
+    names: Sequence[JobRow]  # the columns that name each
     # Only the latest, by configuration and by whether it records lines.
     hunters: dict[tuple[int, bool], Hunter] = field(default_factory=dict)
     # An impure variant may have spoilt this process, and one that hangs would do so in every seed.
-    refusals: dict[int, Row] = field(default_factory=dict)
+    refusals: dict[int, JobRow] = field(default_factory=dict)
 
-    def __call__(self, job: Job) -> Row:
+    def __call__(self, job: Job) -> JobRow:
         row = self.blank_row(job)
         if job.number in self.refusals:
             return row | self.refusals[job.number]
@@ -55,7 +55,7 @@ class HuntWorker:
                 self.refusals[job.number] = columns
             return row | columns
 
-    def blank_row(self, job: Job) -> Row:
+    def blank_row(self, job: Job) -> JobRow:
         return {
             **DEFAULTS,
             **self.names[job.number],
@@ -65,7 +65,7 @@ class HuntWorker:
             "shrunk_seed": job.payload,
         }
 
-    def death_row(self, job: Job, how: str) -> Row:
+    def death_row(self, job: Job, how: str) -> JobRow:
         return self.blank_row(job) | error_columns(f"its process {how}", ExitCode.UNDECIDED)
 
     def hunter(self, number: int, records_lines: bool) -> Hunter:
@@ -75,7 +75,7 @@ class HuntWorker:
             self.hunters = {key: Hunter(self.hunts[number], algorithms)}
         return self.hunters[key]
 
-    def seed_columns(self, number: int, seed: int) -> Row:
+    def seed_columns(self, number: int, seed: int) -> JobRow:
         hunter = self.hunter(number, records_lines=True)
         coverage = worker_caches().lines
         with hunter.guarded():
@@ -91,11 +91,11 @@ class HuntWorker:
             "outcome": OUTCOMES[code],
             "exit_code": int(code),
             "runs": 1,
-            "lines": lines,
+            "lines": list(lines),
             "warnings": [] if hunter.guards is None else list(hunter.guards.warnings()),
         }
 
-    def finding_columns(self, number: int, seed: int) -> Row:
+    def finding_columns(self, number: int, seed: int) -> JobRow:
         hunter = self.hunter(number, records_lines=False)
         with hunter.guarded():
             run = hunter.run(seed)
@@ -123,7 +123,7 @@ class HuntWorker:
         }
 
 
-def size_columns(run: Run) -> Row:
+def size_columns(run: Run) -> JobRow:
     return {
         "brokers": len(run.setup.parents),
         "subscribers": len(run.setup.subscribers),
@@ -132,7 +132,7 @@ def size_columns(run: Run) -> Row:
     }
 
 
-def kind_columns(failure: Failure | None) -> Row:
+def kind_columns(failure: Failure | None) -> JobRow:
     if failure is None:
         return {}
     name, conjunct = failure.kind()

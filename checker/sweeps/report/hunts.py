@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 from operator import itemgetter
-from typing import Literal
+from typing import Literal, cast
 
 from roamcheck.checker.core.verdicts.verdict import Holds
 from roamcheck.checker.explorer.hunts.confirmation import explore, with_property
@@ -17,7 +17,7 @@ from roamcheck.checker.pubsub import trace_format
 from roamcheck.checker.pubsub.config import make_config
 from roamcheck.checker.pubsub.coverage.line_coverage import printed_lines
 from roamcheck.checker.pubsub.presenter.scenario import describe_scenario
-from roamcheck.checker.sweeps.schema import Row
+from roamcheck.checker.sweeps.schema import JobRow, Row
 from roamcheck.model.scenario.parser import parse_scenario
 from roamcheck.nodes.errors import RoamcheckError
 
@@ -27,6 +27,10 @@ from .sql import load, select, temporary_database
 from .tables import Reader
 
 NAMES = ("label", "protocol", "base", "mutant")
+
+
+class FindingRow(JobRow, total=False):
+    base: str  # see `base_outcome`
 
 
 def summarize_hunt(
@@ -46,7 +50,7 @@ def summarize_hunt(
     causes = []
     for number, entry in enumerate(asked["configurations"]):
         hunt = {"number": number, **{name: entry[name] for name in NAMES}}
-        own = rows_of(findings, number)
+        own = cast(list[FindingRow], rows_of(findings, number))
         hunt["variant"] = recorded_variant_file(own)
         if not is_brief and (entry["mutant"] or entry["protocol"] != entry["base"]):
             for done, finding in enumerate(own):
@@ -69,7 +73,7 @@ def rows_of(rows: Sequence[Row], number: int) -> list[Row]:
     return [{name: value for name, value in row.items() if name != "number"} for row in own]
 
 
-def recorded_variant_file(findings: Sequence[Row]) -> str | None:
+def recorded_variant_file(findings: Sequence[FindingRow]) -> str | None:
     """Return the file of a configuration's variant, which only its traces record."""
     texts = (violation["trace"] for row in findings for violation in row["traces"])
     if text := next(texts, None):
@@ -98,7 +102,7 @@ def coverage(protocol: str, reached: Sequence[Row]) -> Row | None:
     return {"lines": len(printed), "passed": len(printed) - len(never), "never": never}
 
 
-def base_outcome(finding: Row) -> Literal["holds", "fails", "undecided"]:
+def base_outcome(finding: JobRow) -> Literal["holds", "fails", "undecided"]:
     """Check the property that a variant or mutant violates, with the unchanged protocol.
 
     Comparing seeds would not tell: one changed message gives a seed another schedule. The scenario
@@ -118,9 +122,9 @@ def base_outcome(finding: Row) -> Literal["holds", "fails", "undecided"]:
     return "undecided"
 
 
-def group_by_cause(findings: Sequence[Row]) -> list[Row]:
+def group_by_cause(findings: Sequence[FindingRow]) -> list[Row]:
     """Return the causes of one configuration: first what its base lacks, then the most frequent."""
-    groups: dict[tuple[str, str], list[Row]] = {}
+    groups: dict[tuple[str, str], list[FindingRow]] = {}
     for finding in findings:
         groups.setdefault((finding["cause_key"], finding["outcome"]), []).append(finding)
     return sorted(
@@ -129,12 +133,12 @@ def group_by_cause(findings: Sequence[Row]) -> list[Row]:
     )
 
 
-def cause_row(findings: Sequence[Row]) -> Row:
+def cause_row(findings: Sequence[FindingRow]) -> Row:
     """Return a cause with its smallest finding, if possible one in which the base holds."""
     broken = [row for row in findings if row.get("base") == "holds"]
     inherited = [row for row in findings if row.get("base") == "fails"]
     example = min(broken or findings, key=itemgetter("steps", "brokers", "shrunk_seed"))
-    violation: Row = next(iter(example["traces"]), {})  # a suspect has none
+    violation = next(iter(example["traces"]), None)  # a suspect has none
     return {
         "cause": example["cause_key"],
         "text": example["cause_text"],
@@ -147,13 +151,13 @@ def cause_row(findings: Sequence[Row]) -> Row:
         "base_fails": len(inherited) if "base" in example else None,
         "seed": example["shrunk_seed"],
         "property": example["failed_property"],
-        "conjunct": violation.get("conjunct", example["failed_conjunct"]),
+        "conjunct": violation["conjunct"] if violation else example["failed_conjunct"],
         **{name: example[name] for name in ("brokers", "subscribers", "moves")},
-        "steps": violation.get("length", example["steps"]),
+        "steps": violation["length"] if violation else example["steps"],
         "scenario": example["scenario"],
         "description": describe_scenario(
             parse_scenario(example["scenario_text"], where=example["scenario"])
         ),
         "scenario_text": example["scenario_text"],
-        "trace": violation.get("trace"),
+        "trace": violation["trace"] if violation else None,
     }

@@ -13,7 +13,7 @@ from contextlib import contextmanager
 from math import isfinite
 from pathlib import Path
 from tempfile import TemporaryDirectory
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, cast
 
 import pyarrow as pa
 
@@ -24,7 +24,14 @@ from roamcheck.checker.core.support.interrupts import check_interrupt
 from roamcheck.checker.sweeps.jobs import signature
 from roamcheck.checker.sweeps.local_store import LEGACY_MANIFEST, LINES
 from roamcheck.checker.sweeps.parquet import read_rows, to_table
-from roamcheck.checker.sweeps.schema import JOBS, VIOLATIONS, Row
+from roamcheck.checker.sweeps.schema import (
+    JOBS,
+    VIOLATIONS,
+    JobRow,
+    Row,
+    VerdictEntry,
+    ViolationEntry,
+)
 from roamcheck.checker.sweeps.storage import LocalStore, RemoteStore, Store, open_store
 from roamcheck.checker.sweeps.store import CURRENT_FORMATS, LOG, MANIFEST
 from roamcheck.checker.sweeps.sweep import HUNT, NETWORK, PROBABILITY, SCENARIOS
@@ -113,7 +120,7 @@ def _reporting_damage(place: str) -> Iterator[None]:
 # ---- roamcheck-sweep/1 ---------------------------------------------------------------------------
 
 
-def _convert_chunks(store: Store, manifest: Manifest) -> Iterator[list[Row]]:
+def _convert_chunks(store: Store, manifest: Manifest) -> Iterator[list[JobRow]]:
     """Yield batches of job rows with their traces. Violations of unfinished jobs are dropped."""
     # The numbers of the jobs that assume `notice = apart`. They are needed only to derive the
     # column `world`, which a release that records "worlds" has already written.
@@ -123,10 +130,10 @@ def _convert_chunks(store: Store, manifest: Manifest) -> Iterator[list[Row]]:
     keys: set[str] = set()
     for name in names:
         # (configuration number, seed) -> the violations of that job.
-        traces: dict[tuple[int, int | None], list[Row]] = {}
+        traces: dict[tuple[int, int | None], list[ViolationEntry]] = {}
         for violation in _read_table(store, f"violations/{name}", VIOLATIONS):
             traces.setdefault((violation["number"], violation["seed"]), []).append(violation)
-        rows = _read_table(store, f"jobs/{name}", JOBS)
+        rows: list[JobRow] = _read_table(store, f"jobs/{name}", JOBS)
         for row in rows:
             row |= {"attempt": 1, "traces": traces.get((row["number"], row["seed"]), [])}
             if row["job"] in keys:  # the same configuration from another file, not a retry
@@ -136,7 +143,7 @@ def _convert_chunks(store: Store, manifest: Manifest) -> Iterator[list[Row]]:
         yield rows
 
 
-def _read_table(store: Store, name: str, schema: pa.Schema) -> list[Row]:
+def _read_table(store: Store, name: str, schema: pa.Schema) -> list[Any]:
     """Return the rows of a file or, at a URI, of a folder; none if it does not exist."""
     if isinstance(store, RemoteStore):
         with store.translating_errors():
@@ -145,7 +152,7 @@ def _read_table(store: Store, name: str, schema: pa.Schema) -> list[Row]:
     return read_rows(path) if path.exists() else []
 
 
-def _derive_assumptions(row: Row, is_apart: bool) -> Row:
+def _derive_assumptions(row: JobRow, is_apart: bool) -> JobRow:
     """Return whichever of the columns `world` and `bounce` the row lacks."""
     # `world` names a preset of assumptions and any overrides, such as "real, but bounce = atomic".
     # `bounce` is one of those assumptions. `is_apart` says that the job assumed `notice = apart`.
@@ -213,14 +220,18 @@ def _convert_grid(folder: Path) -> pa.Table:
         return to_table(rows, JOBS)
 
 
-def _grid_row(number: int, record: Row) -> Row:
+def _grid_row(number: int, record: Row) -> JobRow:
     """Return a record of an old `grid.jsonl` as a row of the table of jobs."""
     params = {name: str(value) for name, value in record["set"].items()}
     properties = {} if "error" in record else record["properties"]
     if not isfinite(seconds := float(record.get("seconds", 0))):
         raise ValueError(f"expected a finite number of seconds, got {seconds}")
-    copied = ("network", "world", "complete", "bounded", "states", "error")
-    return {name: record.get(name) for name in copied} | {
+    row: JobRow = {}
+    for column in ("network", "world", "complete", "bounded", "states", "error"):
+        if column in record:
+            row[column] = record[column]
+    return {
+        **row,
         "job": signature(number, params),
         "number": number,
         "attempt": 1,
@@ -229,7 +240,9 @@ def _grid_row(number: int, record: Row) -> Row:
         "label": " ".join(f"{name}={value}" for name, value in params.items()),
         "engine": "tabled",
         "outcome": "error" if "error" in record else _grid_outcome(record),
-        "verdicts": [{**result, "property": name} for name, result in properties.items()],
+        "verdicts": [
+            cast(VerdictEntry, {**result, "property": name}) for name, result in properties.items()
+        ],
         "seconds": seconds,
     }
 

@@ -3,16 +3,15 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Collection, Iterator, Mapping, Sequence
-from typing import Any, NamedTuple
+from collections.abc import Collection, Iterator, Sequence
+from typing import NamedTuple
 
 from roamcheck.checker.core.results.result import NOT_STRICT
 from roamcheck.checker.core.support.text import plural
 from roamcheck.checker.probability.interval import Interval, format_interval
-from roamcheck.checker.sweeps.schema import fails_only_strict
+from roamcheck.checker.sweeps.schema import JobRow, fails_only_strict
 from roamcheck.checker.sweeps.store import Store
 
-Row = Mapping[str, Any]
 # The columns that name a configuration, with their headings.
 SETTINGS = {
     "network": "network",
@@ -37,14 +36,14 @@ class Table(NamedTuple):
     rows: list[list[str]]
 
 
-def configurations(store: Store, keys: Collection[str] | None = None) -> list[dict[str, Any]]:
+def configurations(store: Store, keys: Collection[str] | None = None) -> list[JobRow]:
     """Return the rows of the jobs with these `keys` (default: all), in the order of the plan."""
     rows = store.rows(["job", "number", *SETTINGS, *RESULTS, "passes_strict"])
     chosen = (row for row in rows if keys is None or row["job"] in keys)
     return sorted(chosen, key=lambda row: row["number"])
 
 
-def result_sentence(rows: Sequence[Row]) -> str:
+def result_sentence(rows: Sequence[JobRow]) -> str:
     counts = Counter(row["outcome"] for row in rows)
     phrases = {
         "violated": "a required property can be violated in {}",
@@ -59,25 +58,29 @@ def result_sentence(rows: Sequence[Row]) -> str:
     return f"Of {plural(len(rows), 'configuration')}, {'; '.join(parts) or 'none has a result'}."
 
 
-def varied_settings(rows: Sequence[Row]) -> list[str]:
+def varied_settings(rows: Sequence[JobRow]) -> list[str]:
     """Return the settings that tell the configurations apart, and the loss."""
     names: list[str] = []
     distinct = 1
     for name in SETTINGS:
         # This omits a setting that follows from earlier ones, as `bounce` does from the world.
-        count = len({tuple(row[key] for key in (*names, name)) for row in rows})
+        count = len({tuple(row.get(key) for key in (*names, name)) for row in rows})
         if count > distinct or name == "loss":
             names.append(name)
             distinct = count
     return names
 
 
-def job_name(row: Row, names: Sequence[str]) -> str:
-    parts = (f"loss {row[name]}" if name == "loss" else row[name] for name in names)
+def setting(row: JobRow, name: str) -> str:
+    return str(row.get(name) or "")
+
+
+def job_name(row: JobRow, names: Sequence[str]) -> str:
+    parts = (f"loss {row['loss']}" if name == "loss" else setting(row, name) for name in names)
     return ", ".join(filter(None, parts))
 
 
-def tables(rows: Sequence[Row]) -> Iterator[Table]:
+def tables(rows: Sequence[JobRow]) -> Iterator[Table]:
     """Yield a table for each property that can be violated. Equal tables are merged."""
     solved = [row for row in rows if row["probabilities"]]
     names = varied_settings(solved)
@@ -85,7 +88,7 @@ def tables(rows: Sequence[Row]) -> Iterator[Table]:
     for row in solved:
         for entry in row["probabilities"]:
             bounds = (Interval(*entry[key]) for key in ("min_bounds", "max_bounds"))
-            line = (*(row[name] or "" for name in names), *map(format_interval, bounds))
+            line = (*(setting(row, name) for name in names), *map(format_interval, bounds))
             cells.setdefault(entry["property"], []).append(line)
     merged: dict[tuple[tuple[str, ...], ...], list[str]] = {}
     zeros = never_violated(rows)
@@ -98,13 +101,13 @@ def tables(rows: Sequence[Row]) -> Iterator[Table]:
         yield Table(title, columns, [[*line] for line in table])
 
 
-def never_violated(rows: Sequence[Row]) -> list[str]:
+def never_violated(rows: Sequence[JobRow]) -> list[str]:
     entries = [entry for row in rows for entry in row["probabilities"] or ()]
     possible = {entry["property"] for entry in entries if entry["max"] > 0}
     return [*dict.fromkeys(e["property"] for e in entries if e["property"] not in possible)]
 
 
-def notes(rows: Sequence[Row]) -> Iterator[str]:
+def notes(rows: Sequence[JobRow]) -> Iterator[str]:
     """Yield what the tables leave out: the zeros, the shared settings and the warnings."""
     solved = [row for row in rows if row["probabilities"]]
     if zeros := never_violated(rows):
@@ -112,13 +115,13 @@ def notes(rows: Sequence[Row]) -> Iterator[str]:
     if cut := sum(not row["complete"] for row in solved):
         yield f"[a, b] are bounds: --max-states stopped {plural(cut, 'configuration')}"
     shared = [
-        f"{heading} {solved[0][name]}"
+        f"{heading} {solved[0].get(name)}"
         for name, heading in SETTINGS.items()
-        if name != "place" and len({row[name] for row in solved}) == 1 and solved[0][name]
+        if name != "place" and len({row.get(name) for row in solved}) == 1 and solved[0].get(name)
     ]
     if shared:
         yield f"in every configuration: {', '.join(shared)}"
-    assumed = Counter(phrase for row in solved for phrase in row["fault_model"])
+    assumed = Counter(phrase for row in solved for phrase in row["fault_model"] or ())
     if common := [phrase for phrase, count in assumed.items() if count == len(solved)]:
         others = "; --json has what only some assume" if len(common) < len(assumed) else ""
         yield f"assumes: {'; '.join(common)}{others}"

@@ -79,7 +79,7 @@ def summarize(
         on_progress("reading the shortest traces")
         add_traces(results, reader, variant_file(manifest["asked"]))
     if manifest["kind"] == PROBABILITY:
-        results["probabilities"] = probabilities.configurations(store)
+        results["probabilities"] = [dict(row) for row in probabilities.configurations(store)]
     results["rates"] = [*map(with_rate, results["rates"])]
     if "coverage" in results:
         results["coverage"] = coverage(results["coverage"], printed_lines)

@@ -16,7 +16,7 @@ from roamcheck.checker.pubsub.coverage.tables import CoveringTables
 from roamcheck.checker.pubsub.system import ScenarioSystem
 from roamcheck.checker.sweeps.jobs import Job, signature
 from roamcheck.checker.sweeps.rows import JobChecker
-from roamcheck.checker.sweeps.schema import Row
+from roamcheck.checker.sweeps.schema import JobRow
 from roamcheck.checker.sweeps.warm import WarmSearch
 from roamcheck.model.interface import Model
 from roamcheck.nodes.class_caches import forget_classes
@@ -75,7 +75,7 @@ class ScenarioChecker(JobChecker):
 
     selected: tuple[str, ...] = ()  # the properties that were requested by name
 
-    def identify(self, job: Job) -> Row:
+    def identify(self, job: Job) -> JobRow:
         source: ScenarioInput = job.payload
         # The scenario is invalid, so only its origin is known.
         if (config := source.config) is None:
@@ -102,7 +102,7 @@ class ScenarioChecker(JobChecker):
         assert isinstance(system, ScenarioSystem)
         return ScenarioSearch(system, worker_caches().lines)
 
-    def columns(self, result: Result) -> Row:
+    def columns(self, result: Result) -> JobRow:
         assert isinstance(result.system, ScenarioSystem)
         config = result.system.config
         row = super().columns(result)
@@ -112,12 +112,12 @@ class ScenarioChecker(JobChecker):
         for entry in row["traces"]:
             # Find the pseudocode lines that cause each violation of a configured property.
             if entry["property"] in config.properties:
-                entry.update(cause_columns(config, result, entry["property"]))
+                entry["cause"], entry["cause_lines"] = find_cause(config, result, entry["property"])
         lines = worker_caches().lines.printed(KNOWN_PROTOCOLS[config.protocol])
         return row | {"lines": list(lines)}
 
 
-def config_columns(config: ScenarioConfig, readings: str, has_rate: bool = False) -> Row:
+def config_columns(config: ScenarioConfig, readings: str, has_rate: bool = False) -> JobRow:
     """Return a configuration's value on each axis."""
     assume = config.assume
     radio = assume.radio
@@ -136,14 +136,11 @@ def config_columns(config: ScenarioConfig, readings: str, has_rate: bool = False
     }
 
 
-def cause_columns(config: ScenarioConfig, result: Result, name: str) -> Row:
-    """Return the pseudocode lines that cause a violation, and their hash."""
+def find_cause(config: ScenarioConfig, result: Result, name: str) -> tuple[str, list[str]]:
+    """Return the hash of a violation's cause, and the pseudocode lines at fault."""
     verdict = result[name].verdict
     model = result.traces[name].model
     assert isinstance(verdict, Violated)
     cause = worker_caches().causes.cause(config, model, name, verdict.counterexample)
     lines = [*map(str, cause.lines)]
-    return {
-        "cause": signature(cause.protocol, cause.property, cause.conjunct, lines),
-        "cause_lines": lines,
-    }
+    return signature(cause.protocol, cause.property, cause.conjunct, lines), lines

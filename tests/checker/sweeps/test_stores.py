@@ -11,7 +11,7 @@ import pytest
 
 from roamcheck import UsageError, replay, sweep
 from roamcheck.checker.sweeps.grid import expand_values
-from roamcheck.checker.sweeps.jobs import Job
+from roamcheck.checker.sweeps.jobs import Job, signature
 from roamcheck.checker.sweeps.pipeline import run_jobs
 from roamcheck.checker.sweeps.schema import BOOKKEEPING, JOBS, VIOLATIONS
 from roamcheck.checker.sweeps.storage import LocalStore, parse_location
@@ -156,3 +156,9 @@ def test_documented_columns_match_the_schemas():
     outcomes = {"holds", "violated", "undecided", "not-applicable"}  # values, not columns
     documented = set(re.findall(r"`(.+?)`", section)) - outcomes
     assert documented == {*JOBS.names, *VIOLATIONS.names}
+
+
+def test_the_types_of_the_rows_give_the_stored_schemas():
+    # Editing an annotation can change the stored format, which then needs a new version.
+    hashes = [signature(*map(str, schema)) for schema in (JOBS, VIOLATIONS, BOOKKEEPING)]
+    assert hashes == ["4ffc0dba4be884af", "a453b5e849859159", "13bb4a66fb9f9f1d"]

@@ -41,7 +41,7 @@ class Case:
 class Sampling:
     """One `roamcheck search` command that finds no violation."""
 
-    model: str
+    model: str  # for a hunt, which has none, its `--protocol` option
     options: str
 
 
@@ -74,6 +74,9 @@ CASES: dict[str, Case | Sampling] = {
         f"search-{strategy}": Sampling(CLASS_RAFT, f"--strategy {strategy} --examples 500")
         for strategy in ("hypothesis", "random", "swarm")
     },
+    "hunt": Sampling(
+        "--protocol=mft-pubsub-r", "--brokers 32 --subscribers 32 --moves 30 --examples 300"
+    ),
     "program-locks": Case("tests/programs/models/lock_service.py", "overlaps=1", 2_467),
     "program-upload": Case("benchmarks/models/upload.py", "", 1_853),
     "paxos-small": Case("examples/paxos.py", "", 16_668, naive=True),

@@ -120,7 +120,7 @@ def seed(generator: Any, value: object = None) -> None:
     if draws is None:
         NATIVE["seed"](generator, value)
     elif is_global and value is None:
-        vars(draws.loop).pop("generator", None)
+        draws.loop.__dict__.pop("generator", None)
     elif is_global:
         draws.loop.generator = seeded(value)
     elif value is None:

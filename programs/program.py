@@ -19,6 +19,7 @@ from roamcheck.nodes.runtime import ELAPSE
 from roamcheck.programs.runtime.precision import precision_of
 from roamcheck.programs.timing import JOB, PAUSED, RESUMING, SPINNING
 
+from .crashes import crash_watch
 from .disk.mounting import mounted
 from .entropy.serving import own_entropy
 from .gaps import note_first_answer
@@ -27,8 +28,10 @@ from .plugin import ProgramRuntime
 from .runtime.discarded import COPIES
 from .runtime.ending import warn_of_pending_tasks
 from .runtime.jobs import job_position, set_job_timers
+from .runtime.lasting import lasting
 from .runtime.loop import Loop
 from .runtime.object_ids import stable_id
+from .runtime.overlaps import Pauses, finds_port_closed
 from .runtime.settings import bounds_of, changed_setting, setting_errors, settings_of
 from .runtime.sockets.kernel import Kernel
 from .runtime.sockets.sizes import REAL_SIZES, Sizes
@@ -148,7 +151,8 @@ class Program(Node):
         if self._loop.clock.readings.is_exposed:
             word = handler_effects("note").unguarded(with_plain_numbers, word)
         try:
-            super().note(to, word)
+            with lasting("note"):
+                super().note(to, word)
         except ModelError:
             self._loop.clock.readings.need_absolute()  # only plain numbers can be copied
             raise
@@ -175,17 +179,17 @@ class Program(Node):
     # ---- inputs ----------------------------------------------------------------------------------
 
     def start(self) -> None:
-        self._step(lambda: self._loop.start(self.main()), may_pause=False)
+        self._step(lambda: self._loop.start(self.main()))
 
     def receive(self, sender: str, message: Any, *, connection: int) -> None:
         """Hand a segment from the network to the kernel, and run whatever that wakes."""
         note_first_answer(self, sender, message)
-        self._step(partial(self._loop.kernel.deliver, sender, connection, message))
+        self._step(partial(self._loop.kernel.deliver, sender, connection, message), segment=message)
 
     def timeout(self, name: str) -> None:
         """Resume a busy loop, run an executor's job, or advance the clock, as `name` says."""
         if name in RESUMING:
-            self._step(lambda: None, may_pause=False)
+            self._step(lambda: None, has_input=False)
         elif name.startswith(JOB):
             self._loop.clock.time.delays += 1
             self._step(self._loop.jobs[job_position(name)].run)
@@ -194,7 +198,9 @@ class Program(Node):
 
     # ---- steps -----------------------------------------------------------------------------------
 
-    def _step(self, apply_input: Callable[[], object], may_pause: bool = True) -> None:
+    def _step(
+        self, apply_input: Callable[[], object], has_input: bool = True, segment: object = None
+    ) -> None:
         """Apply one input and run the loop, with this program's own globals, disk and randomness.
 
         Afterwards, raise what its tasks and callbacks have raised. Otherwise record in `effects`,
@@ -211,10 +217,15 @@ class Program(Node):
             effects.references.globals.applied(self),
             mounted(effects),
             own_entropy(effects),
+            crash_watch(self, effects),
         ):
+            had_main = loop.main is not None or effects.event == "start"
+            if loop.start_up and finds_port_closed(loop.kernel, segment):
+                # Verdicts assume that a program opens its ports before its peers use them.
+                del loop.start_up
+                self._iterate(effects, has_input=False)
             loop.context.run(apply_input)
-            had_main = loop.main is not None
-            resume = self._iterate(effects, may_pause)
+            resume = self._iterate(effects, has_input)
         self._require_own(effects, _loop=loop, _settings=settings)
         loop.report_lost_tasks(self)
         loop.clock.readings.inspect([*loop.errors, self._unretrieved_error()])
@@ -230,22 +241,19 @@ class Program(Node):
         if had_jobs or loop.jobs:
             set_job_timers(self, effects, loop.jobs)
 
-    def _iterate(self, effects: Effects, may_pause: bool) -> str | None:
+    def _iterate(self, effects: Effects, has_input: bool) -> str | None:
         """Run the loop until it is idle, or choose to stop earlier so that an input can overlap.
 
         Returns the timer that resumes it, if it is not idle.
         """
         loop = self._loop
+        pauses = Pauses(loop, effects, self._overlaps, has_input)
         for _ in range(MAX_ITERATIONS):
             if loop.errors or effects.refusal or not loop.is_busy():
                 return None
-            if (
-                may_pause
-                and self._overlaps
-                and not loop.kernel.is_reading_bulk()
-                and effects.pick_overlap()
-            ):
-                self._overlaps -= 1
+            is_pausing = pauses.choose()
+            self._overlaps = pauses.budget
+            if is_pausing:
                 return PAUSED
             loop.iterate()
         return SPINNING if loop.is_busy() else None

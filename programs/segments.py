@@ -41,6 +41,8 @@ ANSWERS = ("accept", "refuse", "no answer")
 ENDINGS = ("close", "disconnect", "crash", "timeout", "silence")
 DATA = ("data", "last data")
 PROBE_ANSWERS = ("probe lost", "probe refused")
+# So many writes, or else all in flight, may arrive together. Every count would take quadratic time.
+MAX_JOINED = 4
 
 
 @record(frozen=True, slots=True)
@@ -54,6 +56,11 @@ class Segment:
 
     def reply(self, kind: Kind) -> Segment:
         return Segment(kind, source=self.target, target=self.source)
+
+
+@record(frozen=True, slots=True)
+class Burst(Segment):
+    """All the writes that were in flight, which were too many to try each number of them."""
 
 
 @record(frozen=True, slots=True)

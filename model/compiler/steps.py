@@ -45,6 +45,7 @@ from .layout import (
 
 SELECTION_CACHE_SIZE = 1_000  # values of one channel
 CUTTING = ("cut", "crash")  # the argument of a step in which a node crashes; see `faults/cuts.py`
+DELIVER_TOGETHER = "deliver together"  # the action that joins the first few messages of a stream
 Arguments = tuple[tuple[str, str], ...]
 Cost = Callable[[Any], Value | Disabled]  # maps a budget to what remains of it
 DynamicFootprint = Callable[[Any], Footprint | Disabled]

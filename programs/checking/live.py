@@ -45,10 +45,10 @@ class ProgramWire(Wire):
     """What a socket sends is immutable, so neither its sender nor its receiver needs a copy."""
 
     def pack(self, message: Any, noun: str = "message") -> Any:
-        return message if type(message) is Segment else super().pack(message, noun)
+        return message if isinstance(message, Segment) else super().pack(message, noun)
 
     def for_handler(self, message: Any, sets: Mapping[type, type] = CHOICE_SETS) -> Any:
-        return message if type(message) is Segment else super().for_handler(message, sets)
+        return message if isinstance(message, Segment) else super().for_handler(message, sets)
 
 
 class ProgramObjects(LiveObjects):

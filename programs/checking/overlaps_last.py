@@ -39,6 +39,7 @@ from roamcheck.checker.core.verdicts.verdict import (
 from roamcheck.model.interface import Model, State, Step, fire
 from roamcheck.nodes.errors import HandlerError
 from roamcheck.programs.restoring import ProgramTable
+from roamcheck.programs.wording.steps import paused_programs
 
 from .diagnosis import overlapping_nodes
 
@@ -129,6 +130,8 @@ class OverlapsLast(Check):
             calm = self.calm
             calm.system = self.builder.system
             model, _ = calm.build()
+            starts = [each for each in model.initial_states if not paused_programs(model, each)]
+            model = replace(model, initial_states=tuple(starts))
             assert calm.lowering is not None
             merger = calm.lowering.merger
             assert isinstance(merger.table, ProgramTable)
@@ -180,8 +183,10 @@ def violations(model: Model, search: Exploration) -> dict[str, Counterexample]:
 
 def followed(path: Counterexample, calm: Model, model: Model) -> Counterexample | None:
     """Return the path through the same states of `model`, which numbers the outcomes otherwise."""
-    ours = model.initial_states[path.initial]
-    theirs = calm.initial_states[path.initial]
+    ours = theirs = calm.initial_states[path.initial]
+    if ours not in model.initial_states:
+        return None
+    initial = model.initial_states.index(ours)
     steps = []
     for step in map(calm.steps.__getitem__, path.steps):
         theirs = outcome_of(calm, step, theirs)
@@ -192,7 +197,7 @@ def followed(path: Counterexample, calm: Model, model: Model) -> Counterexample 
             return None
         ours = after
         steps.append(index)
-    return replace(path, steps=tuple(steps))
+    return replace(path, initial=initial, steps=tuple(steps))
 
 
 def outcome_of(model: Model, step: Step, state: State) -> Any:

@@ -39,7 +39,8 @@ from roamcheck.model.compiler.faults.dials import TcpExecution
 from roamcheck.model.compiler.faults.tcp import Tcp, blocking_slots
 from roamcheck.model.compiler.layout import Channel, SlotName, lane_slot
 from roamcheck.model.compiler.network_layout import LinkPlan, NetworkLayout, nodes_of_move
-from roamcheck.model.interface import Disabled, Predicate
+from roamcheck.model.compiler.steps import StepFactory
+from roamcheck.model.interface import Disabled, Predicate, Step
 from roamcheck.model.network import ALL, DefaultBudget, Network, Walk
 from roamcheck.nodes.errors import ModelError
 from roamcheck.nodes.learned import Learned
@@ -50,6 +51,8 @@ from roamcheck.programs.kinds import is_program_class
 from roamcheck.programs.runtime.discarded import COPIES
 from roamcheck.programs.runtime.sockets.sizes import REAL_SIZES
 from roamcheck.programs.segments import ANSWERS, DATA, Kind, Post, Segment
+
+from .joined_writes import Stream, joining_steps
 
 CLOSE = Segment("close")
 RETRIED = ("connect", "probe")
@@ -107,6 +110,16 @@ class Sockets(Tcp):
             if u in self.layout.diallers and v in self.layout.diallers:
                 predicate = Predicate((self.layout.slot["ends", u, v],), check)
                 bounds.add(f"connections={limit}", [predicate], f"{min(u, v)}–{max(u, v)}")
+
+    def steps(self, factory: StepFactory) -> Iterator[Step]:
+        """Yield the steps of TCP, and those in which a program gets several writes at once."""
+        yield from super().steps(factory)
+        for channel in self.directions:
+            if channel[0] in self.layout.diallers and channel[1] in self.layout.diallers:
+                for lane in range(self.layout.lanes):
+                    yield from joining_steps(factory, Stream(channel, lane=lane))
+                for number in range(self.limit):
+                    yield from joining_steps(factory, Stream(channel, ended=number))
 
     def reads(self, purpose: str, u: str, v: str) -> Iterable[SlotName]:
         """Return the slots that a step must read to act on the direction from u to v.
@@ -263,6 +276,20 @@ class StreamExecution(TcpExecution):
             branch.drop_closed(node, peer)
             yield branch
 
+    def crash(self, name: str) -> Iterator[StepExecution]:
+        """A crash discards requests. If it cuts a step, the datagrams may also have left already.
+
+        Otherwise none that the step has sent before its cut could ever arrive.
+        """
+        is_cut_short = ("dying", name, "") in self.values
+        datagrams = tuple(filter(is_datagram, self.requests(name))) if is_cut_short else ()
+        for branch in super().crash(name):
+            yield branch
+            if datagrams:
+                sent = branch.fork()
+                sent.values["wish", name, ""] = datagrams
+                yield sent
+
     def drop_closed(self, a: str, b: str) -> None:
         """Remove the connections between two programs that neither has open any more.
 
@@ -385,6 +412,11 @@ class StreamExecution(TcpExecution):
         yield from self.call_branching(
             node, "receive", other, segment, connection=connection.number
         )
+
+
+def is_datagram(request: Request) -> bool:
+    send = sends_of(request)[0]
+    return isinstance(send, Post) and send.segment.kind.endswith("datagram")
 
 
 def survivors(messages: tuple[Any, ...]) -> Iterator[tuple[Any, ...]]:

@@ -12,7 +12,7 @@ from contextlib import contextmanager, nullcontext
 from contextvars import Context
 from functools import partial
 from operator import attrgetter
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Literal
 
 from roamcheck.nodes.class_node import CURRENT, refers_to
 
@@ -58,6 +58,7 @@ class Loop(RefusingLoop, SelectorLoop):  # type: ignore[misc]
     disk: Any = None  # likewise; see `programs/disk`
     jobs: tuple[Job, ...] = ()  # likewise; those that have not finished, in order of submission
     named_tasks = 0  # likewise; see `Task.get_name`
+    start_up: Literal["first pause", "later pause"] | None = None  # likewise; see `overlaps.py`
     # Likewise; see `ending.py`.
     exits_with_main: bool | None = None
     stage = 0

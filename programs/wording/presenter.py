@@ -12,6 +12,7 @@ from dataclasses import replace
 from typing import Any
 
 from roamcheck.checker.core.presenter.dial_text import dial_phrases
+from roamcheck.checker.core.presenter.fault_text import cut_phrases
 from roamcheck.checker.core.presenter.presenter import NodePresenter, node_lines
 from roamcheck.checker.core.presenter.tcp_text import step_end
 from roamcheck.checker.core.support.collector import gc_disabled
@@ -20,7 +21,7 @@ from roamcheck.checker.core.traces.connection_names import ConnectionNames
 from roamcheck.checker.core.traces.links import LinkSlots
 from roamcheck.checker.core.traces.trace import LinkLine, Trace, TraceStep
 from roamcheck.checker.core.verdicts.failures import INDENT
-from roamcheck.checker.core.wording.changes import NodeWording, SlotChange
+from roamcheck.checker.core.wording.changes import OVERLAP, NodeWording, SlotChange
 from roamcheck.checker.core.wording.object_diff import diff_objects
 from roamcheck.model.compiler.dialling import sends_of
 from roamcheck.model.interface import State, Value
@@ -34,8 +35,10 @@ from roamcheck.programs.segments import Post, Segment
 from .folding import folded, served_request
 from .silence import silence_notes
 from .steps import (
+    cut_starts,
     holds_program,
     is_loop_timeout,
+    paused_programs,
     programs_in,
     task_changes,
     timeout_badge,
@@ -72,6 +75,10 @@ class ProgramPresenter(NodePresenter):
     def start_lines(self, trace: Trace) -> list[str]:
         """List where each task first waits. Several initial states have a heading already."""
         tasks = [f"{INDENT}{t['node']}: {t['task']} {t['text']}" for t in trace.tasks(0)]
+        paused = paused_programs(trace.model, trace.vectors[0])
+        tasks += [f"{INDENT}{name}: {OVERLAP}" for name in paused]
+        with self.rerunning():
+            tasks += [INDENT + line for line in cut_starts(trace)]
         needs_heading = tasks and len(trace.model.initial_states) == 1
         return ["   0  the programs start", *tasks] if needs_heading else tasks
 
@@ -103,7 +110,7 @@ class ProgramPresenter(NodePresenter):
         if not is_loop_timeout(step):
             return super().headline(step)
         with self.rerunning():
-            return timeout_headline(step)
+            return timeout_headline(step) + "".join(cut_phrases(step))
 
     def failed_headline(self, step: TraceStep) -> str | None:
         """A program's author has never seen its handlers, so their calls would say nothing."""

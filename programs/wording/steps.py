@@ -39,6 +39,12 @@ def programs_in(model: Model, state: State, only_up: bool = False) -> dict[str, 
     }
 
 
+def paused_programs(model: Model, state: State) -> list[str]:
+    """Return the programs whose loop has paused so that an input can overlap."""
+    programs = programs_in(model, state, only_up=True)
+    return [name for name, node in programs.items() if PAUSED in dict(node.variants[0].timers)]
+
+
 def lives_around(step: TraceStep) -> tuple[Lives, Lives]:
     """Return the lives of the programs before and after a step."""
     missing = []  # a loop, since a trace may be longer than the stack is deep
@@ -160,10 +166,14 @@ def task_changes(step: TraceStep) -> Iterator[SlotChange]:
     """Yield the tasks that a step begins, moves on or ends, its files, and whether it pauses."""
     before, after = lives_around(step)
     were_up = programs_in(step.model, step.before, only_up=True)
-    for name in programs_in(step.model, step.after, only_up=True):
+    are_up = programs_in(step.model, step.after, only_up=True)
+    for name in programs_in(step.model, step.after):
         if after[name] is before[name]:
             continue
         scene = after[name].scene
+        if name not in are_up:  # it has crashed within the step
+            yield from (SlotChange(name, text) for text in file_changes(before[name].scene, scene))
+            continue
         is_in_headline = step.action.startswith("timeout") and len(scene.fired) == 1
         texts = [] if is_in_headline else [*map(firing_text, scene.fired)]
         texts += file_changes(before[name].scene, scene)
@@ -173,6 +183,17 @@ def task_changes(step: TraceStep) -> Iterator[SlotChange]:
         if scene.is_paused:
             texts.append(OVERLAP if PAUSED in dict(after[name].state.timers) else PAUSE)
         yield from (SlotChange(name, text) for text in texts)
+
+
+def cut_starts(trace: Trace) -> Iterator[str]:
+    """Yield where each program has crashed within its first step, and the files that it left."""
+    for name, node in programs_in(trace.model, trace.vectors[0]).items():
+        life = Life.of(node)
+        way = life.history[-1]
+        if way.call.cut is not None:
+            effects, _ = node.merger.table.run(life.state.definition, way, is_guarded=False)
+            yield from (f"{name}: {text}" for text in file_changes(Scene(), life.scene))
+            yield f"{name}: crashes {effects.sends[-1].moment}"
 
 
 def wait_records(trace: Trace, position: int) -> Iterator[dict[str, Any]]:

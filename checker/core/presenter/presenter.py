@@ -30,6 +30,7 @@ from roamcheck.model.compiler.channels import End, Ended, Opening, payload
 from roamcheck.model.compiler.execution import Event
 from roamcheck.model.compiler.faults.timer_resets import FlippedName
 from roamcheck.model.compiler.layout import LANE
+from roamcheck.model.compiler.steps import DELIVER_TOGETHER
 from roamcheck.model.compiler.validation import BUDGETS
 from roamcheck.model.interface import Model, State, Step, Value, extend, step_input
 from roamcheck.model.network import Network
@@ -53,6 +54,7 @@ HIDDEN_SLOTS = (
 )
 HEADLINES = {  # by action; the other placeholders are the step's arguments
     "deliver": "{to} receives {consumed} from {from}",
+    DELIVER_TOGETHER: "{to} receives {consumed} (several writes) from {from}",
     "deliver ended": "{to} receives {consumed} from {from}",
     "deliver again later": "{to} receives {consumed} from {from}; a duplicate stays in flight",
     "return": "{to} learns that {consumed} did not arrive at {from}",
@@ -148,8 +150,8 @@ class NodePresenter(Presenter):
 
     def message(self, step: Step, before: State) -> Any:
         """Return the message or timer that an enabled step consumes, or None."""
-        # The message comes from an ended tcp connection; `receive` gets (sender, message).
-        if step.action == "deliver ended":
+        # The message comes from no queue's head; `receive` gets (sender, message).
+        if step.action in ("deliver ended", DELIVER_TOGETHER):
             return next(
                 args[1] for _, event, args in self.events(step, before) if event == "receive"
             )

@@ -11,10 +11,11 @@ from roamcheck.checker.core.wording.published import is_published_node
 from roamcheck.model.compiler.channels import End, payload
 from roamcheck.model.compiler.execution import Event
 from roamcheck.model.compiler.layout import LANE, Channel
+from roamcheck.model.compiler.steps import DELIVER_TOGETHER
 from roamcheck.model.interface import Model, State, Step
 from roamcheck.nodes.interface import NodeState
 
-DELIVERIES = ("deliver", "deliver again later", "deliver ended")
+DELIVERIES = ("deliver", "deliver again later", "deliver ended", DELIVER_TOGETHER)
 # Sender, receiver and, over tcp, the receiver's number for the connection, which it keeps when the
 # connection ends. The number is negative until the receiver learns of the connection.
 QueueKey = tuple[str, str, int | None]

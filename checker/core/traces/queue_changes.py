@@ -7,6 +7,7 @@ from collections.abc import Iterator, Sequence
 from itertools import takewhile
 from typing import Any
 
+from roamcheck.model.compiler.steps import DELIVER_TOGETHER
 from roamcheck.nodes.values.identity import identity, index_of, is_same
 
 from .fates import (
@@ -29,7 +30,9 @@ def queue_changes(
     source = slots.source_queue(executed.step, executed.before)
     for key in after | before:
         old, new = before.get(key, []), after.get(key, [])
-        if key == source and identity(executed.consumed) in map(identity, old):
+        if key == source and executed.step.action == DELIVER_TOGETHER:
+            old = new  # all that is gone was its input
+        elif key == source and identity(executed.consumed) in map(identity, old):
             del old[index_of(old, executed.consumed)]
         common = sum(takewhile(bool, map(is_same, old, new)))  # the length of the common prefix
         old, new = old[common:], new[common:]

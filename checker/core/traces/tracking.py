@@ -10,6 +10,7 @@ from typing import Any
 
 from roamcheck.checker.core.wording.published import message_data, message_kind
 from roamcheck.model.compiler.layout import Channel
+from roamcheck.model.compiler.steps import DELIVER_TOGETHER
 from roamcheck.model.interface import Model, State
 from roamcheck.nodes.interface import method_of
 from roamcheck.nodes.records import record
@@ -163,10 +164,17 @@ def consume_message(
     """
     if (key := slots.source_queue(executed.step, executed.before)) is None:
         return None
-    message = next((m for m in in_flight if m.matches(key, executed.consumed)), None)
-    if message is not None:
-        message.ended_at = executed.number
-        message.fate = input_fate(executed)
+    inputs = [executed.consumed]
+    if executed.step.action == DELIVER_TOGETHER:
+        queue = slots.queues(executed.before)[key]
+        taken = len(queue) - len(slots.queues(executed.after).get(key, ()))
+        inputs = queue[: max(taken, 2)]  # a step that raises leaves the queue unchanged
+    message = None
+    for each in inputs:
+        message = next((m for m in in_flight if m.ended_at is None and m.matches(key, each)), None)
+        if message is not None:
+            message.ended_at = executed.number
+            message.fate = input_fate(executed)
     return message
 
 

@@ -31,7 +31,7 @@ from roamcheck.programs.runtime.addresses import (
     with_port,
 )
 from roamcheck.programs.runtime.refusals import JOB_WAITS, PIPE, RUNNING, refuse
-from roamcheck.programs.segments import DATA, Kind, Segment
+from roamcheck.programs.segments import DATA, MAX_JOINED, Burst, Kind, Segment
 
 from .options import Options, failure
 from .sizes import REAL_SIZES, Sizes, bulk_read, bulk_write, early_cuts
@@ -528,6 +528,8 @@ class Socket(Options):
             kind = "reset" if may_happen("reset", "end of file") else "close"
         if kind == "silence" and self.sends_probes():
             kind = "timeout"
+        if isinstance(segment, Burst):
+            self.kernel.assume(f"a read of {{}} gets at most {MAX_JOINED} writes, or all in flight")
         if kind in DATA:
             self.inbox[-1:] = [b"".join([*self.inbox[-1:], segment.data])]
             if kind == "last data":

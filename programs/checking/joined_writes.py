@@ -1,0 +1,123 @@
+"""TCP keeps no boundaries between writes, so one read may get several of them.
+
+The step "deliver together" gives a program the first few writes in flight on a connection as one
+segment. It is an alternative to the delivery of the first alone, and uses no overlap.
+
+It adds no intermediate state, so a reader that frames its messages ends up in states that it has
+anyway. A separate step that joined writes in flight would multiply the states, and would let an
+endless writer evade the bound on its channel.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Hashable, Iterator, Sequence
+from dataclasses import replace
+from functools import partial
+from typing import Any, NamedTuple
+
+from roamcheck.model.compiler.channels import Timed, payload
+from roamcheck.model.compiler.execution import Outcome
+from roamcheck.model.compiler.layout import Channel, SlotName, lane_slot
+from roamcheck.model.compiler.steps import DELIVER_TOGETHER, Arguments, SlotValues, StepFactory
+from roamcheck.model.interface import Disabled, Footprint, Step, StepContext, StepKind
+from roamcheck.nodes.values.identity import ExactTuple
+from roamcheck.programs.segments import DATA, MAX_JOINED, Burst, Segment
+
+TOO_FEW = Disabled("two consecutive writes can arrive")
+
+
+class Stream(NamedTuple):
+    """One direction of a connection. An open one has a slot of its own; ended ones share a slot."""
+
+    channel: Channel
+    lane: int = 0  # if it is open, its rank in age
+    ended: int | None = None  # otherwise, the receiver's number for it
+
+    @property
+    def slot(self) -> SlotName:
+        if self.ended is None:
+            return lane_slot(self.channel, self.lane)
+        return "ended", *self.channel
+
+    @property
+    def arguments(self) -> Arguments:
+        """Those of the step that delivers a single segment."""
+        ends = ("from", self.channel[0]), ("to", self.channel[1])
+        if self.ended is not None:
+            return *ends, ("connection", str(self.ended))
+        return (*ends, ("lane", str(self.lane))) if self.lane else ends
+
+    def in_flight(self, value: tuple[Any, ...]) -> Sequence[object]:
+        """Return its segments, given the value of its slot."""
+        if self.ended is None:
+            return value
+        return next((each.messages for each in value if each.number == self.ended), ())
+
+    def without_first(self, count: int, value: tuple[Any, ...]) -> tuple[Any, ...]:
+        """Return the value of its slot once so many segments have arrived."""
+        if self.ended is None:
+            return value[count:]
+        return tuple(
+            replace(each, messages=each.messages[count:]) if each.number == self.ended else each
+            for each in value
+        )
+
+
+def leading_writes(in_flight: Sequence[object]) -> list[Segment]:
+    """Return the data before any other segment, as far as its minimum latency has passed."""
+    writes = []
+    for item in in_flight:
+        segment = payload(item)
+        if segment.kind not in DATA or (isinstance(item, Timed) and item.earliest):
+            break
+        writes.append(segment)
+        if segment.kind == "last data":  # it asks for an answer, so its kind must survive
+            break
+    return writes
+
+
+def joined(writes: Sequence[Segment]) -> Segment:
+    has_skipped_counts = len(writes) > MAX_JOINED + 1
+    segment_class = Burst if has_skipped_counts else Segment
+    return segment_class(writes[-1].kind, b"".join(each.data for each in writes))
+
+
+def joining_steps(factory: StepFactory, stream: Stream) -> Iterator[Step]:
+    """Yield the steps that deliver several of a stream's writes at once."""
+    layout = factory.layout
+    channel = stream.channel
+    slot = stream.slot
+
+    def deliver(slots: SlotValues, _: object) -> Iterator[Outcome | Disabled]:
+        in_flight = stream.in_flight(slots[slot])
+        writes = leading_writes(in_flight)
+        if len(writes) < 2:
+            yield TOO_FEW
+            return
+        first = factory.arrive(slots, channel, in_flight[0], stream.ended, stream.lane)
+        if isinstance(first, Disabled):
+            yield first
+            return
+        counts = [*range(2, min(len(writes), MAX_JOINED + 1)), len(writes)]
+        for count in layout.tried(counts):
+            execution = layout.begin_step(slots)
+            execution.values[slot] = stream.without_first(count, slots[slot])
+            arrival = first._replace(message=joined(writes[:count]))
+            yield from factory.receive(execution, channel, arrival)
+
+    def fairness_class(step: Step, context: StepContext) -> Hashable:
+        """Share the obligation of the single delivery: data must arrive, but in no certain way."""
+        own: Any = step.fairness_class and step.fairness_class(context)
+        return ExactTuple(("deliver" if stream.ended is None else "deliver ended", *own[1:]))
+
+    def footprint_for(value: tuple[Any, ...]) -> Footprint | Disabled:
+        return footprint if len(leading_writes(stream.in_flight(value)[:2])) == 2 else TOO_FEW
+
+    reads, appends = layout.handler_accesses(channel[1])
+    accesses = [slot, *reads, *layout.fault_reads("deliver", channel)], appends
+    footprint = factory.footprint(accesses)
+    steps = factory.make_steps(
+        DELIVER_TOGETHER, stream.arguments, StepKind.PROTOCOL, deliver, accesses, serves=slot
+    )
+    for step in factory.with_dynamic_footprint(steps, slot, footprint_for):
+        yield replace(step, fairness_class=partial(fairness_class, step))

@@ -1,0 +1,106 @@
+"""Where a busy loop may pause, so that the next input *overlaps* its work.
+
+Most steps may pause before any iteration. The first step is special, because the network has an
+initial state for each combination of its programs' outcomes. So that step may pause at only one
+point, the earliest at which an input could come. If it resumes with no input, it gets its overlap
+back and may pause at any later point. `Loop.start_up` tells these pauses from those of other steps.
+"""
+
+from __future__ import annotations
+
+import socket
+from collections.abc import Container
+
+from roamcheck.nodes.class_node import Effects
+from roamcheck.programs.segments import Segment
+
+from .loop import Loop
+from .sockets.kernel import Kernel
+
+BUDGET_SPENT = "no more inputs reach the busy loop of {} than overlaps allows"
+MAX_PAUSED_STARTS = 8  # programs, each of which may double the initial states
+
+
+class Pauses:
+    """The points at which one step may pause. `budget` is how many overlaps are left."""
+
+    def __init__(self, loop: Loop, effects: Effects, budget: float, has_input: bool) -> None:
+        self.loop = loop
+        self.effects = effects
+        self.budget = budget
+        self.is_first_step = effects.event == "start"
+        self.earlier_pause = vars(loop).pop("start_up", None)
+        self.is_moving_pause = self.earlier_pause == "first pause" and not has_input
+        if self.is_moving_pause:
+            self.budget += 1
+        self.may_pause = has_input  # otherwise the previous step has offered the same points
+        self.serving: set[int] = set()  # the descriptors that the loop watched an iteration ago
+
+    def choose(self) -> bool:
+        """Return whether to pause before the next iteration. The search tries both if it may."""
+        if not self.is_at_pause_point():
+            return False
+        if not self.budget:
+            note_spent_budget(self.loop)
+            return False
+        if self.loop.kernel.is_reading_bulk() or not self.effects.pick_overlap():
+            return False
+        self.budget -= 1
+        if self.is_first_step:
+            self.loop.start_up = "first pause"
+        elif self.earlier_pause:
+            self.loop.start_up = "later pause"
+        return True
+
+    def is_at_pause_point(self) -> bool:
+        if not self.may_pause:
+            self.may_pause = self.is_moving_pause  # once it has made progress
+            return False
+        if not self.is_first_step:
+            return True
+        kernel = self.loop.kernel
+        if not awaits_input(self.loop, self.serving):
+            # The lag lets a call such as `start_server` return, so a plain server never pauses.
+            self.serving = {*kernel._fd_to_key}
+            return False
+        self.may_pause = False
+        if self.budget and kernel.name in [*kernel.resolver.addresses][MAX_PAUSED_STARTS:]:
+            kernel.assume("no input overlaps the first step of {}")
+            return False
+        return True
+
+
+def awaits_input(loop: Loop, serving: Container[int]) -> bool:
+    """Return whether a job could finish, a timer fire, or a segment arrive.
+
+    Of the sockets that anyone can send to, only those with a descriptor in `serving` count.
+    """
+    if loop.jobs or any(not timer.handle.cancelled() for timer in loop.clock.timers.pending):
+        return True
+    has_peers = len(loop.kernel.resolver.addresses) > 1
+    for sock in loop.kernel.sockets.values():
+        if sock.connection or sock.awaits or sock.state == "connecting":
+            return True
+        is_public = sock.state == "listening" or sock.type == socket.SOCK_DGRAM
+        if has_peers and is_public and sock.fd in serving:
+            return True
+    return False
+
+
+def note_spent_budget(loop: Loop) -> None:
+    """Have the verdict say so, if a loop without overlaps goes on although an input could come."""
+    clock = loop.clock
+    is_noted = clock.name in clock.precision.assumed.get(BUDGET_SPENT, ())
+    if not is_noted and (clock.is_ticking() or awaits_input(loop, loop.kernel.sockets)):
+        clock.precision.assume(clock.name, BUDGET_SPENT)
+
+
+def finds_port_closed(kernel: Kernel, segment: object) -> bool:
+    """Return whether this is a dial or a datagram for a port that nobody serves."""
+    if not isinstance(segment, Segment):
+        return False
+    if segment.kind == "connect":
+        streams = kernel.bound(socket.SOCK_STREAM, segment.target)
+        return not streams or any(each.state == "new" for each in streams)
+    is_datagram = segment.kind in ("datagram", "connected datagram")
+    return is_datagram and not kernel.bound(socket.SOCK_DGRAM, segment.target)

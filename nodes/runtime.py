@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Container, Iterable, Mapping, Sequence
 from contextlib import AbstractContextManager, nullcontext
-from typing import Any, Protocol
+from typing import Any, Protocol, runtime_checkable
 
 from .learned import Learned
 
@@ -32,13 +32,20 @@ class Hashes(Protocol):
     def applied(self, loop: object) -> AbstractContextManager[None]: ...
 
 
+@runtime_checkable
+class ChoosesCuts(Protocol):
+    """A runtime whose sends do not show where a crash can cut a call, so the call chooses that."""
+
+    def run_cut(self, effects: Any, node: Any, handle: Callable[[], bool]) -> bool:
+        """Return `handle()`. If it is cut, leave the node as it was then, and send a `Cut`."""
+
+
 class Runtime:
     """What the checker must know about the nodes of a class. The defaults are for plain nodes."""
 
     name = "Node"  # of the base class, for messages
     deeper_engine = ""  # to suggest when a limit has stopped an exhaustive search
     own_handlers: Collection[str] = ()  # those that it implements, and the user does not
-    cut_refusal = ""  # if set, it ends "atomic_handlers=False cannot be combined with"
     entry_points: Sequence[str] = ()  # the user's methods that it calls
     unrepeatable_advice = ""  # for a step that does something else when it runs again
     stubs: Mapping[str, Callable[..., Any]] = {}  # as `Node.stubs`, but part of the semantics

@@ -75,6 +75,8 @@ class Raised:
 class Cut:
     """Internal: the last send of a handler that a crash has cut short."""
 
+    moment: str = ""  # in words, if the call has chosen it: "after its send at a.py:7"
+
 
 def as_pair(send: Any) -> Any:
     """Return a `Send` as (receiver, message), and any other send as it is."""

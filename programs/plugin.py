@@ -14,6 +14,7 @@ from roamcheck.nodes.learned import FORMER_SOCKETS, Learned
 from roamcheck.nodes.runtime import Runtime
 
 from .certificates import CERTIFICATE_STUBS, CONTEXT_READERS
+from .crashes import run_cut_step
 from .disk.libraries import DISK_STUBS
 from .disk.mounting import DISK_READERS, FILE_FUNCTIONS, REDIRECTIONS
 from .entropy.serving import BOUND_METHODS, SERVED
@@ -50,7 +51,6 @@ class ProgramRuntime(Runtime):
     name = "Program"
     deeper_engine = "search"
     own_handlers = ("start", "receive", "timeout")
-    cut_refusal = "a Program, which crashes at an await"
     entry_points = ("main",)
     unrepeatable_advice = (
         "if it iterates over a set of functions or other objects, use a list or a dict"
@@ -60,6 +60,7 @@ class ProgramRuntime(Runtime):
     stubs |= EXECUTOR_STUBS | CERTIFICATE_STUBS
     readers = READERS | DISK_READERS | CONTEXT_READERS
     patient_timers = (PATIENT_CLOCK,)
+    run_cut = staticmethod(run_cut_step)  # see `ChoosesCuts`
 
     def own_timer_ticks(self, name: str) -> int | None:
         """An executor's job or a paused loop runs at once. A spinning loop may let a tick pass."""

@@ -273,7 +273,8 @@ def history_digest(way: Derivation, unordered: bool = False) -> str:
     while picks and not picks[-1]:
         picks.pop()
     arguments = canonical(way.call.arguments)
-    return digest((start, way.call.event, arguments, way.call.connection, *picks))
+    event = way.call.event if way.call.cut is None else f"cut {way.call.event}"
+    return digest((start, event, arguments, way.call.connection, *picks))
 
 
 def count_collections() -> int:

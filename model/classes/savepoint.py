@@ -30,12 +30,15 @@ class Savepoint:
 
     def __init__(self, root: object) -> None:
         self.undo: list[Callable[[], object]] = []
-        queue = [root]
+        self.reached = queue = [root]
         seen: set[int] = set()
         for value in queue:  # the queue grows during the loop
-            if not (type(value) in SCALARS or isinstance(value, SHARED) or id(value) in seen):
+            if not (self.skips(value) or id(value) in seen):
                 seen.add(id(value))
                 queue.extend(self.save(value))
+
+    def skips(self, value: object) -> bool:
+        return type(value) in SCALARS or isinstance(value, SHARED)
 
     def roll_back(self) -> None:
         for undo in self.undo:

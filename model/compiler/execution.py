@@ -28,6 +28,7 @@ from .validation import require_node
 
 DIALS = (Open, Close)
 CUT = "cut short"  # the event of a crash within a handler; it has (handler, `HandlerCall.cut`)
+CUT_AT = "cut at"  # follows it, and has (`Cut.moment`,)
 Event = tuple[str, str, tuple[Any, ...]]  # a handler call: node, handler, arguments
 
 

@@ -15,7 +15,6 @@ from roamcheck.model.network import (
     Network,
     Partition,
     Restart,
-    network_runtime,
 )
 from roamcheck.nodes.class_node import Node
 from roamcheck.nodes.errors import ModelError
@@ -312,8 +311,6 @@ def combination_errors(net: Network) -> Iterator[str]:
         yield 'connections needs transport="tcp": on the default transport, two nodes have one link'
     elif net.late_accepts:
         yield 'late_accepts needs transport="tcp": the default transport has no handshake'
-    if not net.atomic_handlers and (refusal := network_runtime(net).cut_refusal):
-        yield f"atomic_handlers=False cannot be combined with {refusal}"
     if net.synchronous and (net.partitions or any(isinstance(move, Partition) for move in moves)):
         yield "synchronous cannot be combined with partitions: a synchronous link cannot be blocked"
     if net.latency is not None and net.early_timeouts:

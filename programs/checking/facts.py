@@ -11,22 +11,26 @@ from typing import Any
 
 from roamcheck.checker.core.networks.assumptions import assumed as network_assumptions
 from roamcheck.checker.core.networks.system import NetworkSystem, RuntimeFacts
+from roamcheck.checker.core.support.hash_seed import RANDOM, hash_seed
 from roamcheck.checker.core.support.text import ITEM
 from roamcheck.checker.core.traces.elapsed import format_seconds
+from roamcheck.model.compiler.budget import FaultBudget
 from roamcheck.model.compiler.validation import validate_keywords
 from roamcheck.model.network import ALL, Network
 from roamcheck.nodes.analysis.origins import Origin, module_origin
 from roamcheck.nodes.class_node import Blueprint
-from roamcheck.programs.disk.tree import NEVER_LOST
+from roamcheck.programs.disk.tree import NEVER_LOST, WHOLE_INIT
 from roamcheck.programs.gaps import start_orders
 from roamcheck.programs.kinds import is_program_class
+from roamcheck.programs.runtime.hashes import ONE_ORDER
 from roamcheck.programs.runtime.precision import Precision
 from roamcheck.programs.runtime.settings import Bounds, Settings
 from roamcheck.programs.runtime.sockets.sizes import REAL_SIZES, Sizes
 
-from .nodes import BUILT_PROGRAMS, ProgramNodes
+from .nodes import BUILT_PROGRAMS, ProgramNodes, missing_options
 
 Builds = list[tuple[str, list[Precision]]]  # each program, with what its builds have recorded
+UNSEEDED = "the order of sets varies between processes; start Python with PYTHONHASHSEED=0"
 BY_HISTORY = (
     "compared by its history of inputs while it holds an unreadable {} (that hides no violation,"
     " but the search ends only if the program does)"
@@ -62,7 +66,10 @@ class ProgramFacts(RuntimeFacts):
         builds = [(name, each.precisions.get(repr(network.crashes), [])) for name, each in built]
         assumed = [*self.clock_assumptions(builds), *observed_assumptions(builds)]
         may_crash = bool(network.crashes or network.moves or network.may)  # a move may crash
-        self.assumed = merged(each for each in assumed if may_crash or each[0] != NEVER_LOST)
+        idle = () if may_crash else (NEVER_LOST, WHOLE_INIT)
+        assumed += crash_moments(network, [name for name, _ in built])
+        self.assumed = merged(each for each in assumed if each[0] not in idle)
+        self.hash_seed = hash_seed()
         self.libraries = library_versions({p for _, each in built for p in each.packages})
 
     def clock_assumptions(self, builds: Builds) -> Iterator[tuple[str, str]]:
@@ -98,6 +105,8 @@ class ProgramFacts(RuntimeFacts):
             yield f"program{'s' * (len(group) > 1)} {', '.join(group)}: {'; '.join(shared)}"
         releases = (f"{name} {version}" for name, version in self.libraries.items())
         yield f"on {', '.join([f'Python {platform.python_version()}', *releases])}"
+        if ONE_ORDER in self.assumed and self.hash_seed == RANDOM:
+            yield UNSEEDED
 
     def to_json(self) -> dict[str, Any]:
         return {
@@ -111,9 +120,21 @@ class ProgramFacts(RuntimeFacts):
             "compared_by_history": self.by_history,
             "clock_stand_ins": self.exposed,
             "program_assumptions": self.assumed,
+            "hash_seed": self.hash_seed,
             "python": platform.python_version(),
             "libraries": self.libraries,
         }
+
+
+def crash_moments(network: Network, programs: list[str]) -> Iterator[tuple[str, str]]:
+    """Yield where a crash can fall, with each program that may crash."""
+    uncut = dict(missing_options(network, programs))
+    option = " (atomic_handlers=True)" if network.atomic_handlers else ""
+    for name in programs:
+        if name in uncut:
+            yield "a crash of {} falls only between steps, not at every await" + option, name
+        elif FaultBudget(network, "crashes").limit(name):
+            yield "a crash of {} may cut a step at any send, note or disk write", name
 
 
 def observed_assumptions(builds: Builds) -> list[tuple[str, str]]:

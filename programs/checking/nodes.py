@@ -17,8 +17,9 @@ from roamcheck.model.classes.lowering import ClassNodes
 from roamcheck.model.classes.table import (
     LocalState,
 )
+from roamcheck.model.compiler.budget import FaultBudget
 from roamcheck.model.compiler.faults.registry import node_classes
-from roamcheck.model.network import Network
+from roamcheck.model.network import Crash, Network
 from roamcheck.nodes.class_node import Blueprint, Node
 from roamcheck.nodes.errors import ModelError
 from roamcheck.nodes.guards.stubs import Stubs
@@ -99,8 +100,13 @@ class ProgramNodes(ClassNodes):
     def __init__(self, network: Network, merges_dicts: bool) -> None:
         super().__init__(network, merges_dicts)
         programs = {name for name, kind in node_classes(network) if is_program_class(kind)}
-        self.surroundings = Surroundings((*sorted(programs, key=str),), network.transport == "tcp")
+        self.surroundings = Surroundings(
+            programs=(*sorted(programs, key=str),),
+            is_tcp=network.transport == "tcp",
+            missing_options=dict(missing_options(network, programs)),
+        )
         self.precision = Precision(self.surroundings)
+        self.guards.properties.clocks.declare(network)
 
     def begin_build(self, learned: Learned) -> None:
         """Have states record the globals and clock details that earlier builds found to matter.
@@ -183,6 +189,17 @@ class ProgramNodes(ClassNodes):
         for name, functions in seen.items():
             if not is_any_named(functions, [name]):
                 yield unmatched_warning(name, functions)
+
+
+def missing_options(network: Network, programs: Collection[str]) -> Iterator[tuple[str, str]]:
+    """Yield each program that may crash, but not within a step, with the options that it lacks."""
+    moved = {move.who for move in network.all_moves() if isinstance(move, Crash)}
+    for name in programs:
+        has_budget = FaultBudget(network, "crashes").limit(name)
+        if has_budget and network.atomic_handlers:
+            yield name, "atomic_handlers=False"
+        elif not has_budget and name in moved:  # a move never cuts a step
+            yield name, f"crashes={{{name!r}: 1}} with atomic_handlers=False"
 
 
 def unmatched_warning(name: str, functions: Collection[str]) -> str:

@@ -14,7 +14,8 @@ or symbolic link on it. Its methods are:
 `fail` raises an OSError, which the program may handle. `refuse` and `refuse_real` end the check.
 
 Invariant: a function that changes an inode's content or mode sets its `modified`. States leave out
-a real file that is still in its place and has no such time.
+a real file that is still in its place and has no such time. And each change is enclosed in
+`lasting`, as those of `store` and `create` are, so that a crash can come before or after it.
 """
 
 from __future__ import annotations
@@ -27,6 +28,7 @@ from typing import Any, TypeVar
 
 from roamcheck.nodes.guards.outside import is_real
 from roamcheck.programs.redirection import unredirected
+from roamcheck.programs.runtime.lasting import lasting
 from roamcheck.programs.runtime.refusals import refuse
 from roamcheck.programs.runtime.time.stand_ins import revealed
 from roamcheck.programs.runtime.time.timeline import SECOND
@@ -182,9 +184,10 @@ def create(path: Any, dir_fd: int | None, inode: Inode) -> None:
 
 def drop(place: Place, inode: Inode) -> None:
     """Remove one name of an inode. Its other hard links and open descriptors keep its data."""
-    place.folder.remove(place.name)
-    inode.links -= 1
-    own_disk().touch(place.folder)
+    with lasting("disk write"):
+        place.folder.remove(place.name)
+        inode.links -= 1
+        own_disk().touch(place.folder)
 
 
 @replaces("mkdir")
@@ -215,7 +218,8 @@ def link(
     place = disk.locate(dst, dst_dir_fd, follow=False)
     if isinstance(inode, Folder) and place.inode is None:
         fail(errno.EPERM, src, dst)
-    disk.create(place, inode, dst).links += 1
+    with lasting("disk write"):
+        disk.create(place, inode, dst).links += 1
 
 
 @replaces("remove", "unlink")
@@ -258,10 +262,12 @@ def rename(src: Any, dst: Any, *, src_dir_fd: Any = None, dst_dir_fd: Any = None
             fail(errno.ENOTDIR if isinstance(moved, Folder) else errno.EISDIR, src, dst)
         if isinstance(replaced, Folder) and replaced.names():
             fail(errno.ENOTEMPTY, src, dst)
-        replaced.links -= 1
-    source.folder.remove(source.name)
-    target.folder.put(target.name, moved)
-    disk.touch(source.folder, target.folder)
+    with lasting("disk write"):
+        if replaced is not None:
+            replaced.links -= 1
+        source.folder.remove(source.name)
+        target.folder.put(target.name, moved)
+        disk.touch(source.folder, target.folder)
 
 
 def is_within(folder: Folder, outer: Inode) -> bool:
@@ -277,8 +283,9 @@ def chmod(path: Any, mode: int, *, dir_fd: Any = None, follow_symlinks: bool = T
     """Change the permissions. Setting `modified`, to the old time, puts the file in the state."""
     disk = own_disk()
     inode = disk.find(path, dir_fd, follow_symlinks)
-    inode.mode = S_IFMT(inode.mode) | S_IMODE(mode)
-    inode.modified = inode.modified or Detail(disk.clock, Status(inode).st_mtime_ns)
+    with lasting("disk write"):
+        inode.mode = S_IFMT(inode.mode) | S_IMODE(mode)
+        inode.modified = inode.modified or Detail(disk.clock, Status(inode).st_mtime_ns)
 
 
 @replaces("chown", "fchown", "lchown")
@@ -295,10 +302,11 @@ def utime(path: Any, times: Any = None, *, ns: Any = None, **options: Any) -> No
     """
     disk = own_disk()
     inode = stat(path, **options)._inode
-    disk.touch(inode)
-    if times or ns:
-        time = revealed(ns[1]) if ns else round(revealed(times[1]) * SECOND)
-        inode.modified = Detail(disk.clock, time)
+    with lasting("disk write"):
+        disk.touch(inode)
+        if times or ns:
+            time = revealed(ns[1]) if ns else round(revealed(times[1]) * SECOND)
+            inode.modified = Detail(disk.clock, time)
 
 
 @replaces("listxattr")

@@ -30,6 +30,7 @@ from typing import Any, NamedTuple, NoReturn, Protocol, TypeVar
 from roamcheck.nodes.guards.barrier import find_caller
 from roamcheck.nodes.guards.outside import FIRST_VIRTUAL_DESCRIPTOR, OUTPUT_PATHS, is_real
 from roamcheck.programs.redirection import unredirected
+from roamcheck.programs.runtime.lasting import lasting
 from roamcheck.programs.runtime.refusals import RUNNING, USE_REAL_FILES, refuse, stop
 from roamcheck.programs.runtime.time.clock import Clock
 from roamcheck.programs.runtime.time.readings import ABSOLUTE
@@ -45,7 +46,8 @@ REAL = SimpleNamespace(
 )
 MAX_LINKS = 40  # in one path, as on Linux
 BYPASS = "it cannot see the program's own disk; use open() or sqlite3.connect()"
-NEVER_LOST = "a crash of {} comes only at an await, and loses no flushed data, even without fsync"
+NEVER_LOST = "a crash of {} loses no flushed data, even without fsync, and tears no single write"
+WHOLE_INIT = "no crash falls between the disk writes in __init__ of {}"
 
 
 class Detail:
@@ -268,13 +270,22 @@ class Disk:
         """
         if frame is None or frame.f_globals is globals() or not acts_for_program(frame):
             return
-        if isinstance(file, int):
-            is_own = not is_real(file)
-        else:
-            path = os.path.normpath(os.path.join(self.working.path(), os.fsdecode(file)))
-            is_own = any(changed == path for changed, _ in self.root.changes())
-        if is_own:
+        if self.differs_at(file):
             refuse(name, BYPASS)
+
+    def differs_at(self, file: Any) -> bool:
+        """Return whether the operating system has other content for this path or descriptor."""
+        if isinstance(file, int):
+            return not is_real(file)
+        name = os.fsdecode(file)
+        if not os.path.isabs(name) and self.working.path() != REAL.getcwd():
+            return True
+        path = os.path.normpath(os.path.join(self.working.path(), name)).rstrip("/") + "/"
+        for changed, inode in self.root.changes():
+            is_replaced = inode is None or inode.real != changed
+            if f"{changed}/".startswith(path) or (is_replaced and path.startswith(f"{changed}/")):
+                return True
+        return False
 
     def touch(self, *inodes: Inode) -> None:
         """Stamp changed inodes with the program's time, which also makes them part of the state.
@@ -284,6 +295,8 @@ class Disk:
         """
         effects: Any = RUNNING.effects
         effects.precision.assume(effects.name, NEVER_LOST)
+        if effects.event == "__init__":
+            effects.precision.assume(effects.name, WHOLE_INIT)
         effects.definition.guards.has_written = True
         for inode in inodes:
             inode.modified = Detail(self.clock, self.clock.time.now)
@@ -291,8 +304,9 @@ class Disk:
     def store(self, inode: Inode, data: bytes) -> None:
         """Replace a file's content. A device such as /dev/null discards it."""
         if not stat.S_ISCHR(inode.mode):
-            inode.data = data
-            self.touch(inode)
+            with lasting("disk write"):
+                inode.data = data
+                self.touch(inode)
 
     def number(self, inode: Inode) -> int:
         """Return `st_ino`. It is assigned on first use, as the lowest number that is free."""
@@ -355,8 +369,9 @@ class Disk:
             fail(errno.EEXIST, path)
         if not place.folder.links:
             fail(errno.ENOENT, path)
-        place.folder.put(place.name, inode)
-        self.touch(place.folder, inode)
+        with lasting("disk write"):
+            place.folder.put(place.name, inode)
+            self.touch(place.folder, inode)
         return inode
 
     # ---- descriptors -----------------------------------------------------------------------------

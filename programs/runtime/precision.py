@@ -22,6 +22,8 @@ class Surroundings(NamedTuple):
 
     programs: tuple[str, ...]  # the names of the nodes that have sockets, sorted
     is_tcp: bool
+    # For each node that crashes only between steps, the options that would crash it within one.
+    missing_options: Mapping[str, str] = {}
 
 
 class Precision(Caveats):

@@ -10,7 +10,7 @@ from roamcheck.checker.core.traces.links import LinkSlots
 from roamcheck.checker.core.traces.trace import TraceStep
 from roamcheck.checker.core.wording.changes import SlotChange, wording_of
 from roamcheck.model.compiler.durations import format_microseconds, model_tick
-from roamcheck.model.compiler.execution import CUT
+from roamcheck.model.compiler.execution import CUT, CUT_AT
 from roamcheck.model.compiler.layout import slot_runtime
 from roamcheck.model.interface import Model
 from roamcheck.nodes.interface import NodeState
@@ -60,8 +60,12 @@ def fault_headline(step: TraceStep) -> str | None:
 
 def cut_phrases(step: TraceStep) -> Iterator[str]:
     """Yield an ending of the headline for each node that crashes within a handler."""
-    for node, event, arguments in step.events if "cut" in step.arguments else ():
-        if event == CUT:
+    events = step.events if "cut" in step.arguments else ()
+    moments = {node: arguments[0] for node, event, arguments in events if event == CUT_AT}
+    for node, event, arguments in events:
+        if event == CUT and node in moments:
+            yield f"; {node} crashes {moments[node]}"
+        elif event == CUT:
             handler, cut = arguments
             moment = "after" if cut % 2 else "before"
             yield f"; {node} crashes in {handler}, {moment} its send {cut // 2 + 1}"

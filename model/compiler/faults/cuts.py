@@ -6,19 +6,20 @@ crashing node has an optional twin, with the argument "cut". The twin runs the s
 `Plan`: first to find where a node can be cut, and then once for each of those points.
 
 A class node can be cut just before and just after each message, and has its attributes of that
-moment. A frozen node has no moments: it has its next state, and any prefix of its sends.
+moment. A frozen node has no moments: it has its next state, and any prefix of its sends. If a
+node's runtime `ChoosesCuts`, each call has one point, with an outcome for each of its moments.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
-from functools import cached_property
+from functools import cache, cached_property
 from itertools import islice, permutations
 from typing import Any, NamedTuple
 
 from roamcheck.model.compiler.budget import charged
-from roamcheck.model.compiler.execution import CUT, Outcome, StepExecution
+from roamcheck.model.compiler.execution import CUT, CUT_AT, Outcome, StepExecution
 from roamcheck.model.compiler.layout import SlotName
 from roamcheck.model.compiler.network_layout import NetworkLayout
 from roamcheck.model.compiler.steps import Act, SlotValues
@@ -27,13 +28,13 @@ from roamcheck.nodes.errors import HandlerError
 from roamcheck.nodes.interface import NodeState
 from roamcheck.nodes.outcomes import REQUESTS, HandlerCall
 from roamcheck.nodes.recording import RECEIVER_DOWN
+from roamcheck.nodes.runtime import ChoosesCuts, runtime_of
 from roamcheck.nodes.sends import Cut
-from roamcheck.nodes.snapshot import is_snapshot
+from roamcheck.nodes.snapshot import is_snapshot, node_class
 from roamcheck.nodes.values.identity import identity
 
 from .base import Fault, used_up
 from .crashes import REMAINING, recovering
-from .dials import TcpExecution
 
 MAX_START_ORDERS = 24
 PLAN = ("plan",)  # a step's values hold its `Plan` under this name, which is no slot
@@ -74,12 +75,11 @@ class CutExecution(StepExecution):
         self.record(node, event, arguments, connection)
         point = self.values[PLAN][node]
         if isinstance(point, set):
-            most = max((len(message_positions(sends)) for _, sends in outcomes), default=0)
-            point.update(Point(number, cut) for cut in range(2 * most))
+            point.update(Point(number, cut) for cut in range(count_cuts(state.node, outcomes)))
         elif point.call == number and outcomes:
             call = HandlerCall(node, event, arguments, connection or 0, point.cut)
             outcomes = cut_outcomes(state.node, call, outcomes) or outcomes
-            if Cut() in outcomes[0][1]:
+            if is_cut(outcomes[0][1]):
                 self.events.append((node, CUT, (event, point.cut)))
         return [(NodeState(after, state.links), sends) for after, sends in outcomes]
 
@@ -115,10 +115,12 @@ class CutExecution(StepExecution):
         return sends  # type: ignore[no-any-return]
 
     def send(self, node: str, sends: Sequence[Any]) -> None:
-        if not sends or type(sends[-1]) is not Cut:
+        if not is_cut(sends):
             super().send(node, sends)
             return
         self.values["dying", node, ""] = True
+        if sends[-1].moment:
+            self.events.append((node, CUT_AT, (sends[-1].moment,)))
         super().send(node, sends[:-1])
         self.values[node] = replace(self.values[node], up=False)
 
@@ -130,8 +132,25 @@ class CutExecution(StepExecution):
             self.call(node, "returned", to, message)
 
 
-class CutTcpExecution(CutExecution, TcpExecution):
-    """The same over `transport="tcp"`."""
+@cache
+def with_cuts(transport: type[StepExecution]) -> type[StepExecution]:
+    """Return the class of a transport's steps, extended to follow a `Plan`."""
+    return type(f"Cut{transport.__name__}", (CutExecution, transport), {})
+
+
+def is_cut(sends: Sequence[Any]) -> bool:
+    return bool(sends) and type(sends[-1]) is Cut
+
+
+def chooses_cuts(node: Any) -> bool:
+    return issubclass(type(runtime_of(node_class(node))), ChoosesCuts)
+
+
+def count_cuts(node: Any, whole: list[Any]) -> int:
+    """Return how many points a call has, given the (node, sends) of its uncut outcomes."""
+    if whole and chooses_cuts(node):
+        return 1
+    return 2 * max((len(message_positions(sends)) for _, sends in whole), default=0)
 
 
 def message_positions(sends: Sequence[Any]) -> list[int]:
@@ -143,8 +162,8 @@ def cut_outcomes(node: Any, call: HandlerCall, whole: list[Any]) -> list[Any]:
     assert call.cut is not None
     index, is_sent = divmod(call.cut, 2)
     reaching = [(after, sends) for after, sends in whole if index < len(message_positions(sends))]
-    if reaching and is_snapshot(node):
-        return [(after, sends) for after, sends in node.outcomes(call) if Cut() in sends]
+    if chooses_cuts(node) or (reaching and is_snapshot(node)):
+        return [(after, sends) for after, sends in node.outcomes(call) if is_cut(sends)]
     return [
         (after, (*sends[: message_positions(sends)[index] + is_sent], Cut()))
         for after, sends in reaching
@@ -155,7 +174,7 @@ class Cuts(Fault):
     def __init__(self, layout: NetworkLayout) -> None:
         super().__init__(layout)
         layout.cuts = self
-        layout.execution_class = CutTcpExecution if self.net.transport == "tcp" else CutExecution
+        layout.execution_class = with_cuts(layout.execution_class)
 
     @cached_property
     def crash_slots(self) -> dict[str, list[SlotName]]:

@@ -95,9 +95,10 @@ def atomicity(net: Network, learned: Learned) -> Iterator[str]:
     """Yield what happens in one step, of the crashes and connections that the network has."""
     plain = plain_nodes(net)
     has_moves = any(isinstance(move, Crash) and move.who in plain for move in net.all_moves())
-    if cuts_handlers(net):
+    may_crash = has_moves or any(map(FaultBudget(net, "crashes").limit, plain))
+    if may_crash and cuts_handlers(net):
         yield "a crash may cut a handler at any send" + ", but a Crash move does not" * has_moves
-    elif has_moves or any(map(FaultBudget(net, "crashes").limit, plain)):
+    elif may_crash:
         yield (
             "a crash falls only between handlers" + " (atomic_handlers=True)" * net.atomic_handlers
         )

@@ -25,6 +25,7 @@ from roamcheck.nodes.class_node import CURRENT, Effects, handler_effects
 from roamcheck.nodes.learned import FORMER_SOCKETS
 from roamcheck.nodes.sends import Close, Send
 from roamcheck.programs.runtime.addresses import Resolver, is_group, with_port
+from roamcheck.programs.runtime.lasting import UNWATCHED, lasting
 from roamcheck.programs.runtime.precision import Surroundings, precision_of
 from roamcheck.programs.runtime.refusals import refuse
 from roamcheck.programs.segments import ANSWERS, DATA, ENDINGS, PROBE_ANSWERS, Kind, Post, Segment
@@ -122,6 +123,14 @@ class Kernel(selectors._BaseSelectorImpl):
             elif isinstance(send, Post):
                 yield send.segment.data
 
+    @staticmethod
+    def send_all(outbox: list[Send | Post | Close], effects: Effects) -> None:
+        for send in outbox:
+            if isinstance(send, Send):
+                effects.send(send.to, send.message, send.connection)
+            else:
+                effects.sends.append(send)
+
     def flush(self, effects: Effects) -> None:
         """End a step: send the outbox, and forget the orders that cannot matter."""
         for sock in self.sockets.values():
@@ -136,11 +145,7 @@ class Kernel(selectors._BaseSelectorImpl):
             # The connection is gone. A message to itself makes the reset come late, but surely.
             self.has_reset_in_flight = True
             self.outbox.append(Send(self.name, Segment("unwanted")))
-        for send in self.outbox:
-            if isinstance(send, Send):
-                effects.send(send.to, send.message, send.connection)
-            else:
-                effects.sends.append(send)
+        self.send_all(self.outbox, effects)
         self.outbox = []
         self.woken = [*dict.fromkeys(self.woken)] if self.woken and self.is_ready() else []
         tables: list[dict[Any, Any]] = [self._fd_to_key, self.sockets, self.streams, self.dials]
@@ -201,11 +206,14 @@ class Kernel(selectors._BaseSelectorImpl):
         if node == self.name:
             self._receive_datagram(node, host, datagram)
         elif node is not None:
-            self.outbox.append((Post if self.is_tcp else Send)(node, datagram))
+            with UNWATCHED if datagram.kind == "undeliverable" else lasting("send"):
+                self.outbox.append((Post if self.is_tcp else Send)(node, datagram))
 
     def emit(self, connection: Connection, segment: Segment) -> None:
         peer, number = connection
-        self.outbox.append(Send(peer, segment, number))
+        # The other kinds are the kernel's own, or tell the peer no more than a crash would.
+        with lasting("send") if segment.kind in DATA else UNWATCHED:
+            self.outbox.append(Send(peer, segment, number))
 
     def merge_writes(self, connection: Connection) -> None:
         """Join the many small writes that have filled a window, each of which would be a step."""

@@ -6,7 +6,7 @@ from random import Random
 
 import pytest
 
-from roamcheck import Crash, Inject, Network, Node, Program, check, replay, search
+from roamcheck import Crash, Inject, Network, Node, check, replay, search
 from roamcheck.app import api
 from roamcheck.app.pages import export as pages
 from roamcheck.nodes.errors import ModelError, UsageError
@@ -198,17 +198,11 @@ def test_an_option_without_effect_gets_a_warning(network):
     assert sum("had no effect" in text for text in check(network, audit=0).warnings) == 1
 
 
-class Idle(Program):
-    async def main(self):
-        pass
-
-
 @pytest.mark.parametrize(
     ("network", "message"),
     [
         (push(transport="link", late_accepts=True), "late_accepts needs"),
         (broadcast(atomic_handlers="no"), "True or False"),
-        (Network({"p": Idle()}, crashes=1, atomic_handlers=False), "with a Program"),
     ],
 )
 def test_bad_values_are_refused(network, message):

@@ -1,0 +1,102 @@
+"""Remember a program's data in the middle of a step, to compare it or to put it back later."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from itertools import chain
+from operator import is_
+from random import Random
+from types import CellType
+from typing import Any
+from weakref import ProxyTypes
+
+from roamcheck.model.classes.savepoint import Savepoint
+from roamcheck.model.runtime.containers import CONTAINERS, content_of, refill
+from roamcheck.nodes.class_node import Node
+from roamcheck.nodes.objects.freezing import freeze
+from roamcheck.nodes.objects.references import References
+from roamcheck.nodes.values.identity import SCALARS, attributes
+
+from .disk.tree import Inode
+
+IS_BUILT_IN = 1 << 8  # Py_TPFLAGS_IMMUTABLETYPE
+TRANSPARENT = (*CONTAINERS, tuple, frozenset, CellType)
+
+
+class DataSavepoint(Savepoint):
+    """Covers the user's objects and files. It stops at the loop, whose tasks cannot be rewound.
+
+    It keeps them all alive, and undoes only what has changed: some are shared with other programs,
+    and filling a set again may change its order.
+    """
+
+    def skips(self, value: object) -> bool:
+        kind = type(value)
+        if kind in ProxyTypes:  # even `isinstance` fails on a dead one
+            return True
+        is_runtime = str(kind.__module__).startswith("roamcheck.programs.")
+        return (is_runtime and not issubclass(kind, Inode | Random)) or super().skips(value)
+
+    def save_content(self, value: Any) -> Iterator[Any]:
+        if not isinstance(value, CONTAINERS):
+            yield from super().save_content(value)
+            return
+        content = content_of(value)
+        before = members(value)
+
+        def undo() -> None:
+            now = members(value)
+            if len(now) != len(before) or not all(map(is_, now, before)):
+                refill(value, content)
+
+        self.undo.append(undo)
+        yield from before
+
+
+class DurableValue(DataSavepoint):
+    """The value of one durable attribute at one moment.
+
+    To freeze it would not do: it may refer to a stream, and so to all that the loop has changed.
+    """
+
+    def __init__(self, value: object, references: References) -> None:
+        self.hidden: list[object] = []  # the C objects, such as an `itertools.count`
+        self.sizes: list[int] = []  # these show that an item has moved to the next container
+        super().__init__(value)
+        frozen = [freeze(each, references, lenient=True) for each in self.hidden]
+        self.hidden_forms = [each.form for each in frozen]
+        self.is_readable = not any(each.unreadable for each in frozen)
+
+    def skips(self, value: object) -> bool:
+        """A reference back to the program does not make its other attributes durable."""
+        return super().skips(value) or isinstance(value, Node)
+
+    def save(self, value: Any) -> Iterator[Any]:
+        is_built_in = any(base.__flags__ & IS_BUILT_IN for base in type(value).__mro__[:-1])
+        if is_built_in and not isinstance(value, TRANSPARENT) and not callable(value):
+            self.hidden.append(value)
+        parts = [*super().save(value)]
+        self.sizes.append(len(parts))
+        return iter(parts)
+
+    def equals(self, other: DurableValue) -> bool:
+        if (self.sizes, self.hidden_forms) != (other.sizes, other.hidden_forms):
+            return False
+        return all(map(self.are_alike, self.reached, other.reached))
+
+    def are_alike(self, old: object, new: object) -> bool:
+        """Compare two objects without their parts, which `reached` lists separately."""
+        if old is new or type(old) is not type(new):
+            return old is new
+        return old == new if type(old) in SCALARS else not self.skips(old)
+
+
+def durable_values(program: Node, references: References) -> dict[str, DurableValue]:
+    stored = attributes(program)
+    return {name: DurableValue(stored.get(name), references) for name in type(program).durable}
+
+
+def members(container: Any) -> list[object]:
+    """Return the items, or a dict's keys and values."""
+    content: Any = content_of(container)
+    return [*chain.from_iterable(content)] if isinstance(container, dict) else [*content]

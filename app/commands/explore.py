@@ -17,6 +17,7 @@ from roamcheck.app.options import (
     reject_options,
     set_option,
 )
+from roamcheck.app.restart import restart_for_trace
 from roamcheck.checker import loader, recordings
 from roamcheck.checker.core.check import check_system
 from roamcheck.checker.core.support.options import EngineOptions
@@ -65,9 +66,12 @@ def explore(
     if loader.takes_params(subject) or subject.endswith(".toml") or subject in bundled_scenarios():
         reject_options(["model"], f"applies only to a trace, and {subject} is a model")
     trace = None
+    is_trace = model is not None or recordings.is_trace(subject)
+    if is_trace:
+        reject_options(("world", "given"), "does not apply to a trace, which records its own")
+        restart_for_trace(subject)
     with report.redirect_model_output():
-        if model is not None or recordings.is_trace(subject):
-            reject_options(("world", "given"), "does not apply to a trace, which records its own")
+        if is_trace:
             system, recording = recordings.load_recording(subject, model, protocol)
             trace = recordings.replay_loaded(system, recording)
             # Show every property, and allow as many branches per step as the trace's model had.

@@ -14,6 +14,7 @@ from roamcheck.app.options import (
     reject_options,
     warn_unused,
 )
+from roamcheck.app.restart import restart_for_trace
 from roamcheck.checker import recordings
 from roamcheck.checker.core.presenter import export
 from roamcheck.checker.core.results.schedule import replay_schedule
@@ -82,6 +83,7 @@ def replay_command(
     With --steps-only: 0 the violation is gone, 1 it remains or a handler raises, 2 bad input,
     3 undecided, 4 a step is no longer possible.
     """
+    restart_for_trace(path)
     lines = report.JsonLines(json_to)
     if steps_only:
         reject_options(

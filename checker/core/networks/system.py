@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, nullcontext
 from dataclasses import field, replace
@@ -12,6 +11,7 @@ from typing import TYPE_CHECKING, Any, ClassVar, Protocol, Self, runtime_checkab
 from roamcheck.checker.core.loading.projects import Project
 from roamcheck.checker.core.loading.watchdog import watch_user_code
 from roamcheck.checker.core.storage.filenames import TraceFiles
+from roamcheck.checker.core.support.hash_seed import hash_seed
 from roamcheck.checker.core.system.system import json_digest
 from roamcheck.model.compiler.durations import model_tick
 from roamcheck.model.compiler.faults.registry import fault_model
@@ -261,7 +261,7 @@ def encode_trace(system: NetworkSystem, trace: Trace) -> str:
     }
     # Only class nodes (mutable Python objects) have blueprints.
     if system.network.blueprints():
-        inputs["hash_seed"] = os.environ.get("PYTHONHASHSEED", "random")
+        inputs["hash_seed"] = hash_seed()
     if (tick := model_tick(trace.model)) is not None:
         inputs["tick_microseconds"] = tick
     if system.scale is not None and system.scale.is_widened:

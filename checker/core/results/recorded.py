@@ -63,7 +63,7 @@ def replay_in(system: System, recording: Recording, model: Model) -> Trace:
     recording = recording.for_model(model)
     try:
         return replay_as_labelled(system, recording, model)
-    except ReplayMismatch:
+    except ReplayMismatch as error:
         is_long_sample = recording.header.seed is not None and len(recording.steps) > NUMBERED_STEPS
         may_relabel = recording.is_followed_portably or is_long_sample
         attempts = [(recording, "")] if may_relabel else []
@@ -75,6 +75,8 @@ def replay_in(system: System, recording: Recording, model: Model) -> Trace:
                 for relabelled in relabellings(system.presenter, model, moved, bool(correction)):
                     with suppress(ReplayMismatch):
                         return replay_as_labelled(system, relabelled, model, correction)
+        if caveat := recording.hash_seed_caveat():
+            raise ReplayMismatch(f"{caveat}; {error}", error.executed) from None
         raise
 
 

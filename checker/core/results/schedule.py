@@ -118,7 +118,15 @@ class ScheduleResult:
 def replay_schedule(system: System, recording: Recording) -> ScheduleResult:
     """Follow the recorded schedule in `system`, whatever its states. Raises UsageError."""
     builder = system.builder()
-    return builder.with_model(lambda model: ScheduleSearch(builder.system, model, recording).run())
+
+    def follow(model: Model) -> ScheduleResult:
+        result = ScheduleSearch(builder.system, model, recording).run()
+        caveat = recording.for_model(model).hash_seed_caveat()
+        if caveat and result.status not in (Status.REMAINS, Status.REPLAYS):
+            return replace(result, details=(*result.details, caveat))
+        return result
+
+    return builder.with_model(follow)
 
 
 # ---- which steps of the model a recorded step may stand for --------------------------------------

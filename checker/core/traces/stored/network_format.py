@@ -22,6 +22,7 @@ from typing import Any
 
 from roamcheck import __version__
 from roamcheck.checker.core.storage import jsonlines
+from roamcheck.checker.core.support.hash_seed import RANDOM, sample_hash
 from roamcheck.checker.core.traces.links import LinkSlots
 from roamcheck.checker.core.traces.trace import Trace
 from roamcheck.model.compiler.layout import without_origin
@@ -95,6 +96,8 @@ def dumps(trace: Trace, inputs: Mapping[str, Any]) -> str:
     if (lanes := lane_count(trace.model)) != 1:
         inputs = {**inputs, "lanes": lanes}
     is_exact = not has_private_names(trace.vectors[0])
+    if not is_exact and inputs.get("hash_seed") == RANDOM:
+        inputs = {**inputs, "sample_hash": sample_hash()}
     exact_format = NETWORK_TRACE_1 if VERSION_2_KEYS.isdisjoint(inputs) else NETWORK_TRACE_2
     header = {
         "format": exact_format if is_exact else NETWORK_TRACE,

@@ -13,6 +13,7 @@ from typing import Any
 from roamcheck.checker.core.storage import jsonlines
 from roamcheck.checker.core.storage.files import FileError
 from roamcheck.checker.core.storage.manifests import reject_newer
+from roamcheck.checker.core.support.hash_seed import hash_seed, is_seed, sample_hash
 from roamcheck.checker.core.traces.trace import TraceStep
 from roamcheck.checker.core.verdicts.verdict import NOT_QUIESCENT
 from roamcheck.model.compiler.layout import without_origin
@@ -117,6 +118,23 @@ class NetworkRecording(Recording):
     def predates_moving_clocks(self) -> bool:
         version = str(self.inputs.get("version"))
         return bool(self.inputs.get("clocks")) and version.startswith("0.3.")
+
+    def hash_seed_caveat(self) -> str | None:
+        """Only a runtime's nodes iterate over a set in Python's own order."""
+        if not self.is_summarized or self.inputs.get("sample_hash") == sample_hash():
+            return None
+        seed = self.inputs.get("hash_seed")
+        if not is_seed(seed):
+            return (
+                "the trace was recorded under a random hash seed, so sets of strings may have had"
+                " another order (try several values of PYTHONHASHSEED, or record it again with one)"
+            )
+        if seed == hash_seed():
+            return None
+        return (
+            "the trace was recorded under another hash seed, so sets of strings may have had"
+            f" another order (start Python with PYTHONHASHSEED={seed})"
+        )
 
     def general_correction(self) -> tuple[Recording, str] | None:
         if not self.is_summarized or self.inputs["format"] == NETWORK_TRACE:

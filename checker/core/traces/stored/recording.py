@@ -77,6 +77,10 @@ class Recording(ABC):
         """Return the indices of the steps that earlier releases all recorded under this label."""
         return []
 
+    def hash_seed_caveat(self) -> str | None:
+        """Say so if sets may have had another order for the writer, and the steps can tell."""
+        return None
+
     def general_correction(self) -> tuple[Recording, str] | None:
         """Return a copy that accepts the states whose old digests cannot be reproduced, and why."""
         return None

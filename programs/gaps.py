@@ -7,6 +7,7 @@ simpler gaps call `Precision.assume` where they arise; docs/reference/programs.m
 from __future__ import annotations
 
 import asyncio
+import socket
 from collections.abc import Collection, Iterator
 from typing import TYPE_CHECKING, Any, NamedTuple
 
@@ -15,7 +16,7 @@ from roamcheck.programs.segments import Segment
 
 from .runtime.discarded import COPIES
 from .runtime.hashes import ONE_ORDER
-from .runtime.precision import precision_of
+from .runtime.precision import Precision, precision_of
 
 if TYPE_CHECKING:
     from roamcheck.model.classes.calls import NodeDefinition
@@ -61,7 +62,7 @@ def task_name(task: asyncio.Task[Any]) -> str:
 
 
 def note_first_answer(program: Any, peer: str, segment: object) -> None:
-    """Record the answer to a dial that nothing has shown to come after the peer's start."""
+    """Record what became of a dial or datagram that may have preceded its receiver's start."""
     known = COPIES.hold(program).known_peers
     if peer in known or not isinstance(segment, Segment):
         return
@@ -69,8 +70,20 @@ def note_first_answer(program: Any, peer: str, segment: object) -> None:
     if segment.kind in ("accept", "refuse"):
         answer = FirstAnswer(clock.name, peer, segment.source, segment.kind == "refuse")
         clock.precision.first_answers.add(answer)
-    if segment.kind not in ("refuse", "no answer"):
+    elif segment.kind in ("datagram", "connected datagram"):
+        if not program._loop.kernel.bound(socket.SOCK_DGRAM, segment.target):
+            clock.precision.early_datagrams.add((peer, clock.name, segment.target))
+    if segment.kind not in ("refuse", "no answer", "undeliverable"):
         known.add(peer)
+
+
+def datagram_orders(node: str, builds: Collection[Precision]) -> Iterator[tuple[str, str]]:
+    """As `start_orders`, for each first datagram of a node that has never come too early."""
+    sent = {each for build in builds for each in build.first_datagrams}
+    early = {each for build in builds for each in build.early_datagrams}
+    for sender, receiver, _ in sorted(sent - early):
+        if sender == node:
+            yield f"{receiver} has started before the first datagram from {{}} arrives", node
 
 
 def start_orders(answers: Collection[FirstAnswer]) -> Iterator[tuple[str, str]]:

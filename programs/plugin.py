@@ -19,6 +19,7 @@ from .disk.libraries import DISK_STUBS
 from .disk.mounting import DISK_READERS, FILE_FUNCTIONS, REDIRECTIONS
 from .entropy.serving import BOUND_METHODS, SERVED
 from .kinds import is_program_class
+from .runtime.addresses import FAMILIES_IGNORED, IPV6
 from .runtime.discarded import COPIES
 from .runtime.environment import ENVIRONMENT
 from .runtime.hashes import ORDERED_FUNCTIONS, ConstantHashes
@@ -162,7 +163,8 @@ class ProgramRuntime(Runtime):
         return learned
 
     def as_released(self, version: str | None, learned: Learned) -> Learned:
-        """Sockets have changed since 0.3.0, whose traces replay only on the former ones."""
+        """Old traces need the sockets of their time: 0.3.0 had others, and 0.4 had no families."""
+        learned |= Learned(clocks={IPV6: FAMILIES_IGNORED})
         return learned | Learned(clocks={FORMER_SOCKETS: 1}) if version == "0.3.0" else learned
 
     def check(self) -> type[OverlapsLast]:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import Literal
+from typing import ClassVar, Literal
 
 from roamcheck.nodes.records import record
 from roamcheck.nodes.sends import Open
@@ -54,8 +54,17 @@ class Segment:
     source: int = 0
     target: int = 0
 
+    ip_version: ClassVar[int] = 4  # no field, which would change the digests in stored traces
+
     def reply(self, kind: Kind) -> Segment:
-        return Segment(kind, source=self.target, target=self.source)
+        return type(self)(kind, source=self.target, target=self.source)
+
+
+@record(frozen=True, slots=True)
+class Ipv6Segment(Segment):
+    """A datagram or a part of a handshake that travels over IPv6."""
+
+    ip_version: ClassVar[int] = 6
 
 
 @record(frozen=True, slots=True)

@@ -20,7 +20,7 @@ from roamcheck.model.network import ALL, Network
 from roamcheck.nodes.analysis.origins import Origin, module_origin
 from roamcheck.nodes.class_node import Blueprint
 from roamcheck.programs.disk.tree import NEVER_LOST, WHOLE_INIT
-from roamcheck.programs.gaps import start_orders
+from roamcheck.programs.gaps import datagram_orders, start_orders
 from roamcheck.programs.kinds import is_program_class
 from roamcheck.programs.runtime.hashes import ONE_ORDER
 from roamcheck.programs.runtime.precision import Precision
@@ -145,6 +145,7 @@ def observed_assumptions(builds: Builds) -> list[tuple[str, str]]:
             observed += [(text, name) for text, nodes in precision.assumed.items() if name in nodes]
         answers = {each for p in precisions for each in p.first_answers if each.node == name}
         observed += start_orders(answers)
+        observed += datagram_orders(name, precisions)
     return sorted(observed, key=lambda pair: pair[0])
 
 

@@ -57,6 +57,7 @@ UMASK = 0o022
 ACCESS_MODE = os.O_WRONLY | os.O_RDWR
 UNNAMED = getattr(os, "O_TMPFILE", -1)
 CHANGING_FOLDERS = ("/proc/", "/sys/")
+ONE_FILE_SYSTEM = "all files of {} are on one file system (no rename or link fails with EXDEV)"
 SORTED = "a folder of {} lists its names in sorted order"
 HELD = "it would wait for a lock that this program holds; add fcntl.LOCK_NB, and retry"
 CALLS: list[tuple[Any, Any]] = []  # each real function, with its replacement
@@ -218,6 +219,8 @@ def link(
     place = disk.locate(dst, dst_dir_fd, follow=False)
     if isinstance(inode, Folder) and place.inode is None:
         fail(errno.EPERM, src, dst)
+    if disk.locate(src, src_dir_fd, follow=follow_symlinks).folder is not place.folder:
+        disk.clock.precision.assume(disk.clock.name, ONE_FILE_SYSTEM)
     with lasting("disk write"):
         disk.create(place, inode, dst).links += 1
 
@@ -253,6 +256,8 @@ def rename(src: Any, dst: Any, *, src_dir_fd: Any = None, dst_dir_fd: Any = None
     moved = source.inode or fail(errno.ENOENT, src, dst)
     if moved is target.inode:
         return
+    if source.folder is not target.folder:
+        disk.clock.precision.assume(disk.clock.name, ONE_FILE_SYSTEM)
     if is_within(target.folder, moved):
         fail(errno.EINVAL, src, dst)
     if (replaced := target.inode) is not None:

@@ -1,6 +1,10 @@
 """Host names and addresses, as one program sees them.
 
 A node's name resolves to an IPv4 address, because libraries parse what `getpeername` returns.
+
+Real names, such as localhost, often have an IPv6 address too. But a second address doubles every
+listener and every refused dial. So names get one only once some program has turned out to use IPv6,
+and the search then starts again.
 """
 
 from __future__ import annotations
@@ -12,6 +16,11 @@ from ipaddress import IPv4Address, IPv6Address, ip_address
 from itertools import count
 from typing import Any
 
+from roamcheck.nodes.class_node import CURRENT
+from roamcheck.nodes.learned import ClockSetting
+
+from .precision import precision_of
+
 Address = tuple[Any, ...]  # (host, port), and two more numbers for IPv6
 AddressInfo = tuple[int, int, int, str, Address]
 LOOPBACK = {socket.AF_INET: "127.0.0.1", socket.AF_INET6: "::1"}
@@ -19,6 +28,18 @@ WILDCARD = {socket.AF_INET: "0.0.0.0", socket.AF_INET6: "::"}
 PROTOCOLS = {socket.SOCK_STREAM: socket.IPPROTO_TCP, socket.SOCK_DGRAM: socket.IPPROTO_UDP}
 SERVICES = {"domain": 53, "http": 80, "https": 443}
 FIRST_ADDRESS = IPv4Address("10.0.0.1")
+# By IP version, the first address for nodes whose main one is of the other version.
+SECOND_ADDRESSES = {4: ip_address("10.255.0.1"), 6: ip_address("fd00:ffff::1")}
+# A setting of the whole model, and its values.
+IPV6: tuple[str, ClockSetting] = "", "ipv6"
+DUAL_STACK = 1
+FAMILIES_IGNORED = 2  # as in the traces of releases up to 0.4, where any dial reached any listener
+
+
+def is_dual_stack() -> bool:
+    """Return whether the running step's model tells IPv4 from IPv6."""
+    effects = CURRENT.value
+    return effects is not None and (precision_of(effects).limits or {}).get(IPV6) == DUAL_STACK
 
 
 @lru_cache(1_000)
@@ -31,6 +52,16 @@ def parsed(host: str) -> IPv4Address | IPv6Address | None:
     except ValueError:
         return None
     return getattr(address, "ipv4_mapped", None) or address
+
+
+def family_of(host: str) -> socket.AddressFamily:
+    """Return the family of the sockets that take this numeric address."""
+    return socket.AF_INET6 if ":" in host else socket.AF_INET
+
+
+def ip_version(host: str) -> int:
+    """Return the version of the packets for a numeric address: 4 for "::ffff:10.0.0.1"."""
+    return 6 if isinstance(parsed(host), IPv6Address) else 4
 
 
 @lru_cache(1_000)
@@ -64,6 +95,10 @@ def unknown(host: object) -> socket.gaierror:
     return socket.gaierror(socket.EAI_NONAME, reason)
 
 
+def other_family(host: object) -> socket.gaierror:
+    return socket.gaierror(socket.EAI_NONAME, f"{host} is of another address family")
+
+
 class Resolver:
     """Translates between the nodes and what the program on the node `name` calls them."""
 
@@ -77,20 +112,54 @@ class Resolver:
         # A program written for one machine may call it by any of its names.
         self.localhost = next((hosts[host] for host in hosts if is_own_machine(host)), name)
 
+    def address_of(self, node: str, version: int) -> str:
+        """Return a node's address in one version of IP."""
+        return self._address_in(node, version) if is_dual_stack() else self.addresses[node]
+
+    def _address_in(self, node: str, version: int) -> str:
+        second = str(SECOND_ADDRESSES[version] + [*self.addresses].index(node))
+        candidates = self.addresses[node], *self._given(node), second
+        return next(each for each in candidates if ip_version(each) == version)
+
     def numeric(self, host: str | bytes | None, family: int = socket.AF_INET) -> str:
-        """Return a host's address. Raises `socket.gaierror` for an unknown name."""
-        host = host.decode() if isinstance(host, bytes) else host
-        version = socket.AF_INET6 if family == socket.AF_INET6 else socket.AF_INET
+        """Return a host's address. Raises `socket.gaierror` if it has none in this family."""
+        return self._resolve(host.decode() if isinstance(host, bytes) else host, family)[0]
+
+    def _resolve(self, host: str | None, family: int) -> list[str]:
+        """Return a host's addresses in a family, which may be AF_UNSPEC, the preferred first."""
+        found = self._all_addresses(host)
+        matching = [each for each in found if family in (socket.AF_UNSPEC, family_of(each))]
+        effects = CURRENT.value
+        if effects is None or not is_dual_stack():
+            only = min(matching or found, key=ip_version)
+            if effects and socket.AF_INET6 in (family, family_of(only)):
+                precision_of(effects).need(IPV6, DUAL_STACK)
+            return [only]
+        if not matching:
+            raise other_family(host)
+        if host and len(found) > 1:
+            versions = " and then ".join(dict.fromkeys(f"IPv{ip_version(each)}" for each in found))
+            precision_of(effects).assume(self.name, f"the name {host} resolves to {versions}")
+        return matching
+
+    def _all_addresses(self, host: str | None) -> list[str]:
+        """The order is that of RFC 6724: ::1 precedes IPv4, which precedes private IPv6."""
         if not host:
-            return WILDCARD[version]
+            return [*WILDCARD.values()]
         if parsed(host):
-            return host
+            return [host]
         if host == "localhost":
-            return LOOPBACK[version]
+            return [LOOPBACK[socket.AF_INET6], LOOPBACK[socket.AF_INET]]
         for spelling in host, host.lower().removesuffix("."):
             if spelling in self.hosts:
-                return self.addresses[self.hosts[spelling]]
+                node = self.hosts[spelling]
+                versions = dict.fromkeys(map(ip_version, self._given(node))) or (4, 6)
+                return [self.address_of(node, version) for version in versions]
         raise unknown(host)
+
+    def _given(self, node: str) -> list[str]:
+        """Return the addresses that `hosts` gives a node. If it has any, its name has no others."""
+        return [host for host, owner in self.hosts.items() if owner == node and parsed(host)]
 
     def node_at(self, host: str) -> str | None:
         """Return the node that has this numeric address, if there is one."""
@@ -99,7 +168,8 @@ class Resolver:
             return self.hosts[host]
         if is_own_machine(host):
             return self.localhost
-        return next((node for node, own in self.addresses.items() if own == host), None)
+        version = ip_version(host)
+        return next((n for n in self.addresses if self._address_in(n, version) == host), None)
 
     def getaddrinfo(
         self,
@@ -110,19 +180,19 @@ class Resolver:
         proto: int = 0,
         flags: int = 0,
     ) -> list[AddressInfo]:
-        """As `socket.getaddrinfo`. A host has one address."""
+        """As `socket.getaddrinfo`. A host has at most one address in each family."""
         host = host.decode() if isinstance(host, bytes) else host
         if host is None and not flags & socket.AI_PASSIVE:
             host = "localhost"
         elif host and flags & socket.AI_NUMERICHOST and not parsed(host):
             raise unknown(host)
-        host = self.numeric(host, family)
-        own_family = socket.AF_INET6 if ":" in host else socket.AF_INET
-        if family not in (socket.AF_UNSPEC, own_family):
-            raise socket.gaierror(socket.EAI_NONAME, f"{host} is of another address family")
-        address = with_port(own_family, host, port_number(port))
+        found = self._resolve(host, family)
+        if family not in (socket.AF_UNSPEC, family_of(found[0])):
+            raise other_family(host)
+        number = port_number(port)
         return [
-            (own_family, kind, protocol, "", address)
+            (family_of(each), kind, protocol, "", with_port(family_of(each), each, number))
+            for each in found
             for kind, protocol in PROTOCOLS.items()
             if type in (0, kind) and proto in (0, protocol)
         ]

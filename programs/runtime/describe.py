@@ -174,10 +174,11 @@ def segment_text(message: object) -> str | None:
         return bytes_text(message.data)
     if message.kind == "last data":
         return f"{bytes_text(message.data)} (a full window)"
+    port = f"IPv6 port {message.target}" if message.ip_version == 6 else f"port {message.target}"
     if message.kind.endswith("datagram"):
-        return f"datagram {bytes_text(message.data)} for port {message.target}"
+        return f"datagram {bytes_text(message.data)} for {port}"
     if message.kind == "connect":
-        return f"connect to port {message.target}"
+        return f"connect to {port}"
     return SEGMENT_TEXTS.get(message.kind, message.kind)
 
 

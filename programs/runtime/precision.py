@@ -54,6 +54,10 @@ class Precision(Caveats):
         self.endless: set[str] = set()  # the nodes whose absolute time never stops
         self.assumed: dict[str, set[str]] = {}  # the nodes that have relied on each assumption
         self.first_answers: set[Any] = set()  # to dials; see `programs/gaps.py`
+        # As (sender, receiver, port): those sent to a node that has not been heard from, and those
+        # that were the first thing to arrive from their sender and found no socket.
+        self.first_datagrams: set[tuple[str, str, int]] = set()
+        self.early_datagrams: set[tuple[str, str, int]] = set()
         self.timer_functions: dict[str, set[str]] = {}  # by node, those that have set a timer
 
     def assume(self, node: str, assumption: str) -> None:

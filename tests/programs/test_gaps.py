@@ -1,7 +1,9 @@
 """A verdict names each gap that a program touches, and no other."""
 
 import asyncio
+import os
 import signal
+import socket
 import time
 import weakref
 
@@ -184,6 +186,43 @@ def test_a_crash_refuses_the_dial_only_in_its_own_network():
 @pytest.mark.integration
 def test_a_hang_up_is_named_where_one_was_excused():
     assert HANG_UP in assumptions({"client": Client(hangs_up), "server": Server()})
+
+
+@pytest.mark.integration
+@pytest.mark.parametrize(("run", "is_named"), [(tries_to_dial, True), (ignores_a_signal, False)])
+def test_a_power_cut_is_named_if_a_peer_has_noticed_a_crash(run, is_named):
+    assumed = assumptions({"client": Client(run), "server": Server()}, crashes={"server": 1})
+    assert any("peers learn of every crash of server" in each for each in assumed) == is_named
+
+
+@pytest.mark.integration
+@pytest.mark.parametrize(("target", "is_named"), [("drafts/new", False), ("new", True)])
+def test_one_file_system_is_named_for_a_rename_between_folders(target, is_named):
+    async def renames(node):
+        os.makedirs("drafts/old")
+        os.rename("drafts/old", target)
+
+    assumed = assumptions({"client": Client(renames)})
+    assert any("one file system" in each for each in assumed) == is_named
+
+
+@pytest.mark.integration
+@pytest.mark.parametrize("is_late", [False, True])
+def test_the_start_of_a_receiver_is_named_unless_a_datagram_came_too_early(is_late):
+    async def announces(node):
+        socket.socket(type=socket.SOCK_DGRAM).sendto(b"x", ("server", 7))
+
+    async def answers(node):
+        if is_late:
+            await asyncio.sleep(1)
+        sock = socket.socket(type=socket.SOCK_DGRAM)
+        sock.setblocking(False)
+        sock.bind(("", 7))
+        sock.sendto(*await asyncio.get_running_loop().sock_recvfrom(sock, 1))
+
+    assumed = assumptions({"client": Client(announces), "server": Client(answers)})
+    started = "server has started before the first datagram from client arrives"
+    assert [each for each in assumed if "datagram" in each] == ([] if is_late else [started])
 
 
 def test_every_form_of_a_verdict_has_one_merged_list():

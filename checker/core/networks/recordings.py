@@ -16,6 +16,7 @@ from roamcheck.checker.core.traces.stored import network_reader
 from roamcheck.checker.core.traces.stored.recording import Recording
 from roamcheck.model.compiler.faults.ticks import Scale
 from roamcheck.model.compiler.network_layout import Pairing
+from roamcheck.model.formats import NETWORK_TRACE
 from roamcheck.model.network import ALL, Network
 from roamcheck.model.worlds import WORLDS
 from roamcheck.nodes.errors import ReplayMismatch, UsageError
@@ -70,7 +71,9 @@ def as_recorded(system: NetworkSystem, inputs: Mapping[str, Any]) -> NetworkSyst
         system = replace(system, merges_dicts=ordered_classes is not None, excluded_failures=())
     if inputs.get("version") == "0.3.0":  # which checked `leads_to` in both ways
         system = replace(system, pairing=Pairing.DISTINCT | Pairing.SAME)
-    return system.with_learned(system.runtime.as_released(inputs.get("version"), learned))
+    if inputs["format"] != NETWORK_TRACE:
+        learned = system.runtime.as_released(inputs.get("version"), learned)
+    return system.with_learned(learned)
 
 
 def with_needed_exclusions(

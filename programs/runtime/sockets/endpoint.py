@@ -27,6 +27,8 @@ from roamcheck.programs.runtime.addresses import (
     WILDCARD,
     Address,
     Resolver,
+    ip_version,
+    is_dual_stack,
     is_own_machine,
     with_port,
 )
@@ -170,9 +172,20 @@ class Socket(Options):
             return ""  # type: ignore[return-value]
         host = self.host or WILDCARD[self.family]
         if self.peer and not self.host:
-            own = self.kernel.resolver.addresses[self.kernel.name]
+            own = self.kernel.resolver.address_of(self.kernel.name, ip_version(self.peer[0]))
             host = self.peer[0] if is_own_machine(self.peer[0]) else own
         return with_port(self.family, host, self.port)
+
+    def ip_versions(self, host: str) -> set[int]:
+        """Return the versions of IP that this socket speaks if it is bound to `host`."""
+        if self.family == socket.AF_INET:
+            return {4}
+        if host:
+            return {ip_version(host)}
+        return {6} if self._number(socket.IPV6_V6ONLY, socket.IPPROTO_IPV6) else {4, 6}
+
+    def speaks(self, version: int) -> bool:
+        return version in self.ip_versions(self.host) or not is_dual_stack()
 
     def getpeername(self) -> Address:
         self._require_connected()
@@ -188,7 +201,10 @@ class Socket(Options):
             raise failure(errno.EINVAL)
         for other in self.kernel.bound(self.type, port):
             is_same_host = host == other.host or not host or not other.host
-            if other.family == self.family and is_same_host:
+            is_same_version = other.family == self.family
+            if is_dual_stack():
+                is_same_version = any(map(other.speaks, self.ip_versions(host)))
+            if is_same_version and is_same_host:
                 self._share_port(other)
         self.host = host
         self.port = port or self.kernel.free_port(self.type)
@@ -228,7 +244,7 @@ class Socket(Options):
     def connect(self, address: Address) -> None:
         """Set the peer, and begin a stream's handshake. Only an executor's job may wait for it."""
         self._require_open()
-        host, port = self._resolved(address)
+        host, port = self._destination(address)
         is_stream = self.type == socket.SOCK_STREAM
         if is_stream and self.state != "new":
             raise failure(errno.EALREADY if self.state == "connecting" else errno.EISCONN)
@@ -467,7 +483,7 @@ class Socket(Options):
             raise failure(errno.EDESTADDRREQ)
         if len(data) > MAX_DATAGRAM:
             raise failure(errno.EMSGSIZE)
-        host, port = self._resolved(address)
+        host, port = self._destination(address)
         self._bind_any()
         kind: Kind = "connected datagram" if self.peer else "datagram"
         self.kernel.post(host, Segment(kind, data, self.port, port))
@@ -605,6 +621,13 @@ class Socket(Options):
             raise OverflowError("port must be 0-65535.")
         host = "255.255.255.255" if host == "<broadcast>" else host
         return self.kernel.resolver.numeric(host, self.family), port
+
+    def _destination(self, address: Address) -> tuple[str, int]:
+        """As `_resolved`, for an address to which this socket is to send."""
+        host, port = self._resolved(address)
+        if not self.speaks(ip_version(host)):
+            raise failure(errno.ENETUNREACH)
+        return host, port
 
     def _bind_any(self) -> None:
         self.port = self.port or self.kernel.free_port(self.type)

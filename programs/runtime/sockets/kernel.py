@@ -24,18 +24,44 @@ from typing import Any
 from roamcheck.nodes.class_node import CURRENT, Effects, handler_effects
 from roamcheck.nodes.learned import FORMER_SOCKETS
 from roamcheck.nodes.sends import Close, Send
-from roamcheck.programs.runtime.addresses import Resolver, is_group, with_port
+from roamcheck.programs.runtime.addresses import (
+    Resolver,
+    ip_version,
+    is_dual_stack,
+    is_group,
+    with_port,
+)
+from roamcheck.programs.runtime.discarded import COPIES
 from roamcheck.programs.runtime.lasting import UNWATCHED, lasting
 from roamcheck.programs.runtime.precision import Surroundings, precision_of
 from roamcheck.programs.runtime.refusals import refuse
-from roamcheck.programs.segments import ANSWERS, DATA, ENDINGS, PROBE_ANSWERS, Kind, Post, Segment
+from roamcheck.programs.segments import (
+    ANSWERS,
+    DATA,
+    ENDINGS,
+    PROBE_ANSWERS,
+    Ipv6Segment,
+    Kind,
+    Post,
+    Segment,
+)
 
 from .endpoint import FIRST_FD, Connection, Socket, lowest, may_happen
 from .sizes import REAL_SIZES
 
+CRASH_NOTICED = (
+    "peers learn of every crash of {} (for a power cut, which is silent, use partitions)"
+)
 FIRST_PORT = 50_000
 ASSIGNED_PORTS = 1_000  # a higher one is a port that the program has chosen
 SEPARATE_WRITES = 2  # such as a header, before those that `merge_writes` joins
+
+
+def addressed(host: str, segment: Segment) -> Segment:
+    """Return a segment in the version of IP by which it reaches a numeric address."""
+    if ip_version(host) == 6 and is_dual_stack():
+        return Ipv6Segment(segment.kind, segment.data, segment.source, segment.target)
+    return segment
 
 
 class Kernel(selectors._BaseSelectorImpl):
@@ -175,9 +201,12 @@ class Kernel(selectors._BaseSelectorImpl):
         if is_assigned and not self.bound(sock.type, sock.port) and not self.is_former():
             self.closed_ports = tuple(sorted({*self.closed_ports, (int(sock.type), sock.port)}))
 
-    def listener(self, port: int) -> Socket | None:
-        """Return the socket that listens on a port, whichever address it is bound to."""
-        found = self.bound(socket.SOCK_STREAM, port)
+    def receivers(self, kind: int, segment: Segment) -> list[Socket]:
+        """Return the sockets with a segment's port and version of IP, whatever their address."""
+        return [s for s in self.bound(kind, segment.target) if s.speaks(segment.ip_version)]
+
+    def listener(self, dial: Segment) -> Socket | None:
+        found = self.receivers(socket.SOCK_STREAM, dial)
         return next((each for each in found if each.state == "listening"), None)
 
     def route(self, host: str) -> str | None:
@@ -188,12 +217,14 @@ class Kernel(selectors._BaseSelectorImpl):
 
     def dial(self, sock: Socket, node: str, port: int) -> None:
         """Begin to connect a stream. Within this node, it succeeds or is refused at once."""
+        assert sock.peer
+        request = addressed(sock.peer[0], Segment("connect", source=sock.port, target=port))
         if node != self.name:
             if not self.is_tcp:
                 refuse("socket.connect", 'a stream to another node needs Network(transport="tcp")')
             self.dials[sock.port] = sock
-            self.outbox.append(Post(node, Segment("connect", source=sock.port, target=port)))
-        elif listener := self.listener(port):
+            self.outbox.append(Post(node, request))
+        elif listener := self.listener(request):
             sock.state = "connected"
             sock.partner = self._admit(listener, sock.getsockname()[0], sock.port)
             sock.partner.partner = sock
@@ -203,9 +234,13 @@ class Kernel(selectors._BaseSelectorImpl):
     def post(self, host: str, datagram: Segment) -> None:
         """Send a datagram. It vanishes if no node has the address."""
         node = self.route(host)
+        datagram = addressed(host, datagram)
         if node == self.name:
             self._receive_datagram(node, host, datagram)
         elif node is not None:
+            effects = CURRENT.value  # a finalizer may send outside any step
+            if effects and node not in COPIES.hold(effects.node).known_peers:
+                precision_of(effects).first_datagrams.add((self.name, node, datagram.target))
             with UNWATCHED if datagram.kind == "undeliverable" else lasting("send"):
                 self.outbox.append((Post if self.is_tcp else Send)(node, datagram))
 
@@ -271,7 +306,8 @@ class Kernel(selectors._BaseSelectorImpl):
         if peer == self.name:
             self._receive_reset()
         elif segment.kind in ("datagram", "connected datagram", "undeliverable"):
-            self._receive_datagram(peer, self.resolver.addresses[peer], segment)
+            host = self.resolver.address_of(peer, segment.ip_version)
+            self._receive_datagram(peer, host, segment)
         elif segment.kind in PROBE_ANSWERS:
             self._receive_probe_answer(peer, segment)
         elif segment.kind in ANSWERS:
@@ -298,7 +334,7 @@ class Kernel(selectors._BaseSelectorImpl):
 
     def _receive_dial(self, connection: Connection, segment: Segment) -> None:
         """Play the server in a handshake: answer "connect", or make a socket on "confirm"."""
-        listener = self.listener(segment.target)
+        listener = self.listener(segment)
         is_first = segment.kind == "connect"
         if listener is None:
             self.emit(connection, segment.reply("refuse") if is_first else Segment("reset"))
@@ -306,7 +342,8 @@ class Kernel(selectors._BaseSelectorImpl):
         elif is_first:
             self.emit(connection, self._handshake(segment, "accept"))
         else:
-            sock = self._admit(listener, self.resolver.addresses[connection[0]], segment.source)
+            host = self.resolver.address_of(connection[0], segment.ip_version)
+            sock = self._admit(listener, host, segment.source)
             self._establish(sock, connection, segment)
 
     def _admit(self, listener: Socket, host: str, port: int) -> Socket:
@@ -333,11 +370,17 @@ class Kernel(selectors._BaseSelectorImpl):
             self.emit(connection, self._handshake(answer, "confirm"))
         elif sock:
             sock._break(errno.ETIMEDOUT if answer.kind == "no answer" else errno.ECONNREFUSED)
+            if answer.kind == "refuse" and not answer.source:  # the whole node is down
+                self._assume_noticed(connection[0])
         if sock:
             self.woken.append(sock.fd)
         # An answer without a source comes from the network, which has made no connection.
         if answer.source and connection not in self.streams:
             self.outbox.append(Close(*connection))
+
+    def _assume_noticed(self, crashed: str) -> None:
+        """Only a machine that outlives its process closes connections and refuses dials."""
+        precision_of(handler_effects("socket")).assume(crashed, CRASH_NOTICED)
 
     def _receive_on_stream(self, connection: Connection, segment: Segment) -> None:
         """Hand a segment to its socket. Data for one that has closed is answered by a reset."""
@@ -346,6 +389,8 @@ class Kernel(selectors._BaseSelectorImpl):
             if segment.kind in DATA:
                 self.emit(connection, self.reset("unwanted"))
             return
+        if segment.kind == "crash":
+            self._assume_noticed(connection[0])
         if segment.kind in ENDINGS:  # its number is already free
             del self.streams[connection]
         sock.arrive(segment)
@@ -360,9 +405,11 @@ class Kernel(selectors._BaseSelectorImpl):
         def takes(sock: Socket) -> bool:
             if sock.peer is None:
                 return segment.kind != "undeliverable"
+            if is_dual_stack() and ip_version(sock.peer[0]) != segment.ip_version:
+                return False
             return (self.resolver.node_at(sock.peer[0]), sock.peer[1]) == (peer, segment.source)
 
-        sock = next(filter(takes, self.bound(socket.SOCK_DGRAM, segment.target)), None)
+        sock = next(filter(takes, self.receivers(socket.SOCK_DGRAM, segment)), None)
         if sock is None:
             if segment.kind == "connected datagram":
                 self.post(host, segment.reply("undeliverable"))

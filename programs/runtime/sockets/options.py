@@ -84,9 +84,9 @@ class Options(ConnectionState):
         half = len(linger) // 2
         return any(linger[:half]) and not any(linger[half:])
 
-    def _number(self, option: int) -> int | None:
-        """Return an integer option of the level SOL_SOCKET, if it is set."""
-        value = dict(self.options).get((socket.SOL_SOCKET, option))
+    def _number(self, option: int, level: int = socket.SOL_SOCKET) -> int | None:
+        """Return an integer option, if it is set."""
+        value = dict(self.options).get((level, option))
         return value if isinstance(value, int | None) else int.from_bytes(value[:4], sys.byteorder)
 
     def _buffer_size(self, option: int) -> float:

@@ -70,9 +70,9 @@ def note_first_answer(program: Any, peer: str, segment: object) -> None:
     if segment.kind in ("accept", "refuse"):
         answer = FirstAnswer(clock.name, peer, segment.source, segment.kind == "refuse")
         clock.precision.first_answers.add(answer)
-    elif segment.kind in ("datagram", "connected datagram"):
-        if not program._loop.kernel.bound(socket.SOCK_DGRAM, segment.target):
-            clock.precision.early_datagrams.add((peer, clock.name, segment.target))
+    is_datagram = segment.kind in ("datagram", "connected datagram")
+    if is_datagram and not program._loop.kernel.bound(socket.SOCK_DGRAM, segment.target):
+        clock.precision.early_datagrams.add((peer, clock.name, segment.target))
     if segment.kind not in ("refuse", "no answer", "undeliverable"):
         known.add(peer)
 

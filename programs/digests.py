@@ -60,7 +60,7 @@ class ProgramSummarizer(Summarizer):
             if item in LABELS:
                 return LABELS[item].value
             if (base := item.__bases__[-1]).__module__ in IMITATED_MODULES:
-                return base.__name__
+                return str(vars(item).get("_stored_label", base.__name__))
         self.is_as_released = False
         return ""
 

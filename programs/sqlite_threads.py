@@ -44,13 +44,21 @@ class Statement(Job):
         database = self.executor.database
         can_wait = hasattr(database, "_busy_timeout") and not self.is_blocked
         self.patience = database._busy_timeout() if can_wait else 0
-        if self.patience and self.is_batch() and database._session.has_rival_writer():
+        if self.patience and self.is_batch() and self.may_meet_lock(database):
             self.wait()
         else:
             super().run(may_sleep)
 
     def is_batch(self) -> bool:
         return getattr(getattr(self.call, "func", None), "__name__", "") in BATCHES
+
+    def may_meet_lock(self, database: Any) -> bool:
+        """Any batch may meet another writer. One that commits may also meet a reader."""
+        call: Any = self.call
+        is_autocommit = database.isolation_level is None and not database.in_transaction
+        commits = is_autocommit or call.func.__name__ == "executescript"
+        session = database._session
+        return bool(session.has_rival_writer() or (commits and session.is_commit_blocked()))
 
     def wait(self) -> None:
         """Stay in the queue until another call ends, or SQLite's busy timeout expires."""

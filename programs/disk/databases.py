@@ -1,153 +1,162 @@
-"""SQLite on a program's disk.
+"""SQLite on a program's disk: the connections and cursors that `sqlite3` gives a program.
 
 SQLite is written in C, and would open a real file. So each connection works on a private database
 in memory. It loads that from the program's file whenever the file has changed, and stores it there
 when a transaction commits. A crash therefore rolls back, and the file can be copied or deleted.
-The locks between the connections of one program are kept here.
 
-A lock is one of four levels. Many connections may be `READING`, and one of them `WRITING`. A commit
-needs `EXCLUSIVE`, which allows no reader, unless the file has a write-ahead log (is *logged*). A
-*rival* is another open connection to the same file.
-
-Invariants:
-
-* The file, an `Inode` in memory, holds only committed data.
-* Each statement of the program goes through `perform`. This module's own use `run`.
-* `disk.transactions` lists the connections that hold a lock. A cursor with unfetched rows also
-  counts as a reader.
-* Outside a step, as in a property or a finalizer, no file changes. `RUNNING.effects` and
-  `running_disk()` are then None.
+`sql_files.py` has the files and locks, `sql_statements.py` applies them to a statement, and
+`sql_pragmas.py` answers questions about them. `sql_owners.py` binds a connection to its thread.
 """
 
 from __future__ import annotations
 
+import gc
 import os
 import re
 import sqlite3
-import stat
-from collections import deque
 from collections.abc import Callable, Iterable, Iterator
-from contextlib import closing, suppress
+from contextlib import suppress
 from functools import cache, partial
+from itertools import chain, islice
 from typing import Any, NoReturn
-from urllib.parse import parse_qsl, unquote, urlsplit
 
-from roamcheck.nodes.errors import ModelError
-from roamcheck.nodes.guards.outside import names_a_file
+from roamcheck.nodes.guards.outside import NAMES_ANOTHER_FILE, names_a_file
 from roamcheck.programs.runtime.readers import Reader
 from roamcheck.programs.runtime.refusals import RUNNING
 
 from . import calls
-from .sql_functions import CONNECT, add_functions
-from .tree import Detail, Disk, Inode, own_disk, refuse_real, running_disk
+from .sql_files import (
+    EXCLUSIVE,
+    LOGGED,
+    READING,
+    UNLOCKED,
+    WRITING,
+    Log,
+    Session,
+    open_session,
+    raise_error,
+    refuse_sql,
+    with_header,
+)
+from .sql_functions import add_functions
+from .sql_owners import Owner
+from .sql_pragmas import answer_pragma, can_wait
+from .sql_statements import (
+    Mirror,
+    Plan,
+    Progress,
+    acquire,
+    begin_implicitly,
+    copied,
+    defers_foreign_keys,
+    image_of,
+    is_legacy,
+    is_writing,
+    muted,
+    perform,
+    pragma,
+    prepare,
+    release,
+    run,
+    set_lock,
+    statements_of,
+)
+from .tree import Detail, own_disk, portable, refuse_real
 
 Base: Any = sqlite3.Connection
+BaseCursor: Any = sqlite3.Cursor
 PARAMETERS = (
     *("timeout", "detect_types", "isolation_level", "check_same_thread", "factory"),
     *("cached_statements", "uri"),
 )
-UNLOCKED, READING, WRITING, EXCLUSIVE = range(4)
-FIRST_WORDS = re.compile(r"(?s)(?:\s|--[^\n]*\n|/\*.*?\*/)*+(\w*)\s*(\w*)")
-JOURNAL_MODE = re.compile(r"(?i)\s*PRAGMA\s+(?:main\.)?journal_mode\s*(?:[=(]\s*['\"]?(\w+))?")
-CHANGING = ("INSERT", "UPDATE", "DELETE", "REPLACE")
-WITHOUT_LOCK = ("BEGIN", "SAVEPOINT", "RELEASE", "COMMIT", "END", "ROLLBACK", "")
-# Of a file's header: the bytes that say whether it has a write-ahead log, and three counters.
-FORMAT = slice(18, 20)
-JOURNALED, LOGGED = b"\1\1", b"\2\2"
-COUNTERS = (slice(24, 28), slice(40, 44), slice(92, 96))
+OBSERVERS = ("set_authorizer", "set_progress_handler", "set_trace_callback")
 SETTERS = (
     *("create_function", "create_aggregate", "create_window_function", "create_collation"),
-    *("set_authorizer", "set_progress_handler", "set_trace_callback", "setlimit", "setconfig"),
+    *("setlimit", "setconfig", *OBSERVERS),
 )
+EXECUTORS = ("execute", "executemany", "executescript")
+BARRIER_QUERY = "PRAGMA database_list"  # by which the barrier looks for a real file
+SHARED_MEMORY = re.compile(r"file:([^?]+)\?.*\bcache=shared|file:(/[^?]*)\?.*\bvfs=memdb")
 
 
-class Session:
-    """The link between a connection and its file."""
+class Shortcuts:
+    """Leads each statement of a connection through its own class of cursors."""
 
-    def __init__(self, disk: Disk, inode: Inode, is_read_only: bool) -> None:
-        self.life = disk.life  # a token, which the disk replaces at each crash
-        self.clock = disk.clock
-        self.inode = inode
-        self.is_read_only = is_read_only
-        self.is_closed = False
-        self.loaded: bytes | None = b""  # the `data` of the file when it was last loaded or stored
-        self.lock = UNLOCKED
-        # What SQLite does not show is compared by the calls that have led to it.
-        self.transaction: list[tuple[str, Any]] = []
-        self.settings: dict[object, object] = {}
-        self.has_temporaries = False  # whether it may have temporary tables, which no file holds
-        self.is_unreadable = False  # whether it has attached a database, which is not compared
+    _owner: Owner | None = None  # None with check_same_thread=False
 
-    def is_logged(self) -> bool:
-        """Return whether the file's header says WAL mode, in which readers block no writer."""
-        return self.inode.read(FORMAT.start, len(LOGGED)) == LOGGED
+    def cursor(self, factory: Any = sqlite3.Cursor) -> Any:
+        require_usable(self)
+        own = Cursor if isinstance(self, Connection) else MemoryCursor
+        return Base.cursor(self, combined(factory, own))
 
-    def is_stale(self) -> bool:
-        """Return whether the file has changed since this connection last loaded or stored it."""
-        return self.loaded is not self.inode.data
+    def execute(self, sql: str, parameters: Any = (), /) -> Any:
+        return Shortcuts.cursor(self).execute(sql, parameters)
 
-    def prepare_commit(self) -> None:
-        """Take the exclusive lock, and keep it even if a reader makes the commit fail."""
-        self.lock = EXCLUSIVE  # a commit that waits for the readers lets no new one in
-        self.require_no_rival()
+    def executemany(self, sql: str, parameters: Any, /) -> Any:
+        return Shortcuts.cursor(self).executemany(sql, parameters)
 
-    def rival_lock(self) -> int:
-        """Return the strongest lock that another connection holds."""
-        if (disk := running_disk()) is None:
-            return UNLOCKED
-        locks = [(each._session, each._session.lock) for each in disk.transactions]
-        locks += [(each.connection._session, READING) for each in disk.cursors if each._rows]
-        others = ((s, lock) for s, lock in locks if s is not self and not s.is_closed)
-        return max((lock for s, lock in others if s.inode is self.inode), default=UNLOCKED)
+    def executescript(self, script: str, /) -> Any:
+        return Shortcuts.cursor(self).executescript(script)
 
-    def has_rival_writer(self) -> bool:
-        return self.rival_lock() >= WRITING
+    def backup(self, target: Any, **options: Any) -> None:
+        """Copy the database to `target`. Either may have a file on the disk."""
+        require_usable(self)
+        is_logged = False
+        if isinstance(self, Connection):
+            acquire_for_backup(self, READING)
+            is_logged = self._session.format() == LOGGED
+        if not isinstance(target, Connection):
+            Base.backup(self, target, **options)
+            return
+        if target._session.held_lock():
+            raise_error("ERROR", "destination database is in use")
+        acquire_for_backup(target, EXCLUSIVE)
+        Base.backup(self, target, **options)
+        image = image_of(target)
+        target._session.store(with_header(image, LOGGED) if is_logged else image)
 
-    def require_no_rival(self) -> None:
-        """Raise SQLite's own error if another connection holds any lock, except in WAL mode."""
-        if self.rival_lock() and not self.is_logged():
-            raise_error("BUSY", "database is locked")
+    def __del__(self) -> None:
+        with suppress(sqlite3.ProgrammingError):  # its constructor has failed
+            Base.close(self)  # without a ResourceWarning, which would appear outside any step
 
 
-class Connection(sqlite3.Connection):
-    """What `sqlite3.connect` gives a program: a database in memory that mirrors its file.
-
-    The shortcuts such as `execute` are overridden, so that they use this module's `Cursor`.
-    """
-
-    _session: Session
+class Connection(Shortcuts, Mirror, sqlite3.Connection):  # type: ignore[misc]
+    """A connection to a file. Stored traces know it by the name of its last base."""
 
     def __init__(self, database: Any, *arguments: Any, **options: Any) -> None:
         """Open the file on the program's disk. The first statement that needs its data loads it."""
-        options = dict(zip(PARAMETERS, arguments, strict=False)) | options
-        self._session = open_session(os.fsdecode(database), options.pop("uri", False))
-        options["check_same_thread"] = False  # the checker may compare it in another thread
+        options = with_owner(self, arguments, options)
+        session = self._session = open_session(os.fsdecode(database), options.pop("uri", False))
+        options["cached_statements"] = 0  # a cached EXPLAIN would miss a change of the schema
         super().__init__(":memory:", **options)
         run(self, "PRAGMA secure_delete = ON")  # deleted rows would tell equal databases apart
-        add_functions(self)
-        self._session.settings["detect_types"] = options.get("detect_types", 0)
-        self._session.settings["timeout"] = options.get("timeout")
-        if self.in_transaction:  # with autocommit=False
-            self._session.transaction.append(("BEGIN", ()))
+        add_functions(self, partial(noting_results, session))
+        session.settings["detect_types"] = options.get("detect_types", 0)
+        session.settings["timeout"] = options.get("timeout")
+        release(self, must_commit=False)  # notes the transaction that autocommit=False begins
 
-    def cursor(self, factory: Any = sqlite3.Cursor) -> Any:
-        """Mix this module's `Cursor` into the class, so that no statement escapes the locks."""
-        return super().cursor(combined(factory, Cursor))
+    def __call__(self, sql: str, /) -> Any:
+        """Compile a statement. Every cursor asks for that, even one that bypasses the file."""
+        if sql == BARRIER_QUERY:
+            return muted(self, partial(super().__call__, sql))
+        if not (self._session.is_performing or self._session.is_muted):
+            refuse_sql("calls a base class of sqlite3 directly", "use cursor() or super()")
+        return super().__call__(sql)
 
-    def execute(self, sql: str, parameters: Any = (), /) -> Any:
-        return Connection.cursor(self).execute(sql, parameters)
-
-    def executemany(self, sql: str, parameters: Any, /) -> Any:
-        return Connection.cursor(self).executemany(sql, parameters)
-
-    def executescript(self, script: str, /) -> Any:
-        return Connection.cursor(self).executescript(script)
+    def __setattr__(self, name: str, value: Any) -> None:
+        """Two attributes of a connection commit or begin a transaction when they are set."""
+        assign = partial(super().__setattr__, name, value)
+        if name == "isolation_level" and value is None:
+            Connection.commit(self)
+        elif name == "autocommit" and hasattr(Base, name) and value is self.in_transaction:
+            perform(self, Plan("COMMIT" if value else "BEGIN"), (), assign)
+        assign()
 
     def commit(self) -> None:
-        perform(self, "COMMIT", (), super().commit)
+        end_transaction(self, "COMMIT", super().commit)
 
     def rollback(self) -> None:
-        perform(self, "ROLLBACK", (), super().rollback)
+        end_transaction(self, "ROLLBACK", super().rollback)
 
     def __exit__(self, kind: Any, *_: Any) -> Any:
         """Commit, or roll back after an error. The inherited method would not store the file."""
@@ -155,36 +164,34 @@ class Connection(sqlite3.Connection):
             return
         try:
             (Connection.commit if kind is None else Connection.rollback)(self)
-        except sqlite3.OperationalError:
+        except sqlite3.Error:
             Connection.rollback(self)
             raise
 
     def close(self) -> None:
+        """SQLite puts the closing off, with all locks, while a cursor has rows left."""
+        require_thread(self)
+        session = self._session
+        is_writing_alone = not session.is_closed and is_writing(session) and not self.in_transaction
+        if is_writing_alone and session.is_running():
+            refuse_sql("closes a connection amid a RETURNING", "fetch all its rows first")
+        if not session.is_closed and getattr(self, "autocommit", None) is False:
+            session.lock = UNLOCKED  # Python rolls back first
         super().close()
-        self._session.is_closed = True
-        set_lock(self, UNLOCKED)
+        session.is_closed = True
+        after_statement(self)
 
     def _busy_timeout(self) -> float:
         """Return how long SQLite would wait for a lock. A reader never waits: it could deadlock."""
-        if self._session.is_closed or self._session.lock == READING:
+        if self._session.is_closed or self._session.held_lock() == READING:
             return 0
-        return float(run(self, "PRAGMA busy_timeout")[0][0] / 1000)
+        return pragma(self, "busy_timeout") / 1000
 
-    def __del__(self) -> None:
-        Base.close(self)  # without a ResourceWarning, which would appear outside any step
-
-    def backup(self, target: Any, **options: Any) -> None:
-        """Copy the database to `target`. If that has a file on the disk too, write the file."""
-        if isinstance(target, Connection):
-            begin_reading(target)
-            begin_writing(target._session)
-        perform(self, "SELECT", (), partial(super().backup, target, **options))
-        if isinstance(target, Connection):
-            store(target, own_disk())
-
-    def serialize(self, **options: Any) -> bytes:
+    def serialize(self, *, name: str = "main") -> bytes:
         """Count as a query, so that the latest commits of other connections are loaded first."""
-        return bytes(perform(self, "SELECT", (), partial(super().serialize, **options)))
+        require_usable(self)
+        image = perform(self, Plan("SELECT", READING), (), partial(super().serialize, name=name))
+        return with_header(image, self._session.format()) if name == "main" else bytes(image)
 
     def blobopen(self, *arguments: Any, **options: Any) -> NoReturn:
         """End the check: a blob writes without a statement, so its data would miss the file."""
@@ -200,50 +207,76 @@ class Connection(sqlite3.Connection):
         return Detail(self._session.clock, super().total_changes).read()
 
 
-def recording(name: str) -> Callable[..., Any]:
-    """Return a version of a setter, such as `create_function`, that keeps its arguments.
+class MemoryConnection(Shortcuts, sqlite3.Connection):  # type: ignore[misc]
+    """A connection without a file, such as ":memory:". It needs only its thread and its clock."""
 
-    SQLite does not show these settings, yet states must differ by them. The key has the call's
-    strings and numbers, so defining the same SQL function again replaces the earlier record.
-    """
+    _stored_label = ""  # in traces, as for any class of the standard library
 
-    def method(connection: Connection, *arguments: Any, **options: Any) -> Any:
-        key = name, *(each for each in arguments if isinstance(each, str | int))
-        connection._session.settings[key] = arguments, options
-        return getattr(Base, name)(connection, *arguments, **options)
+    def __init__(self, database: Any, *arguments: Any, **options: Any) -> None:
+        options = with_owner(self, arguments, options)
+        if match := SHARED_MEMORY.match(name := os.fsdecode(database)):
+            # The whole process would share it: all programs, and all copies of each.
+            self._life = own_disk().life  # which keeps its hash from being used again
+            database = name.replace("?", f"-{object.__hash__(self._life)}?", 1)
+            if match[1] == ":memory:":
+                database += "&mode=memory"
+        super().__init__(database, **options)
+        add_functions(self, lambda function: function)
 
-    return method
 
+class MemoryCursor(sqlite3.Cursor):
+    """A cursor of a `MemoryConnection`."""
 
-for setter in filter(vars(Base).__contains__, SETTERS):
-    setattr(Connection, setter, recording(setter))
+    _stored_label = ""
 
 
 class Cursor(sqlite3.Cursor):
-    """Fetches all rows at once, since SQLite does not show how far a query has got."""
+    """Reads each row only on demand, as in `sqlite3`, and holds a lock until the last one."""
 
-    _rows: Any = ()
+    _progress: Progress | None = None  # set while it has rows left, and is in `disk.cursors`
+    _total: int | None = None  # the rows that `executemany` has changed
 
     def execute(self, sql: str, parameters: Any = (), /) -> Any:
-        """Run a statement, and keep its rows. Until they are fetched, they hold a read lock.
-
-        `PRAGMA journal_mode` would answer "memory", so it becomes a query for the file's mode.
-        """
         connection: Any = self.connection
-        self._rows = ()
-        if match := JOURNAL_MODE.match(sql):
-            sql = f"SELECT '{journal_mode(connection, match[1])}' AS journal_mode"
-        self._rows = perform(connection, sql, parameters, partial(fetch, self, sql, parameters))
-        if self._rows and (disk := running_disk()):
-            disk.cursors.add(self)
+        reset(self)
+        plan = Plan(sql)
+        if plan.word == "PRAGMA":
+            sql = answer_pragma(connection, plan.sql)
+        elif plan.word in ("ATTACH", "VACUUM") and re.match(NAMES_ANOTHER_FILE, plan.sql):
+            refuse_sql(f"names another file in {plan.word}", "connect to it, or use backup()")
+        plan = prepare(connection, sql, parameters)
+        begin_implicitly(connection, plan)
+
+        def start() -> None:
+            BaseCursor.execute(self, sql, parameters)
+            if has_rows_left(self) and connection._session.is_running():
+                self._progress = Progress(connection, plan, parameters)
+                connection._session.cursors.add(self)
+
+        perform(connection, plan, parameters, start)
         return self
 
     def executemany(self, sql: str, parameters: Any, /) -> Any:
-        """List the parameters first: `perform` may try the statement twice, and records them."""
+        """Outside a transaction, each row commits. The iterator may fail, or use the database."""
         connection: Any = self.connection
-        self._rows = ()
-        parameters = [*parameters]
-        return perform(connection, sql, parameters, partial(super().executemany, sql, parameters))
+        reset(self)
+        plan = None
+        total = 0
+        rows = iter(parameters)
+        for row in rows:
+            plan = plan or prepare(connection, sql, row)
+            begin_implicitly(connection, plan)
+            is_locked = connection.in_transaction and connection._session.lock >= WRITING
+            taken: list[object] = []
+            batch = noting_rows(chain([row], rows if is_locked else ()), taken)
+            perform(connection, plan, taken, partial(super().executemany, sql, batch))
+            total += super().rowcount
+        if plan is None:  # Python still compiles the statement, and begins a transaction
+            prepare(connection, "", ())
+            begin_implicitly(connection, Plan(sql))
+            perform(connection, Plan(""), (), partial(super().executemany, sql, []))
+        self._total = max(total, -1)
+        return self
 
     def executescript(self, script: str, /) -> Any:
         """Run one statement at a time, as each may commit.
@@ -252,276 +285,246 @@ class Cursor(sqlite3.Cursor):
         script gets no implicit BEGIN, so the isolation level is None meanwhile.
         """
         connection: Any = self.connection
+        require_open(self)
         level = connection.isolation_level
+        cursor = Cursor(connection)  # a script leaves this cursor's rows and attributes alone
         if is_legacy(connection):
-            Connection.commit(connection)
-        for sql in statements_of(script):
-            # A change of the isolation level to None would commit.
-            if not connection.in_transaction:
-                connection.isolation_level = None
-            try:
-                Cursor.execute(self, sql)
-            finally:
-                if level is not None:
-                    connection.isolation_level = level
-        self._rows = ()
+            connection.isolation_level = None  # commits
+        try:
+            for sql in statements_of(script):
+                cursor.execute(sql).fetchall()
+        finally:
+            if level is not None:
+                connection.isolation_level = level
         return self
 
+    @property
+    def rowcount(self) -> int:
+        return super().rowcount if self._total is None else self._total
+
     def fetchone(self) -> Any:
-        """Take a kept row. Without one, the base class returns None, or raises if it is closed."""
-        return self._rows.popleft() if self._rows else super().fetchone()
+        return next(rows_of(self), None)
 
     def fetchmany(self, size: int | None = None) -> list[Any]:
-        size = min(self.arraysize if size is None else size, len(self._rows))
-        return [self._rows.popleft() for _ in range(size)]
+        size = self.arraysize if size is None else size
+        if size > 0:
+            return [*islice(rows_of(self), size)]
+        return list(fetch(self, partial(super().fetchmany, size)))  # all or none, by release
 
     def fetchall(self) -> list[Any]:
-        return Cursor.fetchmany(self, len(self._rows)) or super().fetchall()
+        return list(fetch(self, super().fetchall))
 
     def __next__(self) -> Any:
-        return self._rows.popleft() if self._rows else super().__next__()
+        return fetch(self, super().__next__)
 
     def close(self) -> None:
-        """Drop the rows, and so their read lock. `_is_closed` only serves to tell states apart."""
+        require_thread(self.connection)
+        wait_to_commit(self)
         super().close()
-        self._rows = ()
         self._is_closed = True
+        abandon(self)
+
+    def __del__(self) -> None:
+        """Dropping a cursor ends its statement, which may commit."""
+        if self._progress is not None:
+            with suppress(sqlite3.ProgrammingError):  # its connection is closed
+                BaseCursor.close(self)
+            abandon(self)
 
 
-# ---- statements ----------------------------------------------------------------------------------
+# ---- statements in progress ----------------------------------------------------------------------
 
 
-def perform(connection: Connection, sql: str, parameters: Any, action: Callable[[], Any]) -> Any:
-    """Lock and load the file for `action`, which runs a statement, and store what it commits.
+def has_rows_left(cursor: Cursor) -> bool:
+    """`sqlite3` stays one row ahead, and drops its statement at the end. No attribute shows it."""
+    return any(type(part).__name__ == "Statement" for part in gc.get_referents(cursor))
 
-    Return the result of `action`. `sql` and `parameters` only describe it: the first words say
-    which lock it needs. A statement that may write is first tried as a read.
 
-    Afterwards, even after an error, an open transaction keeps its lock and records the statement,
-    which stands for its uncommitted data in states. Otherwise the lock is released, and any write
-    goes to the file. A connection from before a crash counts as closed.
-    """
-    session = connection._session
-    disk = running_disk()
-    if RUNNING.effects is not None and (disk is None or disk.life is not session.life):
-        raise sqlite3.ProgrammingError("Cannot operate on a closed database.")
-    word, second = first_words(sql)
-    takes_lock = word not in WITHOUT_LOCK or second in ("IMMEDIATE", "EXCLUSIVE")
-    if word in ("COMMIT", "END") and session.lock >= WRITING:
-        session.prepare_commit()
-    if takes_lock and not session.lock:
-        if word in CHANGING and begins_implicitly(connection):  # even if the file is locked
-            perform(connection, "BEGIN", (), partial(run, connection, "BEGIN"))
-        begin_reading(connection)
-    lock = session.lock
-    is_done = False
+def rows_of(cursor: Cursor) -> Iterator[Any]:
+    """Iterate without the `__next__` of a program's subclass, which may call `fetchone`."""
+    with suppress(StopIteration):
+        while True:
+            yield Cursor.__next__(cursor)
+
+
+def noting_rows(rows: Iterable[Any], taken: list[object]) -> Iterator[Any]:
+    for row in rows:
+        taken.append(copied(row))
+        yield row
+
+
+def wait_to_commit(cursor: Cursor) -> None:
+    """Let aiosqlite wait for readers before a RETURNING ends, which could not be tried again."""
+    connection: Any = cursor.connection
+    if cursor._progress is None or not cursor._progress.writes or not can_wait():
+        return
+    if not connection.in_transaction and connection._session.is_commit_blocked():
+        raise_error("BUSY")
+
+
+def fetch(cursor: Cursor, action: Callable[[], Any]) -> Any:
+    """Call `action`, which takes one row or all, and note how far the statement has got."""
+    connection: Any = cursor.connection
+    require_usable(connection)
+    if (progress := cursor._progress) is None:
+        return action()
+    wait_to_commit(cursor)
+    connection._session.results = []
     try:
-        if takes_lock and word != "SELECT" and lock < WRITING:
-            has_run, result = run_unless_writing(connection, sql, action)
-            if not has_run:
-                lock = begin_writing(session, is_exclusive=second == "EXCLUSIVE")
-                result = action()
-        else:
-            result = action()
-        lock = max(lock, READING * takes_lock)
-        is_done = True
-        return result
+        return action()
     finally:
-        if word == "PRAGMA" and lock < WRITING and len(parts := re.split("[=(]", sql)) > 1:
-            session.settings[parts[0]] = sql
-        session.has_temporaries |= word == "CREATE" and "temp" in sql.lower()
-        session.is_unreadable |= word == "ATTACH"
-        # With autocommit=False, Python begins the next transaction at once.
-        is_over = is_done and sql in ("COMMIT", "ROLLBACK")
-        if connection.in_transaction and not is_over:
-            # A query changes nothing, and a loop may repeat it for ever.
-            if word != "SELECT" and (lock >= WRITING or (is_done and not takes_lock)):
-                session.transaction.append((sql, copied(parameters)))
-            set_lock(connection, lock)
+        if has_rows_left(cursor):
+            progress.count_row(connection)
         else:
-            session.transaction = [("BEGIN", ())] if connection.in_transaction else []
-            set_lock(connection, UNLOCKED)
-            if lock >= WRITING and disk is not None:
-                store(connection, disk)
+            finish(cursor)
 
 
-def fetch(cursor: Cursor, sql: str, parameters: Any) -> deque[Any]:
-    """Run a statement to its last row, with the base class's methods, which take no lock."""
-    return deque(sqlite3.Cursor.fetchall(sqlite3.Cursor.execute(cursor, sql, parameters)))
+def finish(cursor: Cursor) -> None:
+    """Note that a cursor's statement has ended."""
+    connection: Any = cursor.connection
+    if vars(cursor).pop("_progress", None) is not None:
+        connection._session.cursors.discard(cursor)
+        after_statement(connection)
 
 
-def is_legacy(connection: Connection) -> bool:
-    """Return whether `isolation_level` controls its transactions, as always in Python 3.11."""
-    return getattr(connection, "autocommit", -1) == -1
+def abandon(cursor: Cursor) -> None:
+    """Note that a statement was given up. `sqlite3` then ignores a commit that fails."""
+    with suppress(sqlite3.OperationalError):
+        finish(cursor)
 
 
-def begins_implicitly(connection: Connection) -> bool:
-    """Return whether Python would now issue a deferred BEGIN before an INSERT or the like."""
-    is_deferred = connection.isolation_level in ("", "DEFERRED")
-    return is_deferred and is_legacy(connection) and not connection.in_transaction
+def reset(cursor: Cursor) -> None:
+    """End a cursor's statement before its next one."""
+    connection: Any = cursor.connection
+    require_open(cursor)
+    vars(cursor).pop("_total", None)
+    if cursor._progress is not None:
+        wait_to_commit(cursor)
+        muted(connection, partial(BaseCursor.execute, cursor, ""))
+        abandon(cursor)
 
 
-def first_words(sql: str) -> tuple[str, str]:
-    """Skip leading comments: "/* x */ begin immediate" gives ("BEGIN", "IMMEDIATE")."""
-    match: Any = FIRST_WORDS.match(sql)
-    return match[1].upper(), match[2].upper()
+def after_statement(connection: Connection) -> None:
+    """Do the commit or the closing that unfinished statements have put off, if none is left."""
+    session = connection._session
+    if not session.is_running():
+        return
+    if not session.is_closed:
+        if session.transaction and not connection.in_transaction and not is_writing(session):
+            release(connection, must_commit=True)
+    elif session.unfinished():
+        set_lock(connection, session.lock)
+    else:
+        session.kept_lock = UNLOCKED
+        set_lock(connection, UNLOCKED)
+        session.leave_log()
 
 
-def run_unless_writing(
-    connection: Connection, sql: str, action: Callable[[], Any]
-) -> tuple[bool, Any]:
-    """Try `action` with writes forbidden. Return (True, result), or (False, None) if it writes.
+def end_transaction(connection: Connection, sql: str, action: Callable[[], None]) -> None:
+    """Run `commit()` or `rollback()`, which do nothing with autocommit=True."""
+    require_usable(connection)
+    autocommit = getattr(connection, "autocommit", None)
+    if autocommit is False or (connection.in_transaction and autocommit is not True):
+        plan = Plan(sql)
+        plan.begins_again = autocommit is False
+        perform(connection, plan, (), action)
 
-    If the program uses `PRAGMA query_only` itself, the setting and its errors are left to it.
 
-    Only SQLite can tell whether a statement writes, such as `CREATE TABLE IF NOT EXISTS`.
-    """
-    if "query_only" in sql.lower() or run(connection, "PRAGMA query_only")[0][0]:
-        return True, action()
-    run(connection, "PRAGMA query_only = ON")
+def acquire_for_backup(connection: Connection, lock: int) -> None:
+    """`backup` never fails on a lock, but waits for ever, even for its own connection's write."""
     try:
-        return True, action()
+        if connection._session.lock >= WRITING:
+            raise_error("BUSY")
+        acquire(connection, Plan("", lock))
     except sqlite3.OperationalError as error:
-        if getattr(error, "sqlite_errorcode", None) != sqlite3.SQLITE_READONLY:
+        if error.sqlite_errorcode != sqlite3.SQLITE_BUSY or can_wait():
             raise
-        return False, None
-    finally:
-        run(connection, "PRAGMA query_only = OFF")
+        refuse_sql("waits for a lock in backup()", "end the open transaction first")
 
 
-def begin_reading(connection: Connection) -> None:
-    """Catch up with the file, or fail as "locked" if another connection keeps readers out."""
-    session = connection._session
-    if session.rival_lock() == EXCLUSIVE:
-        session.require_no_rival()
-    if session.is_stale():
-        load(connection)
+# ---- checks and callbacks ------------------------------------------------------------------------
 
 
-def begin_writing(session: Session, is_exclusive: bool = False) -> int:
-    """Return the level of lock that a write gets, or raise if it cannot have one.
+def require_thread(connection: Any) -> None:
+    if connection._owner is not None:
+        connection._owner.require_current()
 
-    A transaction that has read an outdated database may not write. SQLite would wait for another
-    writer, but the program cannot free that lock meanwhile, so this fails at once.
+
+def require_usable(connection: Any) -> None:
+    """Raise in the wrong thread, or if it is closed. One from before a crash counts as closed."""
+    require_thread(connection)
+    if isinstance(connection, Connection):
+        session = connection._session
+        if session.is_closed or (RUNNING.effects is not None and not session.is_running()):
+            raise sqlite3.ProgrammingError("Cannot operate on a closed database.")
+
+
+def require_open(cursor: Cursor) -> None:
+    if "_is_closed" in vars(cursor):
+        raise sqlite3.ProgrammingError("Cannot operate on a closed cursor.")
+    require_usable(cursor.connection)
+
+
+def in_own_thread(base: type, name: str) -> Callable[..., Any]:
+    """Return a version of a connection's or a cursor's method that checks the thread first."""
+
+    def method(self: Any, /, *arguments: Any, **options: Any) -> Any:
+        require_thread(self if base is Base else self.connection)
+        return getattr(base, name)(self, *arguments, **options)
+
+    method.__name__ = name  # traces name a job after its function
+    return method
+
+
+def recording(name: str) -> Callable[..., Any]:
+    """Return a version of a setter, such as `create_function`, that keeps its arguments.
+
+    SQLite does not show these settings, yet states must differ by them. The key has the call's
+    strings and numbers, so defining the same SQL function again replaces the earlier record.
     """
-    if RUNNING.effects is None:
-        raise ModelError("a property cannot change the database of a program")
-    if session.is_read_only:
-        raise_error("READONLY", "attempt to write a readonly database")
-    if session.has_rival_writer() or session.is_stale():
-        raise_error("BUSY", "database is locked")
-    if is_exclusive:
-        session.require_no_rival()
-    return EXCLUSIVE if is_exclusive else WRITING
+
+    def method(connection: Connection, /, *arguments: Any, **options: Any) -> Any:
+        require_usable(connection)
+        session = connection._session
+        key = name, *(each for each in arguments if isinstance(each, str | int))
+        session.settings[key] = arguments, options
+        if name in (*OBSERVERS, "create_function"):
+            wrap = partial(unless_muted if name in OBSERVERS else noting_results, session)
+            arguments = tuple(wrap(each) if callable(each) else each for each in arguments)
+            options = {key: wrap(each) if callable(each) else each for key, each in options.items()}
+        return getattr(Base, name)(connection, *arguments, **options)
+
+    return method
 
 
-def set_lock(connection: Connection, lock: int) -> None:
-    """Change a connection's lock, and keep the disk's list of those that hold one up to date."""
-    session = connection._session
-    disk = running_disk()
-    if disk is not None and disk.life is session.life and bool(lock) != bool(session.lock):
-        (disk.transactions.append if lock else disk.transactions.remove)(connection)
-    session.lock = lock
+def unless_muted(session: Session, callback: Callable[..., object]) -> Callable[..., object]:
+    """Wrap an authorizer or a tracer, so that it sees only the program's statements."""
+
+    def call(*arguments: object) -> object:
+        is_ours = session.is_muted or arguments == (BARRIER_QUERY,)
+        return sqlite3.SQLITE_OK if is_ours else callback(*arguments)
+
+    return call
 
 
-def load(connection: Connection) -> None:
-    """Replace the database in memory by the file's content.
+def noting_results(session: Session, function: Callable[..., object]) -> Callable[..., object]:
+    """Wrap an SQL function. Its results may be in rows that are not yet fetched or committed."""
 
-    SQLite cannot do so inside a transaction. So one that is open is rolled back, and its BEGIN and
-    savepoints are then repeated. The header loses WAL mode, which does not work in memory.
-    """
-    session = connection._session
-    if connection.in_transaction:  # it has not used the file yet
-        run(connection, "ROLLBACK")
-    try:
-        with closing(CONNECT(":memory:")) as source:
-            if data := session.inode.read():
-                source.deserialize(with_header(data, JOURNALED))
-            source.backup(connection)
-        session.loaded = session.inode.data
-    finally:
-        for sql, _ in session.transaction:
-            run(connection, sql)
+    def call(*arguments: object) -> object:
+        result = function(*arguments)
+        session.results.append(result)
+        return result
+
+    return call
 
 
-def store(connection: Connection, disk: Disk, format: bytes | None = None) -> None:
-    """Write the database in memory to its file, if they differ. `format` changes the journal mode.
-
-    If another connection's lock makes this fail, the session stays marked as stale. Its next
-    statement then loads the file again, which undoes the write.
-    """
-    session = connection._session
-    format = format or (LOGGED if session.is_logged() else JOURNALED)
-    data = with_header(image_of(connection), format)
-    if data != session.inode.read():
-        session.loaded = b"not stored"
-        session.require_no_rival()
-        disk.store(session.inode, data)
-    session.loaded = session.inode.data
-
-
-def image_of(connection: Connection, name: str = "main") -> bytes:
-    """Return the bytes of the database "main" or "temp". `serialize` fails for an empty one."""
-    is_empty = not run(connection, f"PRAGMA {name}.page_count")[0][0]
-    return b"" if is_empty else bytes(Base.serialize(connection, name=name))
-
-
-def with_header(data: bytes, format: bytes) -> bytes:
-    """Set the format, and reset the counters, with which no state would ever recur."""
-    if not data.startswith(b"SQLite format 3\0"):
-        return data
-    image = bytearray(data)
-    image[FORMAT] = format
-    for counter in COUNTERS:
-        image[counter] = b"\0\0\0\1"
-    return bytes(image)
-
-
-def journal_mode(connection: Connection, mode: str | None) -> str:
-    """Answer `PRAGMA journal_mode`, and note in the file's header whether a new `mode` is WAL.
-
-    A database in memory has no write-ahead log. Only its effect on the locks is modelled.
-    """
-    session = connection._session
-    if mode is None:
-        return "wal" if session.is_logged() else "delete"
-    if (mode.lower() == "wal") != session.is_logged():
-        begin_reading(connection)
-        begin_writing(session)
-        if not session.inode.size():
-            run(connection, "PRAGMA user_version = 0")  # writes the header
-        store(connection, own_disk(), JOURNALED if session.is_logged() else LOGGED)
-    return mode.lower()
-
-
-def statements_of(script: str) -> Iterator[str]:
-    """Split a script at its semicolons, except those in strings, comments and triggers."""
-    start = 0
-    for semicolon in re.finditer(";", script):
-        if sqlite3.complete_statement(sql := script[start : semicolon.end()]):
-            yield sql
-            start = semicolon.end()
-    yield script[start:]
-
-
-def copied(parameters: Any) -> Any:
-    """Turn a statement's lists and dicts into tuples, since the program may change them later."""
-    if isinstance(parameters, dict):
-        return tuple(parameters.items())
-    return tuple(map(copied, parameters)) if isinstance(parameters, list | tuple) else parameters
-
-
-def run(connection: Connection, sql: str) -> list[Any]:
-    """Run a statement on the database in memory alone: no lock, no record and no row factory."""
-    return sqlite3.Cursor(connection).execute(sql).fetchall()
-
-
-def raise_error(code: str, text: str) -> NoReturn:
-    """Raise an error like SQLite's own, whose code a program may test: "BUSY" is SQLITE_BUSY."""
-    error = sqlite3.OperationalError(text)
-    error.sqlite_errorname = f"SQLITE_{code}"
-    error.sqlite_errorcode = getattr(sqlite3, error.sqlite_errorname)
-    raise error
+for setter in filter(vars(Base).__contains__, SETTERS):
+    setattr(Connection, setter, recording(setter))
+    setattr(MemoryConnection, setter, in_own_thread(Base, setter))
+for checked in ("commit", "rollback", "close", "__exit__", "blobopen", "serialize", "deserialize"):
+    setattr(MemoryConnection, checked, in_own_thread(Base, checked))
+for checked in (*EXECUTORS, "fetchone", "fetchmany", "fetchall", "__next__", "close"):
+    setattr(MemoryCursor, checked, in_own_thread(BaseCursor, checked))
 
 
 # ---- connecting ----------------------------------------------------------------------------------
@@ -529,42 +532,29 @@ def raise_error(code: str, text: str) -> NoReturn:
 
 @calls.replaces("connect", module=sqlite3)
 def connect(database: Any, *arguments: Any, **options: Any) -> Any:
-    """Answer `sqlite3.connect`. A database without a file, such as ":memory:", stays ordinary."""
     options = dict(zip(PARAMETERS, arguments, strict=False)) | options
-    if not names_a_file(database):
-        return CONNECT(database, **options)
-    return combined(options.pop("factory", Base), Connection)(database, **options)
+    own = Connection if names_a_file(database) else MemoryConnection
+    return combined(options.pop("factory", Base), own)(database, **options)
 
 
-def open_session(path: str, is_uri: bool) -> Session:
-    """Find or create a database's file. A URI such as "file:a.db?mode=ro" can forbid creating it.
-
-    A real database with data in its "-wal" file is refused: those commits would be missed.
-    """
-    disk = own_disk()
-    mode = "rwc"
-    if is_uri and path.startswith("file:"):
-        parts = urlsplit(path)
-        path, mode = unquote(parts.path), dict(parse_qsl(parts.query)).get("mode", mode)
-    with suppress(OSError):
-        place = disk.locate(path)
-        inode = place.inode
-        if inode is None and mode == "rwc":
-            inode = disk.create(place, Inode(stat.S_IFREG | 0o644), path)
-        if inode is not None and stat.S_ISREG(inode.mode):
-            log = place.folder.get(f"{place.name}-wal")
-            if inode.data is None and log is not None and log.size():
-                refuse_real(f"the write-ahead log of {path}")
-            return Session(disk, inode, is_read_only=mode == "ro")
-    raise_error("CANTOPEN", "unable to open database file")
+def with_owner(
+    connection: Shortcuts, arguments: tuple[object, ...], options: dict[str, Any]
+) -> dict[str, Any]:
+    """Take over `check_same_thread`, and return all of a constructor's options by name."""
+    options = dict(zip(PARAMETERS, arguments, strict=False)) | options
+    if options.get("check_same_thread", True):
+        connection._owner = Owner()
+    return options | {"check_same_thread": False}  # the checker may compare it in another thread
 
 
 @cache
 def combined(factory: Any, own: type) -> Any:
     """Return a class like the program's `factory`, whose calls of `super()` lead to `own`."""
-    if factory is own.__base__:
+    if factory in (Base, BaseCursor):
         return own
     if not isinstance(factory, type):
+        if own in (MemoryConnection, MemoryCursor):  # it cannot bypass a file
+            return factory
         refuse_real("SQLite with a factory that is no class")
     return factory if issubclass(factory, own) else type(factory.__name__, (factory, own), {})
 
@@ -580,15 +570,17 @@ def read_connection(connection: Connection) -> Iterable[object]:
     """
     session = connection._session
     yield {name: part for name, part in vars(connection).items() if part is not session}
+    yield from (session.lock, session.kept_lock, session.log)
     if session.is_closed:
         return
     if session.is_unreadable:
         raise ValueError("an attached database is not compared")
-    yield from (session.life, session.inode, session.is_read_only, session.lock, session.settings)
-    yield tuple(session.transaction)
-    # With a write-ahead log, a reader keeps the database as it was.
-    yield session.loaded if session.lock and session.is_stale() else None
-    yield session.has_temporaries and with_header(image_of(connection, "temp"), JOURNALED)
+    yield from (session.life, session.inode, portable(session.path))
+    yield from (session.options, session.settings, tuple(session.transaction))
+    if session.held_lock() or "data_version" in session.settings:  # else it loads before it reads
+        yield session.loaded, session.is_outdated(), session.needs_log
+    yield session.has_temporaries and image_of(connection, "temp")
+    yield defers_foreign_keys(connection)
     yield from run(connection, "SELECT last_insert_rowid(), changes()")
     yield Detail(session.clock, Base.total_changes.__get__(connection))
     yield from (connection.isolation_level, connection.row_factory, connection.text_factory)
@@ -596,7 +588,7 @@ def read_connection(connection: Connection) -> Iterable[object]:
 
 
 def read_cursor(cursor: Cursor) -> Iterable[object]:
-    """Return the parts by which states compare a cursor, among them its unfetched rows."""
+    """Return the parts by which states compare a cursor, among them its progress."""
     names = ("connection", "description", "rowcount", "lastrowid", "arraysize", "row_factory")
     return dict(vars(cursor)), *(getattr(cursor, name) for name in names)
 
@@ -604,5 +596,6 @@ def read_cursor(cursor: Cursor) -> Iterable[object]:
 DATABASE_READERS: dict[type, Reader] = {
     Connection: Reader(lambda connection: [*read_connection(connection)], is_whole=True),
     Cursor: Reader(read_cursor, is_whole=True),
+    Log: Reader(Log.compared, is_whole=True),
     sqlite3.Row: Reader(lambda row: (*row.keys(), *row), is_whole=True, is_value=True),
 }

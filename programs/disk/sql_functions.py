@@ -10,6 +10,7 @@ from __future__ import annotations
 
 import os
 import sqlite3
+from collections.abc import Callable
 from contextlib import closing
 from datetime import UTC, datetime
 from functools import partial
@@ -17,6 +18,7 @@ from typing import Any
 
 from roamcheck.programs.redirection import unredirected
 
+Function = Callable[..., Any]
 CONNECT = unredirected(sqlite3.connect)
 # How many arguments come before the time. Without that one, it is now.
 DATE_FUNCTIONS = dict.fromkeys(("date", "time", "datetime", "julianday", "unixepoch"), 0)
@@ -49,15 +51,15 @@ def random_integer() -> int:
     return int.from_bytes(os.urandom(8), signed=True)
 
 
-def add_functions(connection: sqlite3.Connection) -> None:
-    """Override the built-in functions of time and chance on a new connection.
+def add_functions(connection: sqlite3.Connection, wrap: Callable[[Function], Function]) -> None:
+    """Override the built-in functions of time and chance on a new connection, each in `wrap`.
 
     This bypasses the subclass's `create_function`, which would record each in the state.
     """
     create = partial(sqlite3.Connection.create_function, connection)
     for name in DATE_FUNCTIONS:  # an index or a constraint may use these
-        create(name, -1, partial(date_function, name), deterministic=True)
+        create(name, -1, wrap(partial(date_function, name)), deterministic=True)
     for keyword, name in KEYWORDS.items():
-        create(keyword, 0, partial(date_function, name))
-    create("random", 0, random_integer)
-    create("randomblob", 1, random_bytes)
+        create(keyword, 0, wrap(partial(date_function, name)))
+    create("random", 0, wrap(random_integer))
+    create("randomblob", 1, wrap(random_bytes))

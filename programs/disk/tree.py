@@ -226,7 +226,8 @@ class Disk:
         self.descriptors: dict[int, OpenFile] = {}
         # The connections to SQLite that hold a lock. They keep it if the program drops them.
         self.transactions: list[LockHolder] = []
-        self.cursors: weakref.WeakSet[Any] = weakref.WeakSet()  # those that have had rows
+        self.cursors: weakref.WeakSet[Any] = weakref.WeakSet()  # those that have rows left
+        self.logs: list[Any] = []  # the write-ahead logs that connections use
         self.streams: weakref.WeakValueDictionary[int, Closable] = weakref.WeakValueDictionary()
         self.first_working = self.working = self.folder(REAL.getcwd())
 
@@ -234,7 +235,8 @@ class Disk:
         """Return what is open and what has changed, sorted so that the order of use is ignored."""
         changes = {portable(path): inode for path, inode in self.root.changes()}
         opened = tuple(sorted(self.descriptors.items()))
-        return self.life, self.working, opened, tuple(self.transactions), *sorted(changes.items())
+        databases = (*self.transactions, *self.logs)
+        return self.life, self.working, opened, databases, *sorted(changes.items())
 
     def written(self) -> Iterator[tuple[str, bytes | None]]:
         """Yield each file that differs from the real one, with its data; None if it is deleted."""
@@ -249,6 +251,7 @@ class Disk:
         self.working = self.first_working
         self.transactions.clear()
         self.cursors.clear()
+        self.logs.clear()
         self.streams.clear()
 
     def close_streams(self) -> None:

@@ -166,6 +166,7 @@ class Run:
         self.has_connection = False
         self.sleeps = 0
         self.slept = 0.0
+        self.is_in_thread_of: dict[object, bool] = {}  # by the owner of an SQLite connection
 
     def attempt(self) -> Callable[[], None] | None:
         """Return what settles the job's future, or None if it must wait for a dial."""

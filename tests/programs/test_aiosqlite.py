@@ -3,6 +3,7 @@
 import pytest
 
 from roamcheck import check
+from support.one_program import OneProgram
 
 pytest.importorskip("aiosqlite")
 pytestmark = pytest.mark.integration
@@ -56,3 +57,17 @@ def test_a_statement_waits_for_a_lock_until_its_timeout(
     checked = check(path)
     assert checked.ok, checked
     assert ("waiting for a lock" in str(checked)) == bool(timeout)
+
+
+def test_a_commit_by_a_fetch_or_a_script_waits_for_a_reader(tmp_path):
+    body = """
+        a, b = await aiosqlite.connect("db", isolation_level=None), await aiosqlite.connect("db")
+        await a.execute("CREATE TABLE t AS VALUES (1), (2)")
+        reader = await b.execute("SELECT * FROM t")
+        await asyncio.gather(a.executescript("INSERT INTO t VALUES (3)"), reader.close())
+        reader = await b.execute("SELECT * FROM t")
+        writer = await a.execute("INSERT INTO t VALUES (4) RETURNING *")
+        assert await asyncio.gather(writer.fetchone(), reader.close()) == [(4,), None]
+        self.result = len(await b.execute_fetchall("SELECT * FROM t"))
+    """
+    assert OneProgram(body, "subject.result == 4", "import aiosqlite").check(tmp_path).ok

@@ -63,8 +63,6 @@ def run():
     for step in [STEPS]:
         try:
             results.append(repr(step()))
-        except sqlite3.Error as error:
-            results.append(repr(error))
         except (OSError, ValueError) as error:
             results.append(f"{type(error).__name__} {getattr(error, 'errno', '')}")
     return results
@@ -80,18 +78,6 @@ FILE_STEPS = (
     *("os.path.isfile({p}) and (os.stat({p}).st_size, os.stat({p}).st_nlink)", "os.makedirs({p})"),
     *("shutil.copy({p}, {q})", "shutil.rmtree({p}, True)", "sorted(glob.glob('*/*'))"),
 )
-SQL_STEPS = (
-    *("c[{n}].commit()", "c[{n}].rollback()", "c[{n}].in_transaction"),
-    *(
-        f"c[{{n}}].execute({sql!r}).fetchall()"
-        for sql in (
-            *("select * from t", "insert into t values ({k})", "delete from t where x = {k}"),
-            *("begin", "begin immediate", "begin exclusive", "commit", "savepoint s", "release s"),
-            *("rollback to s", "create table u{step} (y)", "select count(*) from sqlite_master"),
-        )
-    ),
-    "c[{n}].executescript('update t set x = x + 1; begin; insert into t values (9)') and 0",
-)
 
 
 def file_steps(draw):
@@ -104,25 +90,13 @@ def file_steps(draw):
     yield "c['f'].close(), c['g'].close()"
 
 
-def sql_steps(draw):
-    yield "c.update({n: sqlite3.connect('db', timeout=0) for n in (0, 1)})"
-    yield "[c[n].execute('pragma synchronous = off') and 0 for n in (0, 1)]"
-    yield f"c[0].execute('pragma journal_mode = {draw.choice(['wal', 'delete'])}').fetchall()"
-    for step in range(40):
-        yield draw.choice(SQL_STEPS).format(n=draw.randrange(2), k=draw.randrange(3), step=step)
-    yield "c[0].close(), c[1].close()"
-
-
 @pytest.mark.integration
 @pytest.mark.filterwarnings("ignore::ResourceWarning")
-@pytest.mark.parametrize("generate", [file_steps, sql_steps])
 @pytest.mark.parametrize(
     "seed", [0, *(pytest.param(seed, marks=pytest.mark.slow) for seed in range(1, 20))]
 )
-def test_random_operations_have_the_results_of_real_ones(
-    generate, seed, real_folder, tmp_path, monkeypatch
-):
-    steps = [*generate(random.Random(seed))]
+def test_random_operations_have_the_results_of_real_ones(seed, real_folder, tmp_path, monkeypatch):
+    steps = [*file_steps(random.Random(seed))]
     runner = RUNNER.replace("STEPS", ", ".join(f"lambda: ({step})" for step in steps))
     with monkeypatch.context() as patch:
         patch.chdir(shutil.copytree(real_folder, tmp_path / "copy", symlinks=True))

@@ -1,0 +1,92 @@
+"""`check_same_thread`: only the thread that has made a connection may use it.
+
+A program's loop and jobs all run in one real thread, so `sqlite3` itself would never object.
+
+They also share their `threading.local` values. A program that keeps a connection for each thread
+thus has only one here, and would seem to misuse it. So a connection is exempt if the code that
+opens it refers to such storage, and the verdict says so.
+"""
+
+from __future__ import annotations
+
+import sqlite3
+import sys
+import threading
+from inspect import CO_OPTIMIZED
+from types import FrameType
+
+from roamcheck.programs.runtime.jobs import Workers
+from roamcheck.programs.runtime.refusals import RUNNING
+from roamcheck.programs.runtime.sockets.endpoint import may_happen
+
+from .callers import Role, role_of
+from .tree import own_disk, running_disk
+
+THREAD_IDENTITIES = {"get_ident", "get_native_id", "current_thread"}
+PER_THREAD = "each thread of {} uses its own SQLite connection"
+WRONG_THREAD = "SQLite objects created in a thread can only be used in that same thread."
+
+
+class Owner:
+    """The thread that has made a connection."""
+
+    def __init__(self) -> None:
+        self.life = own_disk().life
+        self.pool = running_pool()
+        self.is_per_thread = is_opened_per_thread(sys._getframe())
+        if RUNNING.job is not None:
+            RUNNING.job.is_in_thread_of[self] = True
+
+    def require_current(self) -> None:
+        """Raise as `sqlite3` does in another thread. Properties and finalizers are in none."""
+        disk = running_disk()
+        if disk is None or disk.life is not self.life:
+            return
+        run = RUNNING.job
+        is_same_pool = running_pool() is self.pool
+        if is_same_pool and (run is None or run.job.executor._max_workers == 1):
+            return
+        if run is not None and run.is_in_thread_of.get(self):
+            return
+        if self.is_per_thread:
+            disk.clock.precision.assume(disk.clock.name, PER_THREAD)
+            return
+        if is_same_pool and run is not None and self not in run.is_in_thread_of:
+            run.is_in_thread_of[self] = not may_happen("another thread", "same thread")
+            if run.is_in_thread_of[self]:
+                return
+        raise sqlite3.ProgrammingError(WRONG_THREAD)
+
+
+def running_pool() -> object:
+    """Return the running job's executor, its class for a default pool, or None in the loop."""
+    if RUNNING.job is None:
+        return None
+    executor = RUNNING.job.job.executor
+    return Workers if type(executor) is Workers else executor
+
+
+def is_opened_per_thread(frame: FrameType | None) -> bool:
+    """Return whether one of the program's functions on the stack tells threads apart."""
+    while frame is not None and (role := role_of(frame)) is not Role.STEP:
+        is_ours = str(frame.f_globals.get("__name__")).startswith("roamcheck.")
+        if role is Role.PROGRAM and not is_ours and tells_threads_apart(frame):
+            return True
+        frame = frame.f_back
+    return False
+
+
+def tells_threads_apart(frame: FrameType) -> bool:
+    """Look for a use of a thread's identity, or of a `threading.local` such as `self.local`."""
+    names = frame.f_code.co_names
+    variables = frame.f_locals
+    values = [*variables.values(), *(frame.f_globals.get(name) for name in names)]
+    if type(variables) is dict and frame.f_code.co_flags & CO_OPTIMIZED:
+        variables.clear()  # before Python 3.13 it is a copy, which would keep the values alive
+    for value in [*values]:
+        for holder in (value, *type(value).__mro__[:-1]):
+            if type(holder).__dictoffset__:
+                attributes = getattr(holder, "__dict__", {})
+                values += [attributes[name] for name in names if name in attributes]
+    has_storage = any(issubclass(type(value), threading.local) for value in values)
+    return has_storage or not THREAD_IDENTITIES.isdisjoint(names)

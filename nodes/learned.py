@@ -14,7 +14,10 @@ from .errors import RebuildModel
 from .records import record
 
 # See `time/` and, for the last two, `object_ids.py` and `sockets/` in `programs/runtime/`.
-ClockSetting = Literal["level", "memory", "reach", "kinds", "order", "ids", "former sockets"]
+ClockSetting = Literal[
+    "level", "memory", "reach", "kinds", "order", "observed", "ids", "former sockets"
+]
+OBSERVED_CLOCKS: tuple[str, ClockSetting] = "", "observed"  # a property has read a clock
 FORMER_SOCKETS: tuple[str, ClockSetting] = "", "former sockets"  # of all nodes
 
 

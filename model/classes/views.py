@@ -158,7 +158,7 @@ class Views(ObjectLayer):
 
     def with_globals(self, function: Callable[..., Any], call: PropertyCall) -> PropertyCall:
         shown = self.packer.references.property_globals
-        return call if shown is None else shown.adapt(function, call)
+        return call if shown is None else shown.adapt(function, call, on_copies=True)
 
     def adapt_property(self, function: Callable[..., Any], call: PropertyCall) -> PropertyCall:
         return ObjectProperty(self, function, call)

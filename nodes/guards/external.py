@@ -93,6 +93,12 @@ def only_varies(name: str) -> bool:
     return is_source or function in ("urandom", "getrandom", "times", *DATE_METHODS)
 
 
+def reads_clock(name: str) -> bool:
+    """Return whether a result of `external_name` tells the time."""
+    owner, _, function = name.rpartition(".")
+    return owner == "time" or function in DATE_METHODS
+
+
 def declaration(name: str) -> str:
     """Return the keyword that admits `name`, for an advice."""
     return f"harmless=[{name!r}]" + (f"; {REAL_FILES}" if name == "open" else "")

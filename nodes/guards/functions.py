@@ -27,7 +27,7 @@ from roamcheck.nodes.objects.class_layout import is_native
 from roamcheck.nodes.values.identity import MUTABLE, SERIAL, is_standard, referent
 from roamcheck.nodes.values.set_order import sample_warning
 
-from .external import only_varies, uses_files, uses_process
+from .external import only_varies, reads_clock, uses_files, uses_process
 from .purity import Guards
 from .shared_state import is_part
 from .trial import Record, remember_change
@@ -47,6 +47,7 @@ REPEATED_READINGS = 64
 # Changing one of these is plainly keeping state in a variable.
 PLAIN_DATA = (list, dict, set, deque, bytearray, tuple, frozenset, CellType, SimpleNamespace)
 HISTORY_ADVICE = "use every_step to compare a node with its past, or keep history in a monitor node"
+CLOCK_ADVICE = "it is the machine's clock, so let the property read a time that the node has stored"
 
 
 def has_only_serials(encoding: str, serials: set[str]) -> bool:
@@ -142,6 +143,8 @@ class FunctionGuards(Guards):
             ACTIVE.reset(token)
 
     def tolerates(self, name: str) -> bool:
+        if self.may_remember and reads_clock(name):
+            self.trial.advice[name] = CLOCK_ADVICE
         return uses_files(name) or uses_process(name) or only_varies(name)
 
     def admit(self, watch: Watch, path: str) -> bool:

@@ -54,6 +54,7 @@ class Trial:
 
     def __init__(self) -> None:
         self.causes: dict[str, str] = {}  # by the name that `harmless` takes
+        self.advice: dict[str, str] = {}  # likewise, where `harmless` would hide a wrong verdict
         self.changed: list[Watch] = []  # each still has its original contents
         self.calls = 0
         self.records: list[Record] = []
@@ -98,9 +99,9 @@ class Trial:
 
     def warnings(self) -> Iterator[Doubt]:
         for name, cause in self.causes.items():
+            advice = self.advice.get(name, f"if none does, add {declaration(name)}")
             yield Doubt(
-                f"{cause}, and only a sample of calls was tested for depending on that; if none"
-                f" does, add {declaration(name)}"
+                f"{cause}, and only a sample of calls was tested for depending on that; {advice}"
             )
 
 

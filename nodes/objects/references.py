@@ -59,13 +59,18 @@ class ExtendsReferences(Protocol):
 
 
 class NodeGlobals(Protocol):
-    """Lets properties see the globals of which each node has its own values."""
+    """Lets properties see the globals and clocks of which each node has its own values."""
 
     def may_be_read(self, node: Any, values: Iterable[object]) -> bool:
-        """Return whether a property that reads these values of a node may see its globals."""
+        """Return whether a property that reads these values of a node may see more of it."""
 
-    def adapt(self, function: Callable[..., Any], call: PropertyCall) -> PropertyCall:
-        """Return a version of `call`, which evaluates `function`, that has the nodes' globals."""
+    def adapt(
+        self, function: Callable[..., Any], call: PropertyCall, on_copies: bool = False
+    ) -> PropertyCall:
+        """Return a version of `call`, which evaluates `function`, that has the nodes' globals.
+
+        With `on_copies`, the nodes will take no further step.
+        """
 
 
 class DynamicClasses(Container[object], Protocol):

@@ -7,19 +7,22 @@ patch, and `Redirections` is a context that makes several and undoes them.
 Invariants:
 
 * Every thread sees the patches. So a replacement gives the real result unless the caller is a
-  program, for which `current_draws` returns the step's source of random values.
+  program, for which `current_draws` returns the step's source of random values. A property gets
+  its programs' clocks, but nothing else.
 * A stub that the user has declared for a module's function takes precedence.
 """
 
 from __future__ import annotations
 
+import asyncio
 import builtins
 import gc
 import os
 import random
 import ssl
+import sys
 import time
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager, nullcontext
 from functools import cache, partial
 from types import BuiltinFunctionType
@@ -39,6 +42,7 @@ from roamcheck.programs.redirection import (
 )
 from roamcheck.programs.runtime.object_ids import ID_STUB, own_id
 from roamcheck.programs.runtime.time.functions import CLOCKS, CONVERSIONS, DATE_METHODS, TIME_STUBS
+from roamcheck.programs.runtime.time.readings import current_observer
 from roamcheck.programs.runtime.time.uses import CHECKER, module_of
 
 from .draws import RUNNING, Draws, current_draws, outside_caller
@@ -63,7 +67,10 @@ def call_by_path(path: str, real: Any, /, *arguments: Any, **options: Any) -> An
     `path` is its name, such as "time.time", and `real` is an unpatched copy. A program gets the
     user's stub if there is one, and otherwise its virtual clock or repeatable bytes.
     """
-    draws = current_draws(path)
+    if path in TIMES and (observer := current_observer()) is not None:
+        return observer.call(path, partial(real, **options), *arguments)
+    # A program must have the same clock as its properties, even if `harmless` names the function.
+    draws = current_draws("" if path in TIMES else path)
     # The runtime itself may measure how long a step takes.
     if draws is None or (path in TIMES and module_of(outside_caller()[0]).startswith(CHECKER)):
         return real(*arguments, **options)
@@ -83,14 +90,19 @@ def call_by_path(path: str, real: Any, /, *arguments: Any, **options: Any) -> An
 @cache
 def fixed_changes() -> list[Change]:
     """Return the patches that every model needs: of `random`, `uuid`, dates, clocks and bytes."""
-    changes = [*generator_changes(), *uuid_changes()]
-    changes += [class_change(kind, {name: method}) for kind, name, _, method in DATE_METHODS]
-    for path in (*BYTES, *TIMES):
+    return [*generator_changes(), *uuid_changes(), *clock_changes(), *function_changes(BYTES)]
+
+
+@cache
+def clock_changes() -> list[Change]:
+    dates = [class_change(kind, {name: method}) for kind, name, _, method in DATE_METHODS]
+    return [*dates, *function_changes(TIMES)]
+
+
+def function_changes(paths: Iterable[str]) -> Iterator[Change]:
+    for path in paths:
         if type(function := ORIGINALS[path]) is BuiltinFunctionType:
-            changes.append(
-                native_change(function, partial(call_by_path, path, unredirected(function)))
-            )
-    return changes
+            yield native_change(function, partial(call_by_path, path, unredirected(function)))
 
 
 # Stubs are in place when the first step begins.
@@ -112,6 +124,7 @@ class BoundMethods:
         self.searched_for: WeakSet[type] = WeakSet()
         self.changes: dict[int, Change] = {}  # by the address of the object, which they keep
         self.redirections = Redirections(())  # also those of `fixed_changes`
+        self.of_clocks = Redirections(())  # those among them that tell the time
         samples = [original.__get__(None, owner) for owner, _, original, _ in DATE_METHODS]
         samples += [NATIVE[name].__get__(GLOBAL_RANDOM) for name in NATIVE_METHODS]
         self.definitions = {fields_of(sample)[DEFINITION] for sample in samples}
@@ -128,6 +141,7 @@ class BoundMethods:
         # Those of earlier checks would slow down each step.
         earlier = [(ref(each.owner), each._replace(owner=None)) for each in self.changes.values()]
         self.changes.clear()
+        self.of_clocks = Redirections(clock_changes())
         self.redirections = Redirections(fixed_changes())
         for reference, change in earlier:
             if (method := reference()) is not None:
@@ -140,6 +154,12 @@ class BoundMethods:
                 replacement = partial(call_method, method.__self__, method.__name__)
                 self.changes[id(method)] = native_change(method, replacement)
         self.redirections = Redirections([*fixed_changes(), *self.changes.values()])
+        dates = [
+            c
+            for c in self.changes.values()
+            if getattr(c.owner, "__name__", "") not in NATIVE_METHODS
+        ]
+        self.of_clocks = Redirections([*clock_changes(), *dates])
 
 
 def call_method(owner: Any, name: str, /, *arguments: Any, **options: Any) -> Any:
@@ -155,6 +175,45 @@ def call_method(owner: Any, name: str, /, *arguments: Any, **options: Any) -> An
 
 
 BOUND_METHODS = BoundMethods()
+
+
+def call_for_loop(real: Callable[[], object]) -> object:
+    """Answer `get_running_loop().time()` in a property, where no loop is running."""
+    observer = current_observer()
+    wants_time = "time" in sys._getframe(1).f_code.co_names
+    return (observer.loop() if observer and wants_time else None) or real()
+
+
+def call_other_clock(path: str, real: Callable[..., Any], *arguments: Any) -> Any:
+    """Keep a property from a real clock that programs have only if the user stubs it."""
+    observer = current_observer()
+    return real(*arguments) if observer is None else observer.call(path, real, *arguments)
+
+
+@cache
+def property_redirections() -> Redirections:
+    """Return the patches that properties need, but steps do not."""
+    answers: dict[Any, Callable[..., Any]] = {
+        getattr(time, name, None): partial(call_other_clock, f"time.{name}")
+        for name in ("clock_gettime", "clock_gettime_ns")
+    }
+    answers |= dict.fromkeys((asyncio.get_running_loop, asyncio.get_event_loop), call_for_loop)
+    return Redirections(
+        native_change(function, partial(answer, unredirected(function)))
+        for function, answer in answers.items()
+        if type(function) is BuiltinFunctionType
+    )
+
+
+def with_observed_clocks(function: Callable[..., Any], *arguments: object) -> Any:
+    """Return `function(*arguments)`, during which calls of clocks go to `current_observer`.
+
+    Randomness stays as it is, so that the guards still see a property draw. If a run holds all the
+    patches, those of the clocks must not be undone here.
+    """
+    clocks = nullcontext() if BOUND_METHODS.redirections.depth else BOUND_METHODS.of_clocks
+    with clocks, property_redirections():
+        return function(*arguments)
 
 
 @contextmanager

@@ -34,6 +34,7 @@ from roamcheck.programs.kinds import is_program_class
 from roamcheck.programs.runtime.discarded import COPIES
 
 from .ownership import OwnGlobals, ProgramNode
+from .property_clocks import PropertyClocks
 from .reads import Found, Observation, Reads
 from .variables import Global
 
@@ -138,13 +139,16 @@ class PropertyGlobals:
         self.roots = [*functions, *kinds]
         self.reach: Reach | None = None  # of all the properties
         self.known: dict[int, tuple[Any, Reach]] = {}  # by address: a property, and what it names
-        self.readers: set[int] = set()  # the properties of several programs that have read one
+        self.readers: set[int] = set()  # those that have read a clock, or several programs' globals
         self.given: dict[int, set[str]] = {}  # likewise, the programs that its calls have got
         self.reads: dict[object, Reads] = {}  # by all that they depend on
         self.reflective: dict[int, tuple[CodeType, bool]] = {}  # see `Observation`
+        self.clocks = PropertyClocks(shared, self.readers)
 
     def may_be_read(self, node: Any, values: Iterable[object]) -> bool:
-        """Return whether a property that reads these values of a node may see its globals."""
+        """Return whether a property that reads these values of a node may see more of it."""
+        if is_program(node) and node._loop.clock.readings.is_observed():
+            return True
         if not is_program(node) or not node._loop.globals:
             return False
         self.reach = self.reach or Reach(self.roots)
@@ -156,8 +160,10 @@ class PropertyGlobals:
         with self.shared.applied(node):
             return any(map(Reach(objects, self.reach).includes, owned))
 
-    def adapt(self, function: Callable[..., Any], call: PropertyCall) -> PropertyCall:
-        """Wrap `call`, which evaluates the property `function`, to show it the right globals."""
+    def adapt(
+        self, function: Callable[..., Any], call: PropertyCall, on_copies: bool = False
+    ) -> PropertyCall:
+        """Wrap `call`, which evaluates the property `function`, to show it globals and clocks."""
         if id(function) not in self.known:
             self.known[id(function)] = function, Reach([function])
         _, named = self.known[id(function)]
@@ -170,6 +176,10 @@ class PropertyGlobals:
             programs = [*{id(node): node for node in nodes if is_program(node)}.values()]
             given = self.given.setdefault(id(function), set())
             given.update(program._loop.clock.name for program in programs)
+            evaluate = partial(call_with_versions, arguments, programs)
+            return self.clocks.call(function, programs, evaluate, on_copies)
+
+        def call_with_versions(arguments: dict[str, Any], programs: list[Any]) -> bool | str:
             if not any(program._loop.globals for program in programs):
                 return call(arguments)
             if len(programs) == 1:

@@ -11,13 +11,15 @@ cannot invent one: whatever it suspects is evaluated properly.
 from __future__ import annotations
 
 from collections.abc import Sequence
+from functools import partial
 from typing import Any
 
 from roamcheck.checker.core.live.direct import DirectExecutor
-from roamcheck.checker.core.live.observer import Observer
+from roamcheck.checker.core.live.observer import Group, Instance, Observer
 from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
 from roamcheck.model.interface import Property
 from roamcheck.nodes.snapshot import is_snapshot
+from roamcheck.programs.entropy.serving import with_observed_clocks
 from roamcheck.programs.globals.properties import PropertyGlobals
 
 STATES_PER_FULL_EVALUATION = 32  # the others are screened
@@ -34,8 +36,9 @@ class ProgramObserver(Observer):
         self.has_groups = all(map(is_snapshot, nodes))  # frozen nodes cannot be screened
         shown = executor.objects.classes.references.property_globals
         assert isinstance(shown, PropertyGlobals)
-        # The addresses of the property functions that have been seen to read a global.
+        # The addresses of the property functions that have been seen to read a global or clock.
         self.readers = shown.readers
+        self.clocks = shown.clocks
 
     def reset(self) -> None:
         """Prepare for a new run, whose first state is evaluated properly."""
@@ -81,8 +84,18 @@ class ProgramObserver(Observer):
                         suspects.add(each.name)
                     else:
                         plain.append(each)
-                suspects.update(self.suspects(state, group, plain))
+                if plain:
+                    suspects.update(self.plain_suspects(state, group, plain))
         return [name for name in self.of_states if name in suspects]
+
+    def plain_suspects(self, state: Any, group: Group, plain: list[Instance]) -> list[str]:
+        """Call properties as they are. They are refused any clock, which makes them suspects."""
+        for slot in group.slots:  # this may run steps, at whose end the real clocks return
+            state[slot].node.restore()
+        seen = self.clocks.observation(programs=())
+        call = partial(self.suspects, state, group, plain)
+        suspects: list[str] = with_observed_clocks(seen.run, call)
+        return [each.name for each in plain] if seen.refusal else suspects
 
     def suspects_at_rest(self, state: Any) -> list[str]:
         """Return what fails if the run rests here, such as a task whose error nobody retrieved."""

@@ -14,4 +14,6 @@ when that turns out to matter.
     detection  notices code that tells those from real numbers
     uses       warns of code that could notice that no time passes between timers
     functions  the stubs for the modules `time` and `datetime`
+
+Properties read these clocks too, through `observation`.
 """

@@ -161,6 +161,19 @@ class Clock:
             end = max(end, self.last_run + math.lcm(self.tick or SECOND, SECOND))
         return max(0, end - self.time.now)
 
+    def skipped_time(self) -> int:
+        """Return how far a real clock may get before this one's next move, within the bounds.
+
+        With `tick`, the user has chosen the moments that matter, so nothing counts as skipped.
+        """
+        if self.tick is not None or self.timers.due:
+            return 0
+        limits = [YEAR, self.time.horizon, self.bounds.end - self.time.now]
+        limits += [timer.deadline - self.time.now for timer in self.timers.pending]
+        if self.precision.tick is not None:
+            limits.append(self.precision.tick * MICROSECOND)
+        return max(0, int(min(limits)) - self.readings.drift - MICROSECOND)
+
     def is_ticking(self) -> bool:
         """Return whether `tick` keeps the clock going. It ends, so that the node can terminate."""
         if self.tick is None or self.is_timed or self.has_ended():

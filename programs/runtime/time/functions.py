@@ -6,11 +6,13 @@ import sys
 import time
 from collections.abc import Callable
 from datetime import UTC, date, datetime, tzinfo
+from time import localtime  # stubs replace the attributes of the module
 from types import FrameType
 from typing import Any
 
 from roamcheck.nodes.class_node import CURRENT
 
+from .readings import current_observer
 from .stand_ins import bare, revealed
 from .timeline import SECOND
 from .uses import LIBRARY, module_of
@@ -42,23 +44,27 @@ def deadline(program: Any, timer: Any) -> Any:
     return timer._when
 
 
-def conversion(name: str) -> Callable[..., Any]:
-    """Return the stub for a function such as `time.gmtime`, whose default is the current time.
+def with_time(name: str, arguments: tuple[Any, ...], now: Callable[[], Any]) -> tuple[Any, ...]:
+    """Return the arguments for a function such as `time.gmtime`, with `now()` if they lack a time.
 
-    The original is written in C, so a reading that is passed to it becomes a plain number first.
+    The function is written in C, so a reading that is passed to it becomes a plain number first.
     """
-    original = getattr(time, name)
-    localtime = time.localtime
     position = CONVERSIONS[name]
+    given = arguments[position:]
+    if not given or (len(given) == 1 and given[0] is None):
+        given = (localtime(now()) if name in ("asctime", "strftime") else now(),)
+    return *arguments[:position], *map(bare, map(revealed, given))
+
+
+def conversion(name: str) -> Callable[..., Any]:
+    """Return the stub for a function such as `time.gmtime`, whose default is the current time."""
+    original = getattr(time, name)
 
     def convert(program: Any, *arguments: Any) -> Any:
-        given = arguments[position:]
-        if not given or (len(given) == 1 and given[0] is None):
-            seconds = read(program, as_date=True)
-            given = (localtime(seconds) if name in ("asctime", "strftime") else seconds,)
+        arguments = with_time(name, arguments, lambda: read(program, as_date=True))
         # The guards cannot count the arguments of this call.
         effects: Any = CURRENT.value
-        return effects.unguarded(original, *arguments[:position], *map(bare, map(revealed, given)))
+        return effects.unguarded(original, *arguments)
 
     return convert
 
@@ -89,6 +95,8 @@ def date_method(owner: type, function: Callable[..., Any]) -> tuple[type, str, A
     original = vars(owner)[function.__name__]
 
     def method(kind: type, *arguments: Any, **options: Any) -> Any:
+        if (observer := current_observer()) and (seconds := observer.date()) is not None:
+            return function(kind, seconds, *arguments, **options)
         program = getattr(CURRENT.value, "node", None)
         if program is None:  # in another thread
             return original.__get__(None, kind)(*arguments, **options)

@@ -18,12 +18,13 @@ from __future__ import annotations
 
 import math
 import sys
-from collections.abc import Iterable
+import threading
+from collections.abc import Callable, Iterable
 from types import FrameType
-from typing import Any
+from typing import Any, Protocol
 
-from roamcheck.nodes.class_node import Effects, Node
-from roamcheck.nodes.learned import ClockSetting
+from roamcheck.nodes.class_node import CURRENT, Effects, Node
+from roamcheck.nodes.learned import OBSERVED_CLOCKS, ClockSetting
 from roamcheck.nodes.objects.freezing import freeze
 from roamcheck.programs.runtime.frames import is_any_named, running_functions
 from roamcheck.programs.runtime.precision import Precision
@@ -37,6 +38,27 @@ RELATIVE, PHASE, ABSOLUTE, PLAIN = range(4)
 MILLISECOND = 1_000 * MICROSECOND
 # Steps that read the absolute time while no timer fires. Later ones would make states forever.
 MAX_DRIFTING_STEPS = 20
+
+
+class Observer(Protocol):
+    """Tells the time to one call of a property; see `observation.py`."""
+
+    def call(self, path: str, real: Callable[..., Any], *arguments: Any) -> Any: ...
+    def date(self) -> float | None: ...
+    def loop(self) -> object: ...
+    def read(self, clock: Readings, unit: int, is_wall: bool) -> Any: ...
+
+
+class Observing(threading.local):
+    observer: Observer | None = None
+
+
+OBSERVING = Observing()
+
+
+def current_observer() -> Observer | None:
+    """Return the observer of the running property, unless a step is restoring a node for it."""
+    return OBSERVING.observer if CURRENT.value is None else None
 
 
 class Readings:
@@ -65,6 +87,10 @@ class Readings:
     def may_be_read(self) -> bool:
         """Return whether the program may hold a reading. Of real numbers, no record is kept."""
         return self.is_exposed or not self.has_stand_ins
+
+    def is_observed(self) -> bool:
+        """Return whether a property is known to read the clock of some program."""
+        return OBSERVED_CLOCKS in (self.precision.limits or ())
 
     def phase(self) -> int | None:
         """Return the fraction of the current second, if states hold just that of the time."""
@@ -102,6 +128,8 @@ class Readings:
         What asyncio does with a reading is known. Any other code is watched from now on, and `uses`
         warns if it relies on a time that could really have been later.
         """
+        if (observer := current_observer()) is not None:  # a property calls `loop.time()`
+            return observer.read(self, unit, is_wall)
         module = module_of(frame)
         if module.startswith("logging."):  # a record's time influences nothing
             return in_unit(EPOCH, unit)

@@ -50,6 +50,7 @@ class Source(Protocol):
     found: set[Moment] | None  # while the readings in a state are being collected
 
     def phase(self) -> int | None: ...
+    def new_moment(self, is_wall: bool) -> Moment: ...
     def need_memory(self, more: float) -> None: ...
     def need_order(self) -> None: ...
     def need_reach(self) -> None: ...
@@ -108,7 +109,7 @@ def decide(clock: Source, value: float, slack: Slack, limit: float, comparison: 
     the passing of time could have changed it.
     """
     outcome = comparison(slack.lean, 0) if value == limit else comparison(value, limit)
-    clock.uses.compared(outcome, slack.may_cross(limit))
+    clock.uses.compared(outcome, slack.may_cross(limit), (limit - value) * (slack.lean or 1))
     return outcome
 
 
@@ -438,6 +439,49 @@ class Instant(ClockReading):
             return self
         self.clock.need_phase()
         return Instant(self.clock, self.moment, -(-self.exact() // SECOND) * SECOND, SECOND)
+
+
+class CommonInstant(Instant):
+    """A time on the clock that all programs share, which only a property can read.
+
+    A state holds each program's readings by their distance from now. So this one moves to the clock
+    of whatever reading it meets, and `a.until < now < b.until` needs no absolute time.
+    """
+
+    __slots__ = ()
+
+    @classmethod
+    def of(cls, value: Any) -> Any:
+        """Return an `Instant` as a common one, and any other value as it is."""
+        if type(value) is not Instant:
+            return value
+        return cls(value.clock, value.moment, value.value, value.unit)
+
+    def operands(self, other: Any) -> tuple[Instant, Any]:
+        """Return both as ordinary values, with this one on the other's clock if that has one."""
+        if type(other) is CommonInstant:
+            return self.operands(None)[0], other.operands(None)[0]
+        clock = other.clock if type(other) is Instant else self.clock
+        moment = self.moment if clock is self.clock else clock.new_moment(self.moment.is_wall)
+        value = self.value - self.clock.time.now + clock.time.now
+        return Instant(clock, moment, value, self.unit), other
+
+    def compare(self, other: Any, comparison: Comparison) -> Any:
+        own, other = self.operands(other)
+        return own.compare(other, comparison)
+
+    def __add__(self, amount: Any) -> Any:
+        return self.of(super().__add__(amount))
+
+    __radd__ = __add__
+
+    def __sub__(self, other: Any) -> Any:
+        own, other = self.operands(other)
+        return self.of(own - other)
+
+    def __rsub__(self, other: Any) -> Any:
+        own, other = self.operands(other)
+        return other - own
 
 
 class Elapsed(ClockReading):

@@ -79,10 +79,11 @@ class Uses:
     def assume_wall_clock(self) -> None:
         self.precision.assume(self.name, NEVER_SET_BACK)
 
-    def compared(self, outcome: bool, may_change: bool) -> None:
+    def compared(self, outcome: bool, may_change: bool, margin: float) -> None:
         """Note the outcome of a comparison of readings, by the instruction that made it.
 
         Warn if passing time could change it, and take that back once both outcomes have been seen.
+        `margin` is how far the number has yet to move, as time passes, until the outcome turns.
         """
         if self.has_tick or is_harmless(frame := caller()):
             return

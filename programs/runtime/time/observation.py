@@ -1,0 +1,262 @@
+"""Tell a property the time, without changing the programs that it observes.
+
+A property runs between steps, when no program is running. So the stack must say whose clock a call
+of `time.time()` means: in `a.lease.is_held()`, the method's `self` belongs to a, its *owner*. Code
+with no single owner, such as the body of `one_leader(a, b)`, needs the common clock of `latency`.
+
+The property gets the same stand-ins as a program. They make states hold as much of the time as it
+uses, so two states that it could tell apart are never merged.
+"""
+
+from __future__ import annotations
+
+import sys
+from collections.abc import Callable, Container, Iterator, Mapping, Sequence
+from contextlib import contextmanager
+from itertools import zip_longest
+from types import CodeType, FrameType, SimpleNamespace
+from typing import Any, NoReturn
+
+from roamcheck.model.network import Net
+from roamcheck.nodes.analysis.origins import Origin, origin_of
+from roamcheck.nodes.class_node import reachable
+from roamcheck.nodes.errors import ModelError
+from roamcheck.nodes.guards.external import is_only_printed
+from roamcheck.nodes.guards.purity import IMPORT_CODE
+from roamcheck.nodes.guards.watches import ATOMS
+from roamcheck.programs.runtime.frames import is_program_code
+
+from .functions import CLOCKS, CONVERSIONS, with_time
+from .readings import ABSOLUTE, OBSERVING, Readings
+from .stand_ins import CommonInstant, bare, revealed
+from .timeline import SECOND
+from .uses import Uses, module_of, place_of
+
+# The modules that only pass a call of the clock on.
+RELAYS = (
+    "roamcheck.programs.runtime.time.",
+    "roamcheck.programs.entropy.serving.",
+    "roamcheck.nodes.guards.stubs.",
+)
+COMPREHENSIONS = ("<genexpr>", "<listcomp>", "<setcomp>", "<dictcomp>")
+NO_PROGRAM = "takes no program; let it take the one whose time it means"
+NO_COMMON_CLOCK = (
+    "its programs share no clock; set latency to give them one, or let it take one program"
+)
+OWN_STUBS = "its programs have stubs for it; read it in a method of one of them"
+NOT_SERVED = "a program has no such clock; use time.time or time.monotonic"
+
+
+class PropertyUses(Uses):
+    """Keeps a property's comparisons out of the program's warnings, and notes when they turn."""
+
+    def __init__(self, readings: Readings, margins: set[float]) -> None:
+        super().__init__(readings.name, readings.precision)
+        self.has_tick = True  # turns those warnings off
+        self.margins = margins
+
+    def compared(self, outcome: bool, may_change: bool, margin: float) -> None:
+        self.margins.add(margin)
+
+
+class ClockObservation:
+    """One call of a property on `programs`, and what it does with their clocks.
+
+    `shared` has the addresses of the objects from import time, which belong to no program.
+    `printed` caches, by instruction, whether a reading is only printed. `waits` shows clocks so
+    many nanoseconds ahead of their time.
+    """
+
+    def __init__(
+        self,
+        programs: Sequence[Any],
+        shared: Container[int],
+        printed: dict[tuple[CodeType, int], bool],
+        waits: Mapping[Readings, int] = {},
+    ) -> None:
+        self.programs = programs
+        self.clocks: list[Readings] = [readings_of(program) for program in programs]
+        self.shared = shared
+        self.printed = printed
+        self.waits = waits
+        self.owners: dict[int, tuple[object, Any]] = {}  # by address: an object and its owner
+        self.running_stubs: set[str] = set()  # a stub may call the function that it replaces
+        self.place = ""  # of the first reading
+        self.refusal = ""  # kept, since the property may catch the error
+        self.units: dict[Readings, set[int]] = {}  # of the readings of each clock
+        self.margins: set[float] = set()  # see `Uses.compared`
+        self.has_plain_readings = False  # whose comparisons cannot be seen
+
+    def run(self, function: Callable[[], Any]) -> Any:
+        """Return `function()`. Its frame marks where the stack of the property begins."""
+        outer = OBSERVING.observer
+        saved = [(clock, clock.calls, clock.latest, clock.uses) for clock in self.clocks]
+        try:
+            OBSERVING.observer = self
+            return function()
+        finally:
+            OBSERVING.observer = outer
+            for clock, calls, latest, uses in saved:
+                clock.calls, clock.latest, clock.uses = calls, latest, uses
+
+    # ---- the ways to read a clock ----------------------------------------------------------------
+
+    def call(self, path: str, real: Callable[..., Any], *arguments: Any) -> Any:
+        """Answer a call of a function of the module `time`, such as "time.monotonic"."""
+        if not (frames := self.callers()):
+            return real(*arguments)
+        stubbed = [program for program in self.programs if path in type(program).stubs]
+        if stubbed and path not in self.running_stubs:
+            if (owner := self.owner(frames)) is None:
+                self.refuse(OWN_STUBS)
+            if path in type(owner).stubs:
+                return self.call_stub(owner, path, arguments)
+        name = path.removeprefix("time.")
+        if name in CONVERSIONS:
+            return real(*with_time(name, arguments, self.date))
+        if (kind := name.removesuffix("_ns")) not in CLOCKS:
+            self.refuse(NOT_SERVED)
+        return self.read_for(frames, unit=SECOND if kind == name else 1, is_wall=kind == "time")
+
+    def call_stub(self, program: Any, path: str, arguments: tuple[Any, ...]) -> Any:
+        self.begin_reading()
+        self.running_stubs.add(path)
+        try:
+            return type(program).stubs[path](program, *arguments)
+        finally:
+            self.running_stubs.remove(path)
+
+    def date(self) -> float | None:
+        """Return the wall clock as a plain number, or None if the caller gets the real time."""
+        if not (frames := self.callers()):
+            return None
+        self.has_plain_readings = True
+        return float(bare(revealed(self.read_for(frames, SECOND, is_wall=True))))
+
+    def loop(self) -> object:
+        """Return what stands for the running loop, or None if the caller gets the real one."""
+        if not (frames := self.callers()):
+            return None
+        if (owner := self.owner(frames)) is not None:
+            return owner._loop
+        return SimpleNamespace(time=lambda: self.read_common(SECOND, is_wall=False))
+
+    def read_for(self, frames: list[FrameType], unit: int, is_wall: bool) -> Any:
+        if (owner := self.owner(frames)) is None:
+            return self.read_common(unit, is_wall)
+        return self.read(readings_of(owner), unit, is_wall)
+
+    def read_common(self, unit: int, is_wall: bool) -> Any:
+        """Return the time of all the programs. Only a state with the absolute time knows it."""
+        if not self.clocks:
+            self.refuse(NO_PROGRAM)
+        if self.clocks[0].precision.tick is None:
+            self.refuse(NO_COMMON_CLOCK)
+        if absolute := [clock for clock in self.clocks if clock.level >= ABSOLUTE]:
+            # A bound may have stopped some of them.
+            latest = max(absolute, key=lambda clock: clock.time.now + clock.drift)
+            return self.read(latest, unit, is_wall)
+        return CommonInstant.of(self.read(self.clocks[0], unit, is_wall))
+
+    def read(self, clock: Readings, unit: int, is_wall: bool) -> Any:
+        """Return what the program would read next. Unlike its own reading, this adds no drift."""
+        if clock not in self.clocks:
+            self.refuse(NO_PROGRAM)
+        self.begin_reading()
+        self.units.setdefault(clock, set()).add(unit)
+        self.has_plain_readings |= not clock.has_stand_ins
+        with ahead(clock, self.waits.get(clock, 0)):
+            return clock.read(unit, is_wall, is_exact=True)
+
+    def begin_reading(self) -> None:
+        if not self.place:
+            self.place = place_of(sys._getframe())
+            for clock in self.clocks:
+                clock.uses = PropertyUses(clock, self.margins)
+
+    def refuse(self, reason: str) -> NoReturn:
+        self.refusal = f"reads the clock at {place_of(sys._getframe())}, but {reason}"
+        raise ModelError(self.refusal)
+
+    # ---- whose clock -----------------------------------------------------------------------------
+
+    def callers(self) -> list[FrameType]:
+        """Return the frames of the property's code, innermost first.
+
+        There are none if the time is for the checker, an import or output, which get the real one.
+        """
+        frames: list[FrameType] = []
+        frame: FrameType | None = sys._getframe(1)
+        while frame is not None and frame.f_code is not ClockObservation.run.__code__:
+            if frame.f_code is IMPORT_CODE:
+                return []
+            if is_program_code(frame):
+                frames.append(frame)
+            elif not frames and not is_relay(frame):
+                return []
+            frame = frame.f_back
+        return [] if not frames or self.is_printed(frames[0]) else frames
+
+    def is_printed(self, frame: FrameType) -> bool:
+        if (key := (frame.f_code, frame.f_lasti)) not in self.printed:
+            self.printed[key] = is_only_printed(frame)
+        return self.printed[key]
+
+    def owner(self, frames: list[FrameType]) -> Any:
+        """Return the one program on which the innermost possible frame works, or else None.
+
+        The body of a step property has one node twice, and means the time after the step.
+        """
+        for frame in frames if len(self.programs) > 1 else ():
+            values = subjects(frame)
+            owners = {id(p): p for p in map(self.holder, values) if p is not None}
+            if len(owners) > 1 or any(issubclass(type(value), Net) for value in values):
+                break
+            if owners:
+                return owners.popitem()[1]
+        return self.programs[-1] if len({clock.name for clock in self.clocks}) == 1 else None
+
+    def holder(self, value: object) -> Any:
+        """Return the program that is or holds an object, or None."""
+        if type(value) in ATOMS or id(value) in self.shared or issubclass(type(value), Net):
+            return None
+        if id(value) not in self.owners:
+            # A program has thousands of parts, but the object is near the top of one of them.
+            rows = zip_longest(*map(reachable, self.programs))
+            places = (place for row in rows for place, part in enumerate(row) if part is value)
+            self.owners[id(value)] = value, next((self.programs[place] for place in places), None)
+        return self.owners[id(value)][1]
+
+
+def readings_of(program: Any) -> Readings:
+    readings: Readings = program._loop.clock.readings
+    return readings
+
+
+@contextmanager
+def ahead(clock: Readings, wait: int) -> Iterator[None]:
+    now = clock.time.now
+    try:
+        clock.time.now += wait
+        yield
+    finally:
+        clock.time.now = now
+
+
+def is_relay(frame: FrameType) -> bool:
+    """Return whether a frame asks for the time on behalf of its caller, as `formatdate` does."""
+    module = module_of(frame)
+    if module.startswith(("asyncio.", "threading.", "queue.")):  # they time real waits
+        return False
+    return module.startswith(RELAYS) or origin_of(frame.f_globals) is Origin.STANDARD
+
+
+def subjects(frame: FrameType) -> list[object]:
+    """Return what a call works on: a method's `self`, or else its arguments and closure."""
+    code = frame.f_code
+    if code.co_name in COMPREHENSIONS:  # a part of the enclosing function
+        return []
+    names = (*code.co_varnames[: code.co_argcount + code.co_kwonlyargcount], *code.co_freevars)
+    variables = frame.f_locals
+    values = [variables.get(name) for name in (("self",) if "self" in names else names)]
+    return [value for value in values if type(value) not in (tuple, frozenset) or value]

@@ -134,10 +134,11 @@ def replay_as_labelled(
 ) -> Trace:
     header = recording.header
     if header.initial not in matching_starts(recording, model):
+        unless = "if the seed is not the cause, " if recording.hash_seed_caveat() else ""
         raise ReplayMismatch(
-            "no step replays: the initial state differs from the recorded one; the model or the"
-            " header has changed; --steps-only (steps_only=True) runs the same schedule against"
-            " changed code"
+            f"no step replays: the initial state differs from the recorded one; {unless}the model"
+            " or the header has changed; --steps-only (steps_only=True) runs the same schedule"
+            " against changed code"
         )
     # `replay_steps` adds a warning here if a later bug fix has changed a recorded step.
     corrections = [correction] if correction else []

@@ -13,9 +13,9 @@ from typing import Any, Literal
 from .errors import RebuildModel
 from .records import record
 
-# See `time/` and, for the last two, `object_ids.py` and `sockets/` in `programs/runtime/`.
+# See `time/` and, for the last three, `object_ids.py` and `sockets/` in `programs/runtime/`.
 ClockSetting = Literal[
-    "level", "memory", "reach", "kinds", "order", "observed", "ids", "former sockets"
+    "level", "memory", "reach", "kinds", "order", "observed", "ids", "former sockets", "ipv6"
 ]
 OBSERVED_CLOCKS: tuple[str, ClockSetting] = "", "observed"  # a property has read a clock
 FORMER_SOCKETS: tuple[str, ClockSetting] = "", "former sockets"  # of all nodes

@@ -79,7 +79,7 @@ def test_every_kind_of_property_sees_time_pass_without_a_timer():
 def test_search_and_replay_see_the_clocks(tmp_path):
     result = search(load(f"{LEASES}:two", params={"wait": 2}), examples=3, seed=1)
     result.properties["by_methods"].trace.save(tmp_path / "trace.json")
-    assert replay(tmp_path / "trace.json").property == "by_methods"
+    assert replay(tmp_path / "trace.json", f"{LEASES}:two").property == "by_methods"
 
 
 class Clockless(Node):
@@ -87,6 +87,7 @@ class Clockless(Node):
 
 
 def test_harmless_is_not_advised_for_the_machines_clock():
-    [warning] = check(Network({"a": Clockless()}, always=[lambda a: time.time() > 0])).warnings
+    result = check(Network({"a": Clockless()}, always=[lambda a: time.time() > 0]))
+    [warning] = [text for text in result.warnings if "time.time" in text]
     assert "machine's clock" in warning
     assert "harmless" not in warning

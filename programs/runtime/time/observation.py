@@ -220,6 +220,9 @@ class ClockObservation:
         """Return the program that is or holds an object, or None."""
         if type(value) in ATOMS or id(value) in self.shared or issubclass(type(value), Net):
             return None
+        for program in self.programs:  # the usual case needs no walk
+            if value is program or id(value) in map(id, vars(program).values()):
+                return program
         if id(value) not in self.owners:
             # A program has thousands of parts, but the object is near the top of one of them.
             rows = zip_longest(*map(reachable, self.programs))

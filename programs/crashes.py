@@ -21,7 +21,7 @@ from roamcheck.nodes.sends import Cut
 
 from .runtime.discarded import COPIES
 from .runtime.frames import place_in, running_frames
-from .runtime.lasting import UNWATCHED, WATCHER, Effect
+from .runtime.lasting import UNWATCHED, WATCHER, Effect, watched_by
 from .runtime.precision import precision_of
 from .savepoint import DataSavepoint, DurableValue, durable_values
 
@@ -52,7 +52,8 @@ class Moment:
 
     def save_data(self) -> DataSavepoint:
         loop = self.program._loop
-        files = loop.disk and loop.disk.root
+        # A property may query a database, and would find later commits in its write-ahead log.
+        files = loop.disk and (loop.disk.root, loop.disk.logs, *map(vars, loop.disk.logs))
         containers = COPIES.hold(self.program).globals
         return DataSavepoint((self.program, files, loop.globals, containers, loop.failed))
 
@@ -144,11 +145,8 @@ class LateSaves:
 
     @contextmanager
     def watching(self) -> Iterator[None]:
-        outer = WATCHER.set(self)
-        try:
+        with watched_by(self):
             yield
-        finally:
-            WATCHER.reset(outer)
         if self.durable:
             self.effects.unguarded(self.compare_durable)
 
@@ -178,11 +176,8 @@ def run_cut_step(effects: Effects, node: Any, handle: Callable[[], bool]) -> boo
     if type(node).durable:
         precision_of(effects).assume(effects.name, JOINT_ASSIGNMENTS)
     cutter = Cutter(node, effects)
-    outer = WATCHER.set(cutter)
-    try:
+    with watched_by(cutter):
         is_handled = handle()
-    finally:
-        WATCHER.reset(outer)
     if (moment := cutter.moment) is not None:
         effects.sends = moment.notes
         node._loop.kernel.send_all(moment.outbox, effects)

@@ -28,6 +28,7 @@ from urllib.parse import parse_qsl, unquote, urlsplit
 from zlib import crc32
 
 from roamcheck.nodes.guards.barrier import find_caller
+from roamcheck.programs.runtime.lasting import housekeeping, lasting
 from roamcheck.programs.runtime.refusals import stop
 
 from . import calls
@@ -93,6 +94,7 @@ class Session:
         self.needs_log = False  # whether the main file lacked some of these
         # What SQLite does not show is compared by the calls that have led to it.
         self.transaction: list[tuple[Any, ...]] = []
+        self.has_rewritten = False  # pages, even if the transaction ends with the same image
         self.savepoints: list[str | None] = []  # None stands for BEGIN
         self.settings: dict[object, Any] = {}
         self.results: list[object] = []  # of the SQL functions that the running statement called
@@ -135,8 +137,9 @@ class Session:
         return file_at(self.path) is not self.inode
 
     def store(self, image: bytes) -> None:
-        """Commit an image, unless it is the one that the transaction began with."""
-        if image == (self.inode.read() if self.loaded is None else self.loaded):
+        """Commit an image, unless the transaction has written no page."""
+        is_same = image == (self.inode.read() if self.loaded is None else self.loaded)
+        if is_same and not self.has_rewritten:
             return
         if self.log is None and self.is_moved():  # whether SQLite notices depends on its journal
             refuse_sql("writes to a database whose file was deleted or moved", CLOSE_FIRST)
@@ -144,11 +147,12 @@ class Session:
         if self.log is None:
             own_disk().store(self.inode, image)
             return
-        self.log.image = image
-        self.log.commits += 1
-        self.seen_commits = self.log.commits
-        self.needs_log = True
-        self.log.write(self.log.file, image + checksum(self.inode))
+        with lasting("disk write"):
+            self.log.image = image
+            self.log.commits += 1
+            self.seen_commits = self.log.commits
+            self.needs_log = True
+            self.log.write(self.log.file, image + checksum(self.inode))
         pages = self.settings.get("wal_autocheckpoint")
         if pages == "1":
             self.checkpoint(self.log)
@@ -167,6 +171,7 @@ class Session:
 
     # ---- the write-ahead log ---------------------------------------------------------------------
 
+    @housekeeping
     def join_log(self) -> None:
         """Begin to use the log, if the database has one. Its first user creates or recovers it."""
         if self.log is not None or self.has_option("immutable"):
@@ -193,6 +198,7 @@ class Session:
         log.users += 1
         self.log = log
 
+    @housekeeping
     def leave_log(self) -> None:
         """Stop using the log. Its last user makes a checkpoint, and deletes it."""
         if (log := self.log) is None:
@@ -209,6 +215,7 @@ class Session:
                         calls.unlink(self.path + suffix)
         self.log = None
 
+    @housekeeping
     def checkpoint(self, log: Log) -> None:
         """Bring the main file as far up to date as the oldest reader allows."""
         readers = [rival for rival in self.rivals() if rival.is_outdated()]

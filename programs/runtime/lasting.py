@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from contextlib import AbstractContextManager, nullcontext
+from collections.abc import Iterator
+from contextlib import AbstractContextManager, contextmanager, nullcontext
 from typing import Literal, Protocol
 
 from roamcheck.nodes.per_thread import PerThread
@@ -22,3 +23,16 @@ def lasting(effect: Effect) -> AbstractContextManager[None]:
     """Enclose one effect. No crash falls inside, so nested ones happen together or not at all."""
     watcher = WATCHER.value
     return UNWATCHED if watcher is None else watcher.around(effect)
+
+
+@contextmanager
+def watched_by(watcher: EffectWatcher | None) -> Iterator[None]:
+    outer = WATCHER.set(watcher)
+    try:
+        yield
+    finally:
+        WATCHER.reset(outer)
+
+
+# Decorates a function whose writes save nothing new, such as a checkpoint of committed data.
+housekeeping = watched_by(None)

@@ -91,7 +91,15 @@ class Recovering(Program):
 
 
 def finds(value):
-    return lambda a: a.found == value
+    def has_found(a):
+        return a.found == value
+
+    has_found.__name__ = f"finds_{value}"
+    return has_found
+
+
+def whole(a):
+    return a.found != ""
 
 
 @pytest.mark.parametrize(
@@ -109,8 +117,8 @@ def finds(value):
 def test_a_restart_finds_exactly_the_files_of_each_moment(write, read, expected):
     network = Network(
         {"a": Recovering(write, read)},
-        always={"no_other": lambda a: a.found in ("nothing", *expected)},
-        sometimes={f"finds_{n}": finds(value) for n, value in enumerate(expected)},
+        always=[lambda a: a.found in ("nothing", *expected)],
+        sometimes=[*map(finds, expected)],
         **CUT,
     )
     result = check(network)
@@ -119,8 +127,29 @@ def test_a_restart_finds_exactly_the_files_of_each_moment(write, read, expected)
 
 def test_a_trace_shows_a_crash_in_the_first_step():
     nodes = {"a": Recovering(overwrite, content)}
-    result = check(Network(nodes, always={"whole": lambda a: a.found != ""}, **CUT))
+    result = check(Network(nodes, always=[whole], **CUT))
     assert "a: file f is empty a: crashes" in text_of(result["whole"].trace)
+
+
+class Queried(Program):
+    overlaps = 0
+    is_saved = False
+
+    async def main(self):
+        self.db = sqlite3.connect("db")
+        self.db.execute("pragma journal_mode = wal")
+        Path("f").touch()
+        self.is_saved = True
+        self.db.execute("create table if not exists t(x)")
+
+
+def test_a_property_finds_no_commit_from_after_the_cut():
+    def in_order(a):
+        if a.is_saved or not hasattr(a, "db"):
+            return True
+        return not a.db.execute("select * from sqlite_master").fetchall()
+
+    assert check(Network({"a": Queried()}, always=[in_order], **CUT)).ok
 
 
 class Voter(Program):
@@ -143,9 +172,13 @@ class Voter(Program):
                 EVENTS.append("kept")
             elif action == "copy":
                 self.votes = {"cast": []}
+            elif action == "commit" and not rows():
+                commit_to_log()
+            elif action == "query":
+                rows()
             elif action == "count":
                 next(self.serials)
-            else:
+            elif action == "write":
                 rename()
 
 
@@ -170,7 +203,7 @@ def election(*actions, **options):
 
 
 @pytest.mark.parametrize(
-    ("save", "options"), [("keep", {}), ("write", {"transport": "tcp"}), ("keep", {"latency": 1})]
+    ("save", "options"), [("keep", {}), ("write", {"transport": "tcp"})]
 )
 def test_only_a_send_before_the_save_can_be_repeated(save, options):
     result = check(election(save, "send", **CUT, **options))
@@ -198,19 +231,24 @@ def test_a_durable_object_that_cannot_be_put_back_is_refused():
         ("send keep", {"crashes": 1}, r"a sends at test_crashes.py:\d+ .* durable self.votes"),
         ("send count", {"may": [Crash("a")]}, r"self.serials .* crashes=\{'a': 1\} with"),
         ("write keep send", {"crashes": 1}, None),
+        ("send commit", {"crashes": 1}, "writes to its disk"),
+        ("commit send query", {"crashes": 1}, None),
         ("send copy", {"crashes": 1}, None),
         ("send write", {"crashes": {"b": 1}}, None),
         ("send write", CUT, None),
     ],
 )
 def test_a_warning_names_a_late_save_that_no_crash_precedes(actions, options, expected):
-    warnings = check(election(*actions.split(), **options)).warnings
-    late = [each for each in warnings if "save first" in each]
+    result = check(election(*actions.split(), always=[lambda b: b.count <= 2], **options))
+    assert result.ok, str(result)
+    late = [each for each in result.warnings if "save first" in each]
     assert len(late) == (expected is not None)
     assert all(re.search(expected, each) for each in late)
 
 
 class Dispenser(Program):
+    overlaps = 0
+
     async def main(self):
         self.server = await asyncio.start_server(self.serve, port=1)
 

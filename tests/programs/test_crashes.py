@@ -202,9 +202,7 @@ def election(*actions, **options):
     return Network({"a": Voter(*actions), "b": Teller()}, **{"always": [once], **options})
 
 
-@pytest.mark.parametrize(
-    ("save", "options"), [("keep", {}), ("write", {"transport": "tcp"})]
-)
+@pytest.mark.parametrize(("save", "options"), [("keep", {}), ("write", {"transport": "tcp"})])
 def test_only_a_send_before_the_save_can_be_repeated(save, options):
     result = check(election(save, "send", **CUT, **options))
     assert result.ok, str(result)

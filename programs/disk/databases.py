@@ -14,6 +14,7 @@ import gc
 import os
 import re
 import sqlite3
+import sys
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import suppress
 from functools import cache, partial
@@ -149,6 +150,8 @@ class Connection(Shortcuts, Mirror, sqlite3.Connection):  # type: ignore[misc]
         if name == "isolation_level" and value is None:
             Connection.commit(self)
         elif name == "autocommit" and hasattr(Base, name) and value is self.in_transaction:
+            if self._session.lock >= WRITING and self._session.is_commit_blocked():
+                refuse_sql("sets autocommit while a reader blocks the commit", "commit first")
             perform(self, Plan("COMMIT" if value else "BEGIN"), (), assign)
         assign()
 
@@ -532,6 +535,8 @@ for checked in (*EXECUTORS, "fetchone", "fetchmany", "fetchall", "__next__", "cl
 
 @calls.replaces("connect", module=sqlite3)
 def connect(database: Any, *arguments: Any, **options: Any) -> Any:
+    if arguments and sys.version_info >= (3, 15):
+        raise TypeError("connect() takes at most 1 positional argument")
     options = dict(zip(PARAMETERS, arguments, strict=False)) | options
     own = Connection if names_a_file(database) else MemoryConnection
     return combined(options.pop("factory", Base), own)(database, **options)

@@ -57,12 +57,10 @@ class Log:
         self.written = main.data, file.data  # as SQLite has left them
         self.users = 0  # a dropped connection counts, as only the garbage collector closes it
         self.commits = 0
+        self.is_checkpointed = not file.size()
 
     def is_overwritten(self) -> bool:
         return self.written != (self.main.data, self.file.data)
-
-    def is_checkpointed(self) -> bool:
-        return self.image == self.main.data
 
     def write(self, inode: Inode, data: bytes | None) -> None:
         """Change the main file or the log, on behalf of SQLite."""
@@ -71,7 +69,8 @@ class Log:
             self.written = self.main.data, self.file.data
 
     def compared(self) -> tuple[object, ...]:
-        return self.main, self.file, self.is_overwritten(), min(self.users, MAX_COMPARED_USERS)
+        users = min(self.users, MAX_COMPARED_USERS)
+        return self.main, self.file, self.is_overwritten(), self.is_checkpointed, users
 
 
 class Session:
@@ -150,6 +149,7 @@ class Session:
         with lasting("disk write"):
             self.log.image = image
             self.log.commits += 1
+        self.log.is_checkpointed = False
             self.seen_commits = self.log.commits
             self.needs_log = True
             self.log.write(self.log.file, image + checksum(self.inode))
@@ -190,7 +190,7 @@ class Session:
             if data := log.file.read():
                 if not data.startswith(MAGIC):
                     refuse_real(f"the write-ahead log of {self.path}")
-                if not data.endswith(checksum(self.inode)) and not log.is_checkpointed():
+                if not data.endswith(checksum(self.inode)) and log.image != self.inode.data:
                     refuse_sql("opens a database with the -wal file of another", "delete that too")
             if not self.keeps_locks() and file_at(f"{self.path}-shm") is None:
                 create_file(f"{self.path}-shm")
@@ -221,6 +221,7 @@ class Session:
         readers = [rival for rival in self.rivals() if rival.is_outdated()]
         oldest = min(readers, key=lambda reader: reader.seen_commits, default=None)
         log.write(log.main, log.image if oldest is None else oldest.loaded)
+        log.is_checkpointed = oldest is None
         if oldest is not None and log.image is not None:
             log.write(log.file, log.image + checksum(log.main))
 
@@ -270,7 +271,7 @@ class Session:
                 raise_error("BUSY")
             if self.log is not None:
                 self.seen_commits = self.log.commits
-                self.needs_log = not self.log.is_checkpointed()
+                self.needs_log = not self.log.is_checkpointed
         if self.keeps_locks() and self.log is not None and self.log.users > 1:
             refuse_sql("shares a WAL database in exclusive locking mode", "use one connection")
         if lock < WRITING or self.lock >= WRITING:

@@ -13,7 +13,7 @@ import sqlite3
 import sys
 import threading
 from inspect import CO_OPTIMIZED
-from types import FrameType
+from types import FrameType, MappingProxyType
 
 from roamcheck.programs.runtime.jobs import Workers
 from roamcheck.programs.runtime.refusals import RUNNING
@@ -85,8 +85,8 @@ def tells_threads_apart(frame: FrameType) -> bool:
         variables.clear()  # before Python 3.13 it is a copy, which would keep the values alive
     for value in [*values]:
         for holder in (value, *type(value).__mro__[:-1]):
-            if type(holder).__dictoffset__:
-                attributes = getattr(holder, "__dict__", {})
+            attributes = getattr(holder, "__dict__", None) if type(holder).__dictoffset__ else None
+            if isinstance(attributes, dict | MappingProxyType):  # a class can redefine it
                 values += [attributes[name] for name in names if name in attributes]
     has_storage = any(issubclass(type(value), threading.local) for value in values)
     return has_storage or not THREAD_IDENTITIES.isdisjoint(names)

@@ -18,7 +18,7 @@ from .sql_files import (
     refuse_sql,
     with_header,
 )
-from .sql_statements import Mirror, catch_up, image_of, literal, pragma, run
+from .sql_statements import Mirror, catch_up, image_of, literal, run
 
 PRAGMA = re.compile(r"pragma\s*(?:(\w+)\s*\.\s*)?(\w+)\s*(?:[=(]\s*([-+\w]+))?")
 COMMENTS_AND_QUOTES = re.compile(r"""(?s)--[^\n]*|/\*.*?\*/|['"`\[\]]""")
@@ -124,7 +124,7 @@ def checkpoint_log(connection: Mirror, log: Log, mode: str | None) -> tuple[int,
     if not log.file.size():
         return int(is_busy), 0, 0
     session.clock.precision.assume(session.clock.name, FRAMES)
-    pages = pragma(connection, "page_count")
+    pages = int.from_bytes(log.file.read(28, 4))  # from the header; a query would take a lock
     return int(is_busy), pages, 0 if is_partial else pages
 
 

@@ -37,6 +37,8 @@ FIRST_WORD = re.compile(r"(?s)(?:[\s;]|--[^\n]*|/\*.*?\*/)*+((\w*).*)")
 CHANGING = ("INSERT", "UPDATE", "DELETE", "REPLACE")
 WITHOUT_SCHEMA = ("BEGIN", "SAVEPOINT", "RELEASE", "COMMIT", "END", "ROLLBACK", "PRAGMA", "")
 MAIN, TEMP = range(2)  # SQLite's numbers of a connection's databases
+SET_TEXT_FACTORY = vars(sqlite3.Connection)["text_factory"].__set__  # skips our `__setattr__`
+LENIENT_TEXT = partial(str, errors="replace")  # bytecode can contain a blob
 NOT_STORED = b"not stored"
 
 
@@ -215,8 +217,13 @@ def record(connection: Mirror, plan: Plan, parameters: object, is_done: bool) ->
     is_midway = connection.in_transaction and session.lock >= WRITING and not plan.begins_again
     if undoes and is_midway and session.settings.get("journal_mode") == "off":
         refuse_sql("undoes a statement without a journal", "use another journal_mode")
+    if plan.word == "ROLLBACK" or not (is_done or connection.in_transaction):
+        session.has_rewritten = False
     if not is_done:
         return
+    if plan.lock >= WRITING and session.log is not None:  # this makes readers outdated
+        has_deleted = plan.word == "DELETE" and run(connection, "SELECT changes()") != [(0,)]
+        session.has_rewritten |= has_deleted or plan.word in ("VACUUM", "PRAGMA", "DROP")
     session.is_unreadable |= plan.word == "ATTACH"
     if plan.word in ("BEGIN", "SAVEPOINT"):
         session.savepoints.append(plan.savepoint)
@@ -248,6 +255,7 @@ def release(connection: Mirror, must_commit: bool) -> None:
         return
     if not session.is_commit_blocked():
         session.store(image_of(connection))
+        session.has_rewritten = False
     elif not session.held_lock():
         session.loaded = NOT_STORED
         if must_commit:
@@ -366,9 +374,9 @@ def muted(connection: Mirror, action: Callable[[], Any]) -> Any:
     session = connection._session
     was_muted, session.is_muted = session.is_muted, True
     factory = connection.text_factory
-    connection.text_factory = partial(str, errors="replace")  # bytecode can contain a blob
+    SET_TEXT_FACTORY(connection, LENIENT_TEXT)
     try:
         return action()
     finally:
         session.is_muted = was_muted
-        connection.text_factory = factory
+        SET_TEXT_FACTORY(connection, factory)

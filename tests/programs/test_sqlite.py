@@ -48,7 +48,7 @@ def checked(tmp_path):
 def test_statements_have_the_results_of_real_ones(batch, tmp_path, monkeypatch):
     module = runpy.run_path(str(STATEMENTS))
     scripted = [*module["scripted_runs"]()]
-    runs = scripted[batch::4] + [*map(module["draw_run"], range(batch, 24, 4))]
+    runs = [*scripted[batch::4], *map(module["draw_run"], range(batch, 24, 4))]
     (tmp_path / "real").mkdir()
     monkeypatch.chdir(tmp_path / "real")
     expected = [[*module["results"](*run)] for run in runs]
@@ -56,10 +56,13 @@ def test_statements_have_the_results_of_real_ones(batch, tmp_path, monkeypatch):
     body = f"""
         for run, expected in zip({runs}, {expected}):
             for own, real in zip(results(*run), expected, strict=True):
-                assert own == real, (run[0], own, real)
+                if own != real:
+                    stop(f"differs in {{run[0]}}: {{own}} for {{real}}")
+        stop("agrees")  # a whole check would run this step many times
     """
-    result = OneProgram(body, module=STATEMENTS.read_text()).check(tmp_path)
-    assert result.ok, result
+    source = f"from roamcheck.programs.runtime.refusals import stop\n{STATEMENTS.read_text()}"
+    with pytest.raises(ModelError, match="subject agrees"):
+        OneProgram(body, module=source).check(tmp_path)
 
 
 @pytest.mark.parametrize(

@@ -82,7 +82,7 @@ SCRIPTS = (
     "0 BEGIN|0 PRAGMA journal_mode = wal|0 DELETE FROM t|0 PRAGMA journal_mode = wal",
     "1 db.close()|0 PRAGMA journal_mode = delete|0 os.path.exists(path + '-wal')|0 SELECT x FROM t",
     "1 db.close()|0 PRAGMA locking_mode = exclusive|0 DELETE FROM t"
-    "|0 sqlite3.connect(path, 0).execute('select x from t').fetchall()",
+    "|0 sqlite3.connect(path, timeout=0).execute('select x from t').fetchall()",
     "0 cursors.append([*db.execute('pragma data_version')])|0 DELETE FROM t WHERE x = 1"
     "|0 cursors[2] == [*db.execute('pragma data_version')]|1 DELETE FROM t"
     "|0 cursors[2] == [*db.execute('pragma data_version')]",

@@ -149,7 +149,7 @@ class Session:
         with lasting("disk write"):
             self.log.image = image
             self.log.commits += 1
-        self.log.is_checkpointed = False
+            self.log.is_checkpointed = False
             self.seen_commits = self.log.commits
             self.needs_log = True
             self.log.write(self.log.file, image + checksum(self.inode))

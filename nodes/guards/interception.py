@@ -8,13 +8,14 @@ that a CSV writer has kept. A profile hook would miss every call that comes from
 A method that is written in Python gets other code, for the same reason.
 
 Without the extension, only the attribute of the module or class is replaced for a C function.
+The same goes for a function that Cython has compiled, and for a method that a class inherits.
 """
 
 from __future__ import annotations
 
 import gc
 import sys
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from functools import partial
 from types import FrameType, FunctionType
 from typing import Any
@@ -28,7 +29,15 @@ if native.is_built():
 # a method begin with its object. A result other than None replaces the call of a function.
 Listener = Callable[[str, FrameType | None, tuple[Any, ...]], object]
 # The modules under whose names users call these functions.
-PUBLIC_MODULES = {"posix": "os", "nt": "os", "_signal": "signal", "_io": "builtins"}
+PUBLIC_MODULES = {
+    "posix": "os",
+    "nt": "os",
+    "_signal": "signal",
+    "_io": "builtins",
+    "_struct": "struct",
+    "numpy._core._multiarray_umath": "numpy",
+}
+LIBRARIES = ("numpy", "pyarrow")
 LOAD_EXTENSION = "_imp.exec_dynamic"
 
 
@@ -51,26 +60,43 @@ def listen_to_events(events: Mapping[str, object], listener: Listener) -> None:
 class Diversions:
     """Passes the calls of functions to `listener`, between `install` and `remove`.
 
-    A path is "module.function" or "module.Class.method". Its module need not be loaded yet.
+    A path is "module.function" or "module.Class.method". Its module need not be loaded yet. A colon
+    ends the name of a module in a package, as in "package.module:function".
+
+    `library_paths` returns further paths. It is called only once one of `LIBRARIES` is loaded.
     """
 
-    def __init__(self, paths: Mapping[str, object], listener: Listener) -> None:
+    def __init__(
+        self, paths: list[str], library_paths: Callable[[], Iterable[str]], listener: Listener
+    ) -> None:
         self.paths = paths
+        self.library_paths = library_paths
         self.listener = listener
         self.installed: set[str] = set()
         self.replaced: list[tuple[object, str, object]] = []  # the owner, name and original
+        self.overrides: list[tuple[type, str]] = []
         self.loading: set[object] = set()
 
     def install(self) -> None:
-        for path in {*self.paths, LOAD_EXTENSION} - self.installed:
-            module, *classes, name = path.split(".")
+        paths = {*self.paths, LOAD_EXTENSION}
+        if any(name in sys.modules for name in LIBRARIES):
+            paths.update(self.library_paths())
+        for path in paths - self.installed:
+            module, _, member = path.partition(":" if ":" in path else ".")
+            *classes, name = member.split(".")
             owner: Any = sys.modules.get(module)
+            if owner is None or any(owner is each for each in self.loading):
+                continue
             for kind in classes:
-                owner = getattr(owner, kind, None)
+                owner = getattr(owner, "__dict__", {}).get(kind)
             function: Any = getattr(owner, "__dict__", {}).get(name)
-            if function is None:
+            if function is None and not (isinstance(owner, type) and hasattr(owner, name)):
                 continue
             self.installed.add(path)
+            if function is None:  # diverting the base's method would slow all of its objects
+                setattr(owner, name, self.wrapper(path, getattr(owner, name)))
+                self.overrides.append((owner, name))
+                continue
             notify = partial(self.notify, path, bool(classes))
             if classes and isinstance(function, FunctionType) and not function.__closure__:
                 self.replace_code(function, notify)
@@ -95,6 +121,8 @@ class Diversions:
             extension.restore_functions()
         while self.replaced:
             force_attribute(*self.replaced.pop())
+        while self.overrides:
+            delattr(*self.overrides.pop())
         self.installed.clear()
 
     def notify(self, path: str, is_method: bool, *arguments: object) -> object:
@@ -112,7 +140,12 @@ class Diversions:
             return self.listener(path, frame, arguments)
         # A handler may be the first to import `sqlite3`, whose functions exist only after this.
         [module] = arguments
-        if module in self.loading or not any(p.startswith(module.__name__) for p in self.paths):
+        name = module.__name__
+        # As NumPy loads, it warns about a C function that is replaced, and not diverted.
+        is_library = name.startswith(LIBRARIES if native.is_built() else "pyarrow")
+        if module in self.loading or not (
+            is_library or any(p.startswith(name) for p in self.paths)
+        ):
             return None
         self.loading.add(module)
         try:

@@ -10,6 +10,7 @@ import sys
 from collections.abc import Callable
 from contextlib import suppress
 from enum import Enum
+from stat import S_ISREG
 from typing import Any, NamedTuple
 
 WRITE_FLAGS = os.O_WRONLY | os.O_RDWR | os.O_CREAT | os.O_TRUNC | os.O_APPEND
@@ -101,6 +102,16 @@ def maps_a_file(mapping: Any, *_: object) -> bool:
     return False
 
 
+def packs_into_a_file(_format: object, buffer: Any, *_: object) -> bool:
+    target = buffer.obj if isinstance(buffer, memoryview) else buffer
+    return type(target).__module__ == "mmap" and maps_a_file(target)
+
+
+def redirects_to_a_file(source: int, target: int, *_: object) -> bool:
+    """After `os.dup2(file, 1)`, a `print` would change that file."""
+    return target in (1, 2) and is_outside(source) and S_ISREG(os.fstat(source).st_mode)
+
+
 def has_a_file(shelf: Any, *_: object) -> bool:
     return not isinstance(shelf.dict, dict) and is_real_database(shelf.dict)
 
@@ -172,6 +183,11 @@ COMPRESSORS = (
 )
 FILE_EVENTS = "chflags chmod chown link mkdir remove removexattr rename rmdir setxattr symlink"
 THREAD_STARTS = rules(Harm.THREAD, "start_new_thread start_joinable_thread", "_thread.", "thread.")
+# These need a real descriptor, so a runtime that simulates files is told of them.
+DESCRIPTOR_USES = [
+    f"{SYSTEM}.{name}"
+    for name in ("dup2", "readv", "preadv", "pwritev", "fstatvfs", "set_blocking")
+]
 # By audit event.
 EVENTS = {
     "open": Rule("open", Harm.FILE, opens_for_writing),
@@ -202,6 +218,10 @@ FUNCTIONS = {
     **rules(Harm.FILE, "sendfile splice copy_file_range", f"{SYSTEM}.", "os."),
     **rules(Harm.FILE, "write write_byte move resize", "mmap.mmap.", "mmap.", applies=maps_a_file),
     "mmap.mmap.__setitem__": Rule("mmap.write", Harm.FILE, maps_a_file),
+    "_struct.pack_into": Rule("struct.pack_into", Harm.FILE, packs_into_a_file),
+    "_struct.Struct.pack_into": Rule("struct.pack_into", Harm.FILE, packs_into_a_file),
+    f"{SYSTEM}.dup2": Rule("os.dup2", Harm.FILE, redirects_to_a_file),
+    **rules(Harm.FILE, "write_history_file append_history_file", "readline."),
     **{
         f"{module}.open": Rule("dbm.open", Harm.FILE, lambda _path, flag="c", *_: flag[0] != "r")
         for module in ("_dbm", "_gdbm")

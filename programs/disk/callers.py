@@ -20,6 +20,9 @@ from roamcheck.programs.runtime.environment import INSTALLATION_MODULES
 from roamcheck.programs.runtime.refusals import RUNNING
 
 LOGGERS = ("logging", "loguru", "structlog")
+# These hand a file's descriptor to C code if it has one, and otherwise call its methods.
+DESCRIPTOR_PROBES = ("numpy.lib._format_impl", "numpy.lib.format", "PIL.ImageFile")
+FILE_LAYERS = ("_pyio", "roamcheck.programs.disk.files", "tempfile")
 STEP_MODULE = "roamcheck.programs.program"
 
 
@@ -94,6 +97,13 @@ def acts_for_program(frame: FrameType | None) -> bool:
                 return False
         frame = frame.f_back
     return True
+
+
+def user_of_file(frame: FrameType | None) -> str | None:
+    """Return the module that has called a file's method, or None in a thread that C has started."""
+    while frame is not None and frame.f_globals.get("__name__") in FILE_LAYERS:
+        frame = frame.f_back
+    return None if frame is None else str(frame.f_globals.get("__name__"))
 
 
 def is_logging(frame: FrameType | None) -> bool:

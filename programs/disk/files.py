@@ -24,7 +24,7 @@ from roamcheck.nodes.errors import ModelError
 from roamcheck.programs.runtime.refusals import RUNNING, UNSEEN_DISK
 
 from . import calls
-from .callers import is_logging
+from .callers import DESCRIPTOR_PROBES, is_logging, user_of_file
 from .status import posing_as
 from .tree import Folder, fail, own_disk, running_disk
 
@@ -78,8 +78,14 @@ class FileIO(Stream, pyio.RawIOBase):  # type: ignore[misc]
             raise ModelError(UNSEEN_DISK)
         return self._descriptor if self._is_current() else fail(errno.EBADF)
 
+    def _is_lent(self) -> bool:
+        """Return whether a C library's thread calls, as pyarrow's do while the program waits."""
+        return RUNNING.effects is None and not self.closed and user_of_file(sys._getframe()) is None
+
     def fileno(self) -> int:
         self._checkClosed()
+        if user_of_file(sys._getframe()) in DESCRIPTOR_PROBES:
+            raise io.UnsupportedOperation("fileno")
         return self._descriptor
 
     def readable(self) -> bool:
@@ -97,6 +103,10 @@ class FileIO(Stream, pyio.RawIOBase):  # type: ignore[misc]
     def read(self, size: int | None = -1) -> bytes:
         self._checkReadable()
         is_all = size is None or size < 0
+        if self._is_lent():
+            data = self._opened.inode.read(self.tell(), None if is_all else size)
+            self._opened.position += len(data)
+            return data
         return calls.read(self._usable(), self._opened.inode.size() if is_all else size or 0)
 
     def readall(self) -> bytes:
@@ -118,6 +128,10 @@ class FileIO(Stream, pyio.RawIOBase):  # type: ignore[misc]
         return self._opened.position
 
     def seek(self, position: int, whence: int = os.SEEK_SET) -> int:
+        if self._is_lent():
+            starts = {os.SEEK_CUR: self.tell(), os.SEEK_END: self._opened.inode.size()}
+            self._opened.position = starts.get(whence, 0) + position
+            return self.tell()
         if RUNNING.effects is None and whence == os.SEEK_CUR:  # a buffer does so as it is closed
             return self.tell()
         return calls.lseek(self._usable(), position, whence)
@@ -142,6 +156,15 @@ class BufferedReader(Stream, pyio.BufferedReader):  # type: ignore[misc]
 
 class BufferedWriter(Stream, pyio.BufferedWriter):  # type: ignore[misc]
     __class__ = posing_as(io.BufferedWriter)
+
+    def write(self, data: Any) -> int:
+        written = int(super().write(data))
+        # On a real disk, `numpy.save` writes past the buffer, unless it has to pickle the array.
+        if user_of_file(sys._getframe()) in DESCRIPTOR_PROBES:
+            array = sys._getframe(1).f_locals.get("array")
+            if array is None or not array.dtype.hasobject:
+                self.flush()
+        return written
 
 
 class BufferedRandom(Stream, pyio.BufferedRandom):  # type: ignore[misc]

@@ -20,6 +20,7 @@ from roamcheck.programs.runtime.readers import Reader
 from roamcheck.programs.runtime.refusals import RUNNING
 
 from . import files  # noqa: F401  # it adds `open` to the calls
+from .bypasses import register_file_rules
 from .callers import is_called_by_program
 from .calls import CALLS
 from .tree import Detail, Disk, Inode
@@ -34,6 +35,7 @@ if find_spec("_sqlite3"):  # Python can be built without it
 
     DISK_READERS |= DATABASE_READERS
 
+register_file_rules()
 FILE_FUNCTIONS = {name for function, _ in CALLS if (name := external_name(function))}
 
 

@@ -65,6 +65,8 @@ OPENING_EVENTS = {
     "sqlite3.connect": "sqlite3.Connection",
     "mmap.__new__": "mmap.mmap",
 }
+# By diverted function: what refuses its use of a program's disk. `disk/bypasses.py` supplies them.
+FILE_RULES: dict[str, Callable[[FrameType | None, tuple[Any, ...]], None]] = {}
 FUNCTIONS = {
     **dict.fromkeys(("time.sleep", "select.select", "threading.Condition.wait"), BLOCKING),
     "os.pipe": PIPE,
@@ -163,6 +165,8 @@ def refuse_event(event: str, frame: FrameType | None, arguments: tuple[Any, ...]
         effects.precision.assume(effects.name, NO_SIGNAL)
     if event in OPENING_EVENTS and effects and (disk := effects.node._loop.disk):
         disk.refuse_bypass(OPENING_EVENTS[event], frame, arguments[0])
+    if event in FILE_RULES and effects and effects.definition.guards.has_disks:
+        FILE_RULES[event](frame, arguments)
 
 
 def is_programs_handler(handler: object) -> bool:

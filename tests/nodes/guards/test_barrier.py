@@ -378,6 +378,22 @@ def test_a_function_is_under_test_whichever_part_of_the_checker_calls_it(outside
     outside.assert_unchanged()
 
 
+@pytest.mark.parametrize("name", ["installed", "platformdirs"])
+def test_an_installed_function_that_the_checker_calls_is_under_test(name, outside):
+    library = {"__name__": name, "__file__": f"/site-packages/{name}.py"}
+    exec("def clean(path): path.unlink()", library)
+    with pytest.raises(ModelError, match="would change a real file"):
+        call_from_the_checker(partial(library["clean"], outside.folder / "old"))
+    outside.assert_unchanged()
+
+
+def test_a_part_of_the_checker_that_is_not_known_to_use_files_changes_none(outside):
+    module = {"__name__": "roamcheck.checker.new", "call": (outside.folder / "old").unlink}
+    with pytest.raises(ModelError, match="would change a real file"), contained():
+        exec("call()", module)
+    outside.assert_unchanged()
+
+
 class Copier:
     """Keeps what it is given in a file, as a stream or as a signal handler."""
 

@@ -167,11 +167,24 @@ class PropertyGlobals:
         if id(function) not in self.known:
             self.known[id(function)] = function, Reach([function])
         _, named = self.known[id(function)]
+        by_classes: dict[frozenset[type], bool] = {}
+
+        def may_read_all(nodes: list[Any]) -> bool:
+            """Return whether the property names `nodes`, perhaps in a method: `a.check(net)`."""
+            if "nodes" in named.attributes:
+                return True
+            held = [
+                part for node in nodes if is_program(node) for part in attributes(node).values()
+            ]
+            classes = frozenset(map(type, [*nodes, *held]))
+            if classes not in by_classes:
+                by_classes[classes] = "nodes" in Reach(nodes, named).attributes
+            return by_classes[classes]
 
         def call_with_globals(arguments: dict[str, Any]) -> bool | str:
             """Use the versions of the programs among the arguments; of all, with `net.nodes`."""
             nodes = [value for name, value in arguments.items() if name != "net"]
-            if "net" in arguments and "nodes" in named.attributes:
+            if "net" in arguments and may_read_all(nodes):
                 nodes += arguments["net"].nodes.values()
             programs = [*{id(node): node for node in nodes if is_program(node)}.values()]
             given = self.given.setdefault(id(function), set())

@@ -34,7 +34,7 @@ def test_a_stub_of_the_clock_applies():
     assert len(result.properties["lasts"].trace.steps) == 2
 
 
-@pytest.mark.parametrize("name", ["by_methods", "by_body", "by_net"])
+@pytest.mark.parametrize("name", ["by_methods", "by_body", "by_net", "by_net_in_a_method"])
 def test_latency_gives_a_common_clock_without_the_absolute_time(name):
     result = checked("two", name=name, wait=3)
     assert not violated(result)

@@ -38,6 +38,9 @@ class Peer(Program):
         self.lease = Lease(clock)
         self.wait, self.naps, self.tick = wait, naps, tick
 
+    def count_holders(self, net):
+        return sum(node.lease.is_held() for node in net.nodes.values())
+
     async def main(self):
         await asyncio.sleep(self.wait)
         self.lease.until = CLOCKS[self.lease.clock]() + 3
@@ -86,6 +89,10 @@ def by_body(a, b):
 
 def by_net(net):
     return sum(node.lease.is_held() for node in net.nodes.values()) < 2
+
+
+def by_net_in_a_method(a, net):
+    return a.count_holders(net) < 2
 
 
 def all_expire(net):

@@ -583,7 +583,7 @@ def read_connection(connection: Connection) -> Iterable[object]:
     yield from (session.life, session.inode, portable(session.path))
     yield from (session.options, session.settings, tuple(session.transaction))
     if session.held_lock() or "data_version" in session.settings:  # else it loads before it reads
-        yield session.loaded, session.is_outdated(), session.needs_log
+        yield session.loaded, session.is_outdated(), session.blocks_checkpoint(), session.needs_log
     yield session.has_temporaries and image_of(connection, "temp")
     yield defers_foreign_keys(connection)
     yield from run(connection, "SELECT last_insert_rowid(), changes()")

@@ -89,7 +89,8 @@ class Session:
         self.lock = UNLOCKED  # of its transaction
         self.kept_lock = UNLOCKED  # beyond that, with `locking_mode = EXCLUSIVE`
         self.log: Log | None = None
-        self.seen_commits = 0  # of the log, when it began to read
+        self.began_at = 0  # the commits in the log when it began to read
+        self.seen_commits = 0  # these, and its own since
         self.needs_log = False  # whether the main file lacked some of these
         # What SQLite does not show is compared by the calls that have led to it.
         self.transaction: list[tuple[Any, ...]] = []
@@ -217,13 +218,16 @@ class Session:
 
     @housekeeping
     def checkpoint(self, log: Log) -> None:
-        """Bring the main file as far up to date as the oldest reader allows."""
-        readers = [rival for rival in self.rivals() if rival.is_outdated()]
-        oldest = min(readers, key=lambda reader: reader.seen_commits, default=None)
-        log.write(log.main, log.image if oldest is None else oldest.loaded)
-        log.is_checkpointed = oldest is None
-        if oldest is not None and log.image is not None:
-            log.write(log.file, log.image + checksum(log.main))
+        """Bring the main file up to date, unless a reader has begun before the last commit.
+
+        SQLite would then copy some of the pages, which promises nothing of the main file alone.
+        """
+        if not any(rival.blocks_checkpoint() for rival in self.rivals()):
+            log.write(log.main, log.image)
+            log.is_checkpointed = True
+
+    def blocks_checkpoint(self) -> bool:
+        return self.log is not None and bool(self.held_lock()) and self.log.commits != self.began_at
 
     # ---- locks -----------------------------------------------------------------------------------
 
@@ -270,7 +274,7 @@ class Session:
             if self.rival_lock() == EXCLUSIVE and not self.kept_lock:
                 raise_error("BUSY")
             if self.log is not None:
-                self.seen_commits = self.log.commits
+                self.began_at = self.seen_commits = self.log.commits
                 self.needs_log = not self.log.is_checkpointed
         if self.keeps_locks() and self.log is not None and self.log.users > 1:
             refuse_sql("shares a WAL database in exclusive locking mode", "use one connection")

@@ -113,7 +113,7 @@ def checkpoint_log(connection: Mirror, log: Log, mode: str | None) -> tuple[int,
     if session.is_read_only():
         session.require_lock(WRITING)
     session.checkpoint(log)
-    is_partial = any(rival.is_outdated() for rival in session.rivals())
+    is_partial = not log.is_checkpointed
     is_busy = mode in ("full", "restart", "truncate") and (is_partial or session.has_rival_writer())
     if mode in ("restart", "truncate"):
         is_busy |= any(rival.needs_log for rival in session.rivals())

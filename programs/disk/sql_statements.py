@@ -256,6 +256,9 @@ def release(connection: Mirror, must_commit: bool) -> None:
     if not session.is_commit_blocked():
         session.store(image_of(connection))
         session.has_rewritten = False
+        if connection.in_transaction:  # the next one, in which reading the image has taken a lock
+            run(connection, "ROLLBACK")
+            run(connection, "BEGIN")
     elif not session.held_lock():
         session.loaded = NOT_STORED
         if must_commit:

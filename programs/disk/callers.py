@@ -24,6 +24,7 @@ LOGGERS = ("logging", "loguru", "structlog")
 DESCRIPTOR_PROBES = ("numpy.lib._format_impl", "numpy.lib.format", "PIL.ImageFile")
 FILE_LAYERS = ("_pyio", "roamcheck.programs.disk.files", "tempfile")
 STEP_MODULE = "roamcheck.programs.program"
+INTERCEPTOR = "roamcheck.nodes.guards.interception"  # has frames only without the C extension
 
 
 class Role(Enum):
@@ -59,6 +60,8 @@ def module_role(namespace: dict[str, Any]) -> Role:
         return Role.PROGRAM
     if name == STEP_MODULE:
         return Role.STEP
+    if name == INTERCEPTOR:
+        return Role.HELPER
     if name.startswith(IMPORTERS):
         return Role.IMPORTER
     if top_level(name) in LOGGERS:

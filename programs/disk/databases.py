@@ -121,7 +121,7 @@ class Shortcuts:
             Base.close(self)  # without a ResourceWarning, which would appear outside any step
 
 
-class Connection(Shortcuts, Mirror, sqlite3.Connection):  # type: ignore[misc]
+class Connection(Shortcuts, Mirror, sqlite3.Connection):
     """A connection to a file. Stored traces know it by the name of its last base."""
 
     def __init__(self, database: Any, *arguments: Any, **options: Any) -> None:
@@ -210,7 +210,7 @@ class Connection(Shortcuts, Mirror, sqlite3.Connection):  # type: ignore[misc]
         return Detail(self._session.clock, super().total_changes).read()
 
 
-class MemoryConnection(Shortcuts, sqlite3.Connection):  # type: ignore[misc]
+class MemoryConnection(Shortcuts, sqlite3.Connection):
     """A connection without a file, such as ":memory:". It needs only its thread and its clock."""
 
     _stored_label = ""  # in traces, as for any class of the standard library

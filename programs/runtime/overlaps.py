@@ -29,7 +29,7 @@ class Pauses:
         self.effects = effects
         self.budget = budget
         self.is_first_step = effects.event == "start"
-        self.earlier_pause = vars(loop).pop("start_up", None)
+        self.earlier_pause = loop.__dict__.pop("start_up", None)
         self.is_moving_pause = self.earlier_pause == "first pause" and not has_input
         if self.is_moving_pause:
             self.budget += 1

@@ -90,6 +90,8 @@ class RunningJob(Protocol):
     """A function that the program has handed to an executor. Unlike the loop, it may block."""
 
     loop: object
+    job: Any  # what was submitted, with its `executor`
+    is_in_thread_of: dict[object, bool]  # by the maker of an SQLite connection, as far as decided
 
     def sleep(self, seconds: float) -> None: ...
     def connect(self, sock: Any, address: tuple[Any, ...]) -> None: ...

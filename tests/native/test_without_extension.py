@@ -71,3 +71,29 @@ def test_a_callback_of_the_user_may_write_a_file(tmp_path):
     process = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, check=False)
     assert process.returncode == 0, process.stderr
     assert (tmp_path / "progress.txt").exists()
+
+
+SAVER = """
+import os
+from roamcheck import Network, Program
+
+class Saver(Program):
+    async def main(self):
+        with open("saved", "w") as file:
+            file.write("a")
+        descriptor = os.open("saved", os.O_WRONLY | os.O_APPEND)
+        os.write(descriptor, b"b")
+        os.close(descriptor)
+        with open("saved") as file:
+            assert file.read() == "ab"
+
+def saver():
+    return Network({"a": Saver()})
+"""
+
+
+def test_a_program_writes_to_its_own_disk(tmp_path):
+    (tmp_path / "saver.py").write_text(SAVER)
+    done = without_extension(tmp_path, "check", "saver.py")
+    assert done.returncode == 0, done
+    assert not (tmp_path / "saved").exists()

@@ -103,7 +103,7 @@ class Kernel(selectors._BaseSelectorImpl):
 
         No write was split then, no window filled, and no state had closed ports.
         """
-        effects = CURRENT.value  # a finalizer may close a socket outside any step
+        effects: Any = CURRENT.value  # a finalizer may close a socket outside any step
         return effects is not None and FORMER_SOCKETS in (precision_of(effects).limits or ())
 
     def assume(self, assumption: str) -> None:

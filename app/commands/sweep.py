@@ -97,7 +97,7 @@ RESUME_HINT = "finished jobs are kept; pass --resume to continue"
     type=click.IntRange(1, 1_000_000),
     metavar="N",
     help=(
-        "Add N scenarios drawn by Hypothesis, within the sizes, --overlay, --kinds and --unordered"
+        "Add N random scenarios, within the sizes, --overlay, --kinds and --unordered"
         " below. --moves defaults to 1-3 here."
     ),
 )

@@ -27,6 +27,8 @@ from roamcheck.nodes.values.identity import ExactTuple
 from roamcheck.programs.checking.live import ProgramExecutor, ProgramState, ProgramWire
 from roamcheck.programs.timing import PATIENT_CLOCK
 
+START_RATE = 3 / 4  # at least so many of the runtime's choices are random in a first step
+
 
 class UnfrozenState(ProgramState, SampledState):
     objects: UnfrozenObjects
@@ -70,6 +72,16 @@ class SamplingExecutor(DirectExecutor, ProgramExecutor):
     def make_objects(self, classes: ClassNodes) -> KnownObjects:
         """Return what creates the live nodes, and resolves their choices in compiled steps."""
         return UnfrozenObjects(classes, self.choose_by_script)
+
+    def start(self) -> State:
+        """Start the nodes, with frequent pauses: any overlap of a first step needs one here."""
+        rates = self.rates
+        if rates is not None:
+            self.rates = max(rates[0], START_RATE), rates[1]
+        try:
+            return super().start()
+        finally:
+            self.rates = rates
 
     def take(self, state: State, index: int) -> State | None:
         """Take step `index` with a new script. Return None if it is disabled."""

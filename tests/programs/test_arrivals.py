@@ -144,6 +144,9 @@ def test_a_pause_in_the_first_step_refuses_no_dial():
 @pytest.mark.integration
 def test_search_finds_both():
     network = stream(Writer(), always=[never_reads("a_bc")])
-    assert search(network, seed=1)["a_bc"].status == "violated"
+    assert search(network, seed=1, first=True)["a_bc"].status == "violated"
     network = Network({"starter": Starter()}, always=[never_midway])
-    assert search(network, seed=1)["never_midway"].status == "violated"
+    assert (
+        search(network, seed=1, examples=2000, steps=20, first=True)["never_midway"].status
+        == "violated"
+    )

@@ -18,6 +18,7 @@ WEAK = weakref.WeakSet()
 PEERS = frozenset("ab")
 SIGNALS = "no signal arrives, so the signal handlers of client never run"
 START = "server starts listening before it is first dialled by client"
+OVERLAPS = "no more inputs reach the busy loop of client, server than overlaps allows"
 COLLECTED = "the unreferenced task ask of client is never garbage-collected"
 SETS = "only one iteration order of each set is tried"
 NO_TICK = "no time passes between timers in client (no tick)"
@@ -172,7 +173,7 @@ def test_a_task_is_named_if_the_collector_could_destroy_it(run, is_named):
 @pytest.mark.integration
 def test_the_order_of_starting_is_named_unless_a_refusal_was_explored():
     nodes = {"client": Client(tries_to_dial), "server": Server()}
-    assert assumptions(nodes) == [START]
+    assert assumptions(nodes) == [OVERLAPS, START]
     assert START not in assumptions({"client": Client(tries_to_dial), "server": LateServer()})
 
 

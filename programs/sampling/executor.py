@@ -27,7 +27,7 @@ from roamcheck.nodes.values.identity import ExactTuple
 from roamcheck.programs.checking.live import ProgramExecutor, ProgramState, ProgramWire
 from roamcheck.programs.timing import PATIENT_CLOCK
 
-START_RATE = 3 / 4  # at least so many of the runtime's choices are random in a first step
+START_RATE = 3 / 4  # so many of the runtime's choices are random in a first step
 
 
 class UnfrozenState(ProgramState, SampledState):
@@ -77,7 +77,7 @@ class SamplingExecutor(DirectExecutor, ProgramExecutor):
         """Start the nodes, with frequent pauses: any overlap of a first step needs one here."""
         rates = self.rates
         if rates is not None:
-            self.rates = max(rates[0], START_RATE), rates[1]
+            self.rates = START_RATE, rates[1]  # constant, so that a replay pauses alike
         try:
             return super().start()
         finally:

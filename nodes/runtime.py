@@ -71,6 +71,10 @@ class Runtime:
         """
         return None
 
+    def excuse_property(self, node: Any) -> bool:
+        """Return whether to skip a property that has raised on this node, and note it if so."""
+        return False
+
     def outline(self, node: object) -> object:
         """Return what traces show of a node."""
         return node

@@ -97,6 +97,16 @@ class ProgramRuntime(Runtime):
         parked = [task for address, task in COPIES.tasks_of(node).items() if address not in met]
         return node._loop.holding(parked) if parked else None
 
+    def excuse_property(self, node: Any) -> bool:
+        """A program that has paused in its first step may not have set its attributes yet."""
+        if not node._loop.start_up:
+            return False
+        clock = node._loop.clock
+        clock.precision.assume(
+            clock.name, "a property that raises while {} starts is skipped there"
+        )
+        return True
+
     def outline(self, node: object) -> object:
         """Return a copy with the user's attributes, and without the loop, for traces to show."""
         return outline(node)

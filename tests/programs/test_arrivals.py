@@ -5,6 +5,7 @@ import asyncio
 import pytest
 
 from roamcheck import ALL, Network, Program, check, search
+from roamcheck.nodes.errors import ModelError
 from roamcheck.programs.runtime.overlaps import BUDGET_SPENT
 
 
@@ -150,3 +151,22 @@ def test_search_finds_both():
         search(network, seed=1, examples=2000, steps=20, first=True)["never_midway"].status
         == "violated"
     )
+
+
+class LateAttribute(Program):
+    async def main(self):
+        asyncio.get_running_loop().call_later(1, int)
+        await asyncio.sleep(0)
+        self.count = 0
+
+
+def test_a_property_need_not_cope_with_a_first_step_that_is_half_done():
+    nodes = {"a": LateAttribute()}
+    holding = [lambda a: a.count == 0, lambda net: net.nodes["a"].count == 0]
+    result = check(Network(nodes, always=holding))
+    assert result.exit_code == 0
+    assert "raises while a starts" in str(result.to_json()["program_assumptions"])
+    assert search(Network(nodes, always=holding), examples=10).exit_code == 3
+    assert check(Network(nodes, sometimes=[lambda a: a.count == 1])).exit_code == 1
+    with pytest.raises(ModelError, match="misspelt"):
+        check(Network(nodes, always=[lambda a: a.misspelt == 0]))

@@ -23,9 +23,11 @@ from roamcheck.model.interface import Predicate, Property, PropertyKind
 from roamcheck.model.network import Network
 from roamcheck.model.text import stable_str
 from roamcheck.nodes.analysis.annotations import KnownByName, resolved_parameters
+from roamcheck.nodes.analysis.origins import is_roamcheck
 from roamcheck.nodes.class_node import NO_EXCEPTION, Node
 from roamcheck.nodes.errors import ModelError
 from roamcheck.nodes.guards.reachability import Scan
+from roamcheck.nodes.runtime import runtime_of
 from roamcheck.nodes.snapshot import PropertyCall, Snapshot, node_class
 from roamcheck.nodes.values.identity import MUTABLE, node_identity
 from roamcheck.nodes.values.set_order import decisive_result, property_view
@@ -468,6 +470,11 @@ class PropertyCaller:
             if self.kind is None:  # a failed assertion in a constraint must not prune silently
                 raise
             return str(error).strip().partition("\n")[0]
+        except Exception as error:
+            if is_roamcheck(type(error)) or not is_excused(arguments):
+                raise
+            # The state neither violates the property, nor meets a goal or a trigger.
+            return self.kind not in (PropertyKind.REACHABILITY, PropertyKind.LEADS_TO)
         finally:
             # The function may have caught an exception that was meant for the checker.
             net = arguments.get("net")
@@ -487,6 +494,14 @@ class PropertyCaller:
 
         label = function_label(self.func)
         return OtherResults(self.func, label, initial_classes(self.compiler), self.kind is not None)
+
+
+def is_excused(arguments: dict[str, Any]) -> bool:
+    """Return whether a property that has raised may have seen a node that is not set up yet."""
+    nodes = [value for name, value in arguments.items() if name != "net"]
+    if "net" in arguments:
+        nodes += arguments["net"].nodes.values()
+    return any(runtime_of(type(node)).excuse_property(node) for node in nodes)
 
 
 def callable_by_name(func: PropertyFunction) -> PropertyFunction:

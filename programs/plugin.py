@@ -103,7 +103,7 @@ class ProgramRuntime(Runtime):
             return False
         clock = node._loop.clock
         clock.precision.assume(
-            clock.name, "a property that raises while {} starts is skipped there"
+            clock.name, "a property is skipped where it raises in the first step of {}"
         )
         return True
 

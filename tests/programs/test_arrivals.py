@@ -165,7 +165,7 @@ def test_a_property_need_not_cope_with_a_first_step_that_is_half_done():
     holding = [lambda a: a.count == 0, lambda net: net.nodes["a"].count == 0]
     result = check(Network(nodes, always=holding))
     assert result.exit_code == 0
-    assert "raises while a starts" in str(result.to_json()["program_assumptions"])
+    assert "in the first step of a" in str(result.to_json()["program_assumptions"])
     assert search(Network(nodes, always=holding), examples=10).exit_code == 3
     assert check(Network(nodes, sometimes=[lambda a: a.count == 1])).exit_code == 1
     with pytest.raises(ModelError, match="misspelt"):

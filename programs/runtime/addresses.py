@@ -5,6 +5,10 @@ A node's name resolves to an IPv4 address, because libraries parse what `getpeer
 Real names, such as localhost, often have an IPv6 address too. But a second address doubles every
 listener and every refused dial. So names get one only once some program has turned out to use IPv6,
 and the search then starts again.
+
+`CURRENT.value` is the record of the running step, or None. Through `precision_of` it, a step can
+`need` such a restart, or `assume` something, which the verdict then lists. `hosts` is the user's
+setting that maps further names and addresses to nodes.
 """
 
 from __future__ import annotations
@@ -45,7 +49,7 @@ def is_dual_stack() -> bool:
 @lru_cache(1_000)
 def parsed(host: str) -> IPv4Address | IPv6Address | None:
     """Return the address that a host spells out, or None if it is a name."""
-    if not (host[:1].isdigit() or ":" in host):
+    if not (host[:1].isdigit() or ":" in host):  # spares most names the slow parser
         return None
     try:
         address = ip_address(host)
@@ -107,6 +111,7 @@ class Resolver:
         self.hosts = {**{node: node for node in nodes}, **hosts}
         # A node has the address that `hosts` gives it, so that it equals the configured one.
         given = {node: host for host, node in reversed([*hosts.items()]) if parsed(host)}
+        # The others get 10.0.0.1, 10.0.0.2 and so on, skipping what `hosts` has taken.
         free = (text for n in count() if (text := str(FIRST_ADDRESS + n)) not in self.hosts)
         self.addresses = {node: given.get(node) or next(free) for node in nodes}
         # A program written for one machine may call it by any of its names.
@@ -117,6 +122,7 @@ class Resolver:
         return self._address_in(node, version) if is_dual_stack() else self.addresses[node]
 
     def _address_in(self, node: str, version: int) -> str:
+        """Prefer the node's main address, then one from `hosts`, and else make one up."""
         second = str(SECOND_ADDRESSES[version] + [*self.addresses].index(node))
         candidates = self.addresses[node], *self._given(node), second
         return next(each for each in candidates if ip_version(each) == version)
@@ -131,25 +137,31 @@ class Resolver:
         matching = [each for each in found if family in (socket.AF_UNSPEC, family_of(each))]
         effects = CURRENT.value
         if effects is None or not is_dual_stack():
+            # So far the model has one address for each host, IPv4 if possible. A use of IPv6
+            # restarts the search with both versions.
             only = min(matching or found, key=ip_version)
             if effects and socket.AF_INET6 in (family, family_of(only)):
                 precision_of(effects).need(IPV6, DUAL_STACK)
             return [only]
         if not matching:
             raise other_family(host)
-        if host and len(found) > 1:
+        if host and len(found) > 1:  # a real resolver may give other versions, or another order
             versions = " and then ".join(dict.fromkeys(f"IPv{ip_version(each)}" for each in found))
             precision_of(effects).assume(self.name, f"the name {host} resolves to {versions}")
         return matching
 
     def _all_addresses(self, host: str | None) -> list[str]:
-        """The order is that of RFC 6724: ::1 precedes IPv4, which precedes private IPv6."""
+        """Return a host's numeric addresses in both families; the wildcards if there is no host.
+
+        The order is that of RFC 6724: ::1 precedes IPv4, which precedes private IPv6.
+        """
         if not host:
             return [*WILDCARD.values()]
         if parsed(host):
             return [host]
         if host == "localhost":
             return [LOOPBACK[socket.AF_INET6], LOOPBACK[socket.AF_INET]]
+        # DNS ignores case and a final dot.
         for spelling in host, host.lower().removesuffix("."):
             if spelling in self.hosts:
                 node = self.hosts[spelling]
@@ -167,7 +179,7 @@ class Resolver:
         if host in self.hosts:
             return self.hosts[host]
         if is_own_machine(host):
-            return self.localhost
+            return self.localhost  # this node, unless `hosts` maps localhost to another
         version = ip_version(host)
         return next((n for n in self.addresses if self._address_in(n, version) == host), None)
 
@@ -182,11 +194,13 @@ class Resolver:
     ) -> list[AddressInfo]:
         """As `socket.getaddrinfo`. A host has at most one address in each family."""
         host = host.decode() if isinstance(host, bytes) else host
+        # No host means the wildcard for a socket that will bind, and otherwise this machine.
         if host is None and not flags & socket.AI_PASSIVE:
             host = "localhost"
         elif host and flags & socket.AI_NUMERICHOST and not parsed(host):
             raise unknown(host)
         found = self._resolve(host, family)
+        # Until the model tells the versions apart, `_resolve` lets a wrong family pass.
         if family not in (socket.AF_UNSPEC, family_of(found[0])):
             raise other_family(host)
         number = port_number(port)
@@ -198,6 +212,7 @@ class Resolver:
         ]
 
     def getnameinfo(self, address: Address, flags: int = 0) -> tuple[str, str]:
+        """As `socket.getnameinfo`. A host is named after its node, and the port stays a number."""
         host, port = address[:2]
         if flags & socket.NI_NUMERICHOST:
             return host, str(port)
@@ -205,6 +220,7 @@ class Resolver:
 
 
 def port_number(port: str | bytes | int | None) -> int:
+    """Convert 80, "80" or "http" to 80, and None to 0. The real /etc/services is not consulted."""
     port = port.decode() if isinstance(port, bytes) else port or 0
     if isinstance(port, int) or port.isdigit():
         return int(port)

@@ -3,6 +3,9 @@
 A state holds neither the line that set a timer nor the order in which tasks began, since that
 would tell equal states apart. So the program runs again on the inputs of the trace, while a
 `Witness` takes notes.
+
+A `Pending` is the clock's own record of a timer, in nanoseconds. A `Timer` is what a trace says of
+it. `place_in` finds the user's or a library's line in a stack, or None if asyncio alone is there.
 """
 
 from __future__ import annotations
@@ -52,12 +55,14 @@ class Scene(NamedTuple):
     is_paused: bool = False  # whether the loop has more to do
     fired: tuple[Timer, ...] = ()  # the timers that became due in the step
     seconds: float = 0  # by which the step advanced the clock
-    silenced: tuple[tuple[str, Pending | None], ...] = ()  # see `Clock.silenced`
-    overtaken: Pending | None = None  # a dormant timer that has been due
+    # Each setting that keeps timers from firing, with the first timer that it holds back.
+    silenced: tuple[tuple[str, Pending | None], ...] = ()
+    # A timer that would have fired by now, but for `dormant_timers`.
+    overtaken: Pending | None = None
     clock_limit: float = inf
     has_exited: bool = False
     jobs: tuple[str, ...] = ()  # the functions of its executors' jobs, in order of submission
-    files: tuple[tuple[str, bytes | None], ...] = ()  # see `Disk.written`
+    files: tuple[tuple[str, bytes | None], ...] = ()  # the changed ones; None if deleted
 
 
 class Current(threading.local):
@@ -85,20 +90,24 @@ class Witness:
         self.timers: list[tuple[Pending, Timer]] = []  # that are not due yet
         self.tasks: list[asyncio.Task[Any]] = []  # all, so that their addresses stay theirs
         self.names: dict[int, str] = {}  # by address
-        self.namesakes: Counter[str] = Counter()
-        self.fired: tuple[Timer, ...] = ()
-        self.seconds = 0.0
+        self.namesakes: Counter[str] = Counter()  # how many tasks have run each function
+        self.fired: tuple[Timer, ...] = ()  # in the last call
+        self.seconds = 0.0  # by which that call advanced the clock
 
     def now(self) -> int:
         return int(self.program._loop.clock.time.now)
 
     @contextmanager
     def watching(self, is_new: bool) -> Iterator[None]:
-        """Watch one call. `is_new` says that it builds the program, at first or after a crash."""
+        """Watch one call. `is_new` says that it builds the program, at first or after a crash.
+
+        Afterwards, `fired` and `seconds` say what the clock did in it, and new tasks have names.
+        """
         if is_new:
             self.timers.clear()
             self.namesakes.clear()
         began = None if is_new else self.now()
+        # Find each timer's task now: once it has fired, that task no longer waits for it.
         pending = [
             (timer, text._replace(wakes=self.task_woken_by(timer.handle)))
             for timer, text in self.timers
@@ -112,6 +121,7 @@ class Witness:
             if began is not None:
                 now = self.now()
                 self.seconds = (now - began) / SECOND
+                # A timer that has left the clock's list before its deadline has not fired.
                 waiting = {*map(id, self.program._loop.clock.timers.pending)}
                 ended = (pair for pair in pending if id(pair[0]) not in waiting)
                 self.fired = tuple(text for timer, text in ended if timer.deadline <= now)
@@ -122,7 +132,11 @@ class Witness:
         return [task for task in COPIES.hold(self.program).tasks.values() if not task.done()]
 
     def task_woken_by(self, handle: Any) -> str | None:
-        """Name the task that a timer's callback is about: by its future, or by itself."""
+        """Name the task that a timer's callback is about: by its future, or by itself.
+
+        The timer of `sleep` has the awaited future as an argument, and that of `asyncio.timeout`
+        knows the task that it cancels. Traces show no task that runs only asyncio's code.
+        """
         owner = getattr(handle._callback, "__self__", None)
         subjects = [vars(owner)["_task"] if isinstance(owner, asyncio.Timeout) else owner]
         # What the program's own callback does with its arguments is unknown.
@@ -130,7 +144,7 @@ class Witness:
             subjects += handle._args
         tasks: list[Any] = self.unfinished_tasks()
         for task in tasks:
-            future = task._fut_waiter
+            future = task._fut_waiter  # the future on which it is suspended
             if future is None or future.done():
                 continue
             is_subject = any(each is task or each is future for each in subjects)
@@ -172,7 +186,7 @@ def segment_text(message: object) -> str | None:
         return None
     if message.kind == "data":
         return bytes_text(message.data)
-    if message.kind == "last data":
+    if message.kind == "last data":  # its sender must now wait until the peer has read
         return f"{bytes_text(message.data)} (a full window)"
     port = f"IPv6 port {message.target}" if message.ip_version == 6 else f"port {message.target}"
     if message.kind.endswith("datagram"):
@@ -187,6 +201,7 @@ def bytes_text(data: bytes) -> str:
     text = repr(data[: MAX_BYTES + 1])
     if len(text) <= MAX_BYTES:
         return text
+    # An escaped byte takes up to four characters, so shorten each end until its text fits.
     head = data[:MAX_BYTES]
     while len(repr(head)) > MAX_BYTES - TAIL - 4:
         head = head[:-1]

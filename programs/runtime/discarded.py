@@ -45,12 +45,15 @@ class Remains:
         self.earlier_lives: list[object] = []
         # The unfinished tasks. One that nothing refers to would otherwise end at a random moment.
         self.tasks: dict[int, asyncio.Task[Any]] = {}  # by address
-        # See `programs/globals/`: the network's `OwnGlobals`, and what it keeps for this life.
+        # What swaps each program's globals in and out, and the containers that it keeps for this
+        # one.
         self.shared: Any = None
         self.globals: dict[str, Any] = {}
         self.reads: dict[object, Any] = {}  # what properties can read of it, until its next step
         self.loop: Any = None  # the program's code could replace its `_loop`
-        self.known_peers: set[str] = set()  # those that it has heard from; see `programs/gaps.py`
+        # The nodes that it has heard from. Only a send to another one could precede that node's
+        # start.
+        self.known_peers: set[str] = set()
 
 
 class Copies:
@@ -107,9 +110,10 @@ class Copies:
             return
         with unobserved(), ExitStack() as undo:
             for shared in {remains.shared for _, remains in self.held.values()} - {None}:
-                undo.enter_context(shared.preserved())
+                undo.enter_context(shared.preserved())  # restores the globals on exit
             references = [self.let_go(address) for address in [*self.held]]
             self.unawaited += collect_garbage(2 if is_full else 1)
+            # Free the coroutines that finalizers have made, while their warnings are still hidden.
             if is_full and self.unawaited:
                 self.unawaited.clear()
                 self.unawaited += collect_garbage(2)
@@ -130,11 +134,15 @@ class Copies:
 
 
 def collect_garbage(generation: int) -> list[object]:
-    """Return the coroutines that finalizers have created meanwhile, which outlive a collection."""
+    """Collect, and return the coroutines that finalizers have created meanwhile.
+
+    These outlive the collection. The caller keeps them, since each warns when it is freed
+    unawaited.
+    """
     was_enabled = gc.isenabled()
     gc.disable()  # so that they are still in the youngest generation
     try:
-        Context().run(gc.collect, generation)
+        Context().run(gc.collect, generation)  # hides the caller's context variables
         return [each for each in gc.get_objects(0) if type(each).__name__ in AWAITABLE_TYPES]
     finally:
         if was_enabled:
@@ -146,7 +154,12 @@ class Abandoned(BaseException):
 
 
 def stop_external_call(frame: FrameType, event: str, function: Any) -> None:
-    """A profile hook. The guards have never seen a `finally` block that no execution reaches."""
+    """A profile hook that stops a discarded coroutine before it uses I/O, a clock or randomness.
+
+    Closing it runs `finally` blocks that no execution may have reached, so that nothing has checked
+    them. `SUSPECT_NAMES` is a quick filter for such C functions, and `external_name` the exact
+    test. Other finalizers, with no coroutine between the call and the checker, may go on.
+    """
     if event == "c_call" and function.__name__ in SUSPECT_NAMES and external_name(function):
         caller: FrameType | None = frame
         while caller is not None and origin_of(caller.f_globals) is not Origin.CHECKER:
@@ -162,6 +175,7 @@ def unobserved() -> Iterator[None]:
     is_watching = sys.getprofile() is None  # else a profiler has the better claim
 
     def on_unraisable(event: Any) -> None:
+        """Swallow a finalizer's exception, but keep a Ctrl-C to raise after the collection."""
         if isinstance(event.exc_value, KeyboardInterrupt):  # a finalizer cannot pass it on
             interrupts.append(KeyboardInterrupt())
         if is_watching:  # a profile hook that raises is removed
@@ -169,8 +183,8 @@ def unobserved() -> Iterator[None]:
 
     with ExitStack() as undo:
         undo.enter_context(suppress(ModelError))  # a finalizer that was stopped refuses nothing
-        undo.enter_context(contained())
-        undo.enter_context(refusing(None))
+        undo.enter_context(contained())  # stops changes to real files and the like
+        undo.enter_context(refusing(None))  # stops real sockets, threads and processes
         undo.enter_context(redirect_stdout(StringIO()))
         undo.enter_context(redirect_stderr(StringIO()))
         undo.enter_context(warnings.catch_warnings(action="ignore"))

@@ -33,7 +33,11 @@ class EndingLoop(JobLoop, Protocol):
 
 
 def wind_down(loop: EndingLoop) -> None:
-    """Begin the next stage of the end."""
+    """Begin the next stage: cancel the tasks, close the generators, await the jobs, or exit.
+
+    A job is a call that went to an executor. A stage lasts until `loop.awaited` is done. Then
+    `stop_after` stops the loop again, which leads back here.
+    """
     if loop.stage and not loop.awaited.done():  # the program has called `stop` again
         return
     loop.stage += 1
@@ -70,16 +74,21 @@ def cancel_tasks(loop: EndingLoop) -> asyncio.Future[Any]:
 
 
 def report_failure(future: asyncio.Future[Any]) -> None:
+    """Pass a future's exception to the loop's handler, which makes it a failure of the program."""
     if not future.cancelled() and (error := future.exception()) is not None:
         message = "unhandled exception during asyncio.run() shutdown"
         future.get_loop().call_exception_handler({"message": message, "exception": error})
 
 
 def warn_of_pending_tasks(loop: EndingLoop) -> None:
-    """Warn if `main` has just left tasks behind, in a program that is evidently no server."""
+    """Warn if `main` has just left tasks behind, in a program that is evidently no server.
+
+    Here they go on running, so the check could miss that a real process loses their work.
+    """
     if loop.stage or any(map(is_listening, loop.kernel.sockets.values())):
         return
     for task in loop.unfinished_tasks().values():
+        # None if the task runs only asyncio's own code.
         if place := place_in(suspended_frames(task.get_coro())):
             warn(
                 loop,

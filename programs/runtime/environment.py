@@ -1,6 +1,9 @@
 """What a program learns about its process and its host, the same in every run of the checker.
 
 The standard library gets the real answers: it needs them for its own bookkeeping, and for logs.
+
+A *stub* replaces a function during a program's steps, and gets the program's node as an extra first
+argument. `CURRENT.value` is the record of the running step. Without one, the real functions apply.
 """
 
 from __future__ import annotations
@@ -62,21 +65,27 @@ def make_log_record(_node: Node, /, *arguments: Any, **options: Any) -> None:
 
 
 def import_unless_missing(_node: Node, name: str, importer: object) -> object:
-    """Remember a failed import, which is slow. Some libraries try one on every call."""
+    """Remember a failed import, which is slow. Some libraries try one on every call.
+
+    This replaces importlib's `_find_and_load`. Another `sys.path` may succeed, so it is in the key.
+    """
     effects: Any = CURRENT.value
-    missing = effects.references.globals.missing_modules
+    missing = effects.references.globals.missing_modules  # messages, shared by all programs
     if (key := (name, *sys.path)) in missing and name not in sys.modules:
         raise ModuleNotFoundError(missing[key], name=name)
     try:
         return FIND_AND_LOAD(name, importer)
     except ModuleNotFoundError as error:
-        if error.name == name:
+        if error.name == name:  # not a module that this one imports
             missing[key] = str(error)
         raise
 
 
 def for_programs(name: str, answer: Callable[..., Any]) -> Callable[..., Any]:
-    """Return a stub that leaves the function `name` as it is for the standard library."""
+    """Return a stub that leaves the function `name` as it is for the standard library.
+
+    Any other caller gets `answer(node, ...)`, which does not depend on the checker's process.
+    """
     original = resolve_name(name)
 
     def stub(node: Node, /, *arguments: object, **options: object) -> Any:
@@ -122,7 +131,7 @@ def own_finalizers(registry: dict[Any, Any]) -> Iterator[None]:
     saved = finalize._registry, finalize._index_iter, finalize._registered_with_atexit
     finalize._registry = registry
     finalize._index_iter = repeat(0)  # only for the order at exit
-    finalize._registered_with_atexit = True
+    finalize._registered_with_atexit = True  # keeps it from installing its exit hook
     try:
         yield
     finally:

@@ -69,6 +69,7 @@ def line_of(frame: FrameType) -> Line:
     Its file is "model.py", or in a library's package "redis/client.py".
     """
     file = basename(frame.f_code.co_filename)
+    # A module is in a package if its name has a dot, or if it is the package's `__init__`.
     if not is_users(frame) and "." in module_of(frame) + "." * (file == "__init__.py"):
         file = f"{top_level(module_of(frame))}/{file}"
     return Line(frame.f_code.co_name, file, frame.f_lineno or frame.f_code.co_firstlineno)
@@ -87,6 +88,7 @@ def suspended_frames(awaited: Any) -> Iterator[FrameType]:
     """Yield the frames of a suspended coroutine and of all that it awaits, outermost first."""
     while awaited is not None:
         if type(awaited).__name__ in WRAPPERS:
+            # Only the garbage collector can tell what a wrapper holds.
             awaited = next(iter(gc.get_referents(awaited)), None)
             continue
         prefix = next((p for p in SUSPENDED if hasattr(awaited, f"{p}_frame")), None)
@@ -111,7 +113,11 @@ def function_name(frame: FrameType) -> str:
 
 
 def running_functions(frame: FrameType | None) -> tuple[str, ...]:
-    """Return the dotted names of the running task's or callback's functions, innermost first."""
+    """Return the dotted names of the running task's or callback's functions, innermost first.
+
+    The setting `dormant_timers` selects timers by these. `ENTRANCES` are where the runtime calls
+    in.
+    """
     names = []
     # An eager task begins inside its creator's call, but is no part of it.
     while frame is not None and frame.f_code.co_qualname not in ENTRANCES:

@@ -2,6 +2,13 @@
 
 A program may catch any exception and go on, so it is stopped where a class node is only noted. It
 also runs libraries, which import modules and read their installation in the middle of a step.
+
+*Guards* watch a step through a profile hook, to make sure that it depends only on its node and its
+input. A *stub* replaces a function during steps. The base class gives doubtful code a *trial*: it
+lets the code pass, and later repeats some calls to see whether their results change.
+
+`RUNNING.effects` is the record of a program's step. It is None for other nodes, which get the
+inherited rules. `refuse` and `stop` raise, and end the check even if the program catches that.
 """
 
 from __future__ import annotations
@@ -54,29 +61,35 @@ WAITING_MODULES = ("queue.", "threading.")  # they read the clock before they bl
 class ProgramGuards(Guards):
     def __init__(self, *arguments: Any) -> None:
         super().__init__(*arguments)
+        # `kinds` are the classes of the network's nodes.
         self.has_only_programs = all(map(is_program_class, self.kinds))
-        self.declared = self.shared.harmless
+        self.declared = self.shared.harmless  # the names that the user has exempted from the guards
         # A model that declares files harmless has asked for the real ones.
         self.has_disks = os.name == "posix" and not any(map(names_real_files, self.declared))
         self.has_written = False  # whether a program has changed its disk
-        self.names_sets = False  # whether a program has run code that may use a set
+        # Whether a program has run code that may use a set. If so, every step is run twice.
+        self.names_sets = False
 
     # ---- calls -----------------------------------------------------------------------------------
 
     def objection(self, frame: FrameType, name: str) -> str | None:
-        """Return why `frame` may not call `name`, or None. A program is stopped instead."""
+        """Return why `frame` may not call `name`, or None. A program is stopped instead.
+
+        `name` is a function that reaches outside, such as "os.times". The base class decides
+        whether it is allowed. The rest only picks the advice that fits best.
+        """
         reason = super().objection(frame, name)
         effects: Any = RUNNING.effects
         if reason is None or effects is None:
             return reason
         if name in FORBIDDEN or name.startswith("socket."):
             refuse(name, FORBIDDEN.get(name, REAL_SOCKET))
-        caller = find_caller(frame)
+        caller = find_caller(frame)  # the line under test, and the standard function that it called
         if caller.function.startswith(WAITING_MODULES):
             refuse(name, BLOCKING)
         stubs: Stubs = effects.definition.stubs
         call = f"calls {caller.function or name}() {caller.place}"
-        if name in stubs.paths:
+        if name in stubs.paths:  # it has a stub, and yet the real function was reached
             stop(f"{call}, by a reference that no stub replaces: stub its caller")
         if uses_files(name):
             advice = OPEN_IN_PROGRAM if self.has_disks else "files are not modelled"
@@ -93,8 +106,10 @@ class ProgramGuards(Guards):
         Its calls of `type` get watched, for clock readings. If it may use a set, the verdict says
         that only one order is tried. Code that only reads the installation is not guarded.
         """
+        # A clock reading only poses as a float, which `type(t)` would reveal.
         prepare(frame)
         effects: Any = RUNNING.effects
+        # Reading bytecode is slow, so stop looking for sets once one has been noted.
         is_open = effects and not (self.names_sets and ONE_ORDER in effects.precision.assumed)
         if is_open and is_program_code(frame) and may_use_set(frame, type(effects.node)):
             effects.precision.assume(effects.name, ONE_ORDER)
@@ -102,17 +117,23 @@ class ProgramGuards(Guards):
         if effects is None:
             super().enter(frame)
         elif str(frame.f_globals.get("__name__")).startswith(INSTALLATION_MODULES):
-            skip_frame(frame, lambda: None)
+            skip_frame(frame, lambda: None)  # turns the hook off until this frame returns
         elif (
             origin_of(frame.f_globals).is_checked and id(frame.f_code) not in self.shared.scan.code
         ):
-            with leave_program():  # the scan imports the modules that this code may import
+            # The base class scans new code for the globals that it uses. That imports modules,
+            # which must see the real functions.
+            with leave_program():
                 super().enter(frame)
         else:
             super().enter(frame)
 
     def begin_import(self, name: str) -> Callable[[], None]:
-        """Import a module as if at the top of the model: it outlives this copy of the node."""
+        """Import a module as if at the top of the model: it outlives this copy of the node.
+
+        Return the function to call after the import. That has the new module's globals watched for
+        changes, and puts the program's stubs, sockets and globals back.
+        """
         if RUNNING.effects is None:
             return super().begin_import(name)
         outside = leave_program()
@@ -120,7 +141,12 @@ class ProgramGuards(Guards):
         return outside.close
 
     def verify(self, others: Collection[Guards] = ()) -> None:
-        """Also refuse a property that may mistake the real files for those of a program."""
+        """Also refuse a property that may mistake the real files for those of a program.
+
+        This runs before a verdict. `others` guard the rest of the model, such as its properties.
+        Each `trial.causes` says where such code has opened a file, and `block.query` where C code
+        has read one. Neither matters until a program has changed its own disk.
+        """
         super().verify(others)
         block = current_block()
         uses = [guards.trial.causes.get("open") for guards in others]
@@ -139,7 +165,10 @@ class ProgramGuards(Guards):
     # ---- shared state ----------------------------------------------------------------------------
 
     def hole_scope(self) -> Scope:
-        """Omit the warnings about what programs model, unless another class node needs them."""
+        """Omit the warnings about what programs model, unless another class node needs them.
+
+        A *hole* is code that may hide behaviour from the checker, such as a read of `os.environ`.
+        """
         from .holes import MixedScope, ProgramScope  # slow to import
 
         return ProgramScope() if self.has_only_programs else MixedScope()
@@ -162,10 +191,13 @@ def leave_program() -> ExitStack:
     """Put the real functions back until the result is closed. What is refused remains so."""
     effects: Any = RUNNING.effects
     undo = ExitStack()
+    # Take out the stubs, and then the virtual members of the module `socket`.
     undo.callback(effects.definition.stubs.__enter__)
     effects.definition.stubs.__exit__()
     undo.callback(vars(socket).update, {name: getattr(socket, name) for name in REAL_MEMBERS})
     vars(socket).update(REAL_MEMBERS)
+    # With no current step, clocks and randomness are the real ones.
     undo.callback(CURRENT.reset, CURRENT.set(None))
+    # Globals get their values from import time, in place of this program's own.
     undo.enter_context(effects.references.globals.suspended())
     return undo

@@ -22,8 +22,12 @@ def note_handler(task: Any, creator: FrameType) -> None:
 
 
 def is_hang_up(task: Any) -> bool:
-    """Return whether a handler has ended because its own client has closed the connection."""
-    error = task._exception
+    """Return whether a handler has ended because its own client has closed the connection.
+
+    The error must be that of the reader which `note_handler` has stored. A socket marks an error
+    with `is_hang_up` if the peer's close caused it, and not a crash or a disconnect.
+    """
+    error = task._exception  # unlike `exception()`, this does not count as retrieving it
     reader = getattr(task, "own_reader", None)
     return reader is not None and reader.exception() is error and hasattr(error, "is_hang_up")
 

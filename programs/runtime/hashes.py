@@ -10,6 +10,10 @@ between steps each object belongs to a *twin*: a subclass that adds nothing but 
 
 Patching costs time in every step, so it is limited to the classes that the freezer has met in a
 set. The step that led there is then run again. Tasks and futures always get that hash.
+
+A *copy* is a program rebuilt by repeating its inputs. The *freezer* turns its objects into a
+comparable state. Its `references` name what all copies share: classes, functions and the
+`constants` from import time. `ATOMS` are None, str, int and bytes.
 """
 
 from __future__ import annotations
@@ -43,7 +47,11 @@ set_class = vars(object)["__class__"].__set__  # bypasses `__setattr__`
 
 
 class StandsForBase(ABCMeta):
-    """The type of a class that takes the name of its base during a step."""
+    """The type of a class that takes the name of its base during a step.
+
+    `asyncio.Future` is then our subclass, but `isinstance` must still accept the original's
+    objects.
+    """
 
     def __instancecheck__(cls, instance: object) -> bool:
         return cls.__subclasscheck__(type(instance))
@@ -73,10 +81,12 @@ class Task(asyncio.Task[Any], metaclass=StandsForBase):
         self.is_new = False
 
     def get_name(self) -> str:
-        """Number a default name when it is first read: a counter keeps cycles from closing.
+        """Number a default name only when it is first read: with a counter, no state would recur.
 
-        The standard library reads names only to show them. Other libraries do so in passing, so
-        their numbers are used again once the task has ended.
+        The standard library reads names only to show them, and causes no numbering. Other libraries
+        read them in passing, so their numbers are used again once the task has ended. A number that
+        the user's code has caused raises `loop.named_tasks`, and so stays unique. Between steps,
+        when `CURRENT.value` is None, nothing changes.
         """
         name = super().get_name()
         if name not in DEFAULT_NAMES:
@@ -99,17 +109,23 @@ class ConstantHashes:
 
     def __init__(self, references: References) -> None:
         self.references = references
-        self.twins: dict[type, type] = {}
+        self.twins: dict[type, type] = {}  # by original class
         self.originals: dict[type, type] = {}  # by twin
         self.patches: list[tuple[type, str, object, object]] = []  # class, name, old, new
+        # By loop, the instances that have the hash 0. Weak, so that a discarded copy can be freed.
         self.created: weakref.WeakKeyDictionary[object, Objects] = weakref.WeakKeyDictionary()
         self.current: Objects = {}  # those that the running loop has created
-        self.has_met_order = False
+        self.has_met_order = False  # whether a set has had several members; the verdict says so
         self.has_loose_order = False  # whether a state has had a set that addresses may order
         self.add(asyncio.StreamWriter)  # also for a set that lasts less than a step
 
     def has_fixed_order(self, members: Sequence[Any]) -> bool:
-        """Return whether a set iterates alike in every copy and process. Learns its classes."""
+        """Return whether a set iterates alike in every copy and process. Learns its classes.
+
+        The freezer calls this for each set, and keeps a fixed order in the state. A class that is
+        still hashed by address gets patched from now on. After a loose order, every step is run
+        twice, to notice if that order matters.
+        """
         self.has_met_order |= len(members) > 1
         parts = [*hashed_parts(members)]
         for part in parts:
@@ -128,7 +144,8 @@ class ConstantHashes:
         if kind.__hash__ is not object.__hash__ or kind.__flags__ & IMMUTABLE_TYPE:
             return False
         layout, name = self.references.describe(kind)
-        # A class that a step has defined is another one in each copy.
+        # Leave alone nodes, and classes whose instances are code (`is_program`), such as
+        # metaclasses. A class that a step has defined (`local_names`) is another one in each copy.
         return not (layout.is_program or layout.is_node or name in self.references.local_names)
 
     def add(self, kind: type) -> None:
@@ -144,6 +161,7 @@ class ConstantHashes:
         own = dict(vars(kind))
 
         def original(instance: Any, name: str) -> Any:
+            """Return the bound method that the class had or inherited before the patch."""
             if name in own:
                 return own[name].__get__(instance, kind)
             return getattr(super(kind, instance), name)
@@ -161,6 +179,7 @@ class ConstantHashes:
                 method(*arguments, **options)
 
         def constant_hash(instance: object) -> Any:
+            """Return 0 if the running program made this object. A reused address must not count."""
             reference = self.current.get(id(instance))
             if reference is not None and reference() is instance:
                 return 0
@@ -171,8 +190,12 @@ class ConstantHashes:
 
     @contextmanager
     def applied(self, loop: object) -> Iterator[None]:
-        """Patch the classes for one step of a loop."""
-        patches = [*self.patches]
+        """Patch the classes for one step of a loop.
+
+        Meanwhile its objects have their original classes, so that the program never sees a twin.
+        Afterwards they return to their twins, which keep the hash 0 without any patch.
+        """
+        patches = [*self.patches]  # undo only these, even if more are added meanwhile
         created = self.current = self.created.setdefault(loop, {})
         for kind, name, _, method in patches:
             type.__setattr__(kind, name, method)
@@ -198,12 +221,15 @@ def may_use_set(frame: FrameType, program_class: type) -> bool:
     if names & SET_MAKERS:
         return True
     for previous, each in pairwise(get_instructions(frame.f_code)):
+        # `a.keys() - b` gives a set.
         is_view_operator = each.argrepr in ("-", "&", "|", "^") and names & {"keys", "items"}
         # `x in {1, 2}` has a constant too, but no order.
         is_constant = type(previous.argval) is frozenset and each.opname != "CONTAINS_OP"
         is_call = (each.opname, each.argval) == ("LOAD_GLOBAL", "set")
         if each.opname == "BUILD_SET" or is_call or is_constant or is_view_operator:
             return True
+    # Look for an existing set under the names that the code uses: among its globals, and in the
+    # modules and classes that it can reach.
     values: list[Any] = [frame.f_globals.get(name) for name in names]
     # Reading `f_locals` would keep the arguments alive, so a method's class is found by its name.
     values += frame.f_globals.get(frame.f_code.co_qualname.partition(".")[0]), program_class
@@ -215,6 +241,7 @@ def may_use_set(frame: FrameType, program_class: type) -> bool:
 
 def all_tasks(program: Any, loop: Any = None) -> set[asyncio.Task[Any]]:
     """Replace `asyncio.all_tasks`, which builds its result in the order of addresses."""
+    # The loop's own table is in order of creation.
     tasks = {task for task in program._loop.unfinished_tasks().values() if not task.done()}
     tasks.update(asyncio.tasks.all_tasks(loop))  # those that were made without `create_task`
     return tasks
@@ -243,7 +270,10 @@ def reassign(objects: Objects, classes: dict[type, type]) -> None:
 
 
 def hashed_parts(members: Iterable[Any]) -> Iterator[Any]:
-    """Yield the objects from whose hashes those of a set's members are computed."""
+    """Yield the objects from whose hashes those of a set's members are computed.
+
+    Weak references and tuples are opened with the base class's methods, so no user's code runs.
+    """
     for member in members:
         kind = type(member)
         if issubclass(kind, weakref.ref):
@@ -257,13 +287,14 @@ def hashed_parts(members: Iterable[Any]) -> Iterator[Any]:
 def twin_of(kind: Any) -> type:
     """Return a subclass with a constant hash, without running the class's own hooks."""
     namespace = {
-        TWIN_OF: kind,
-        "__slots__": (),
+        TWIN_OF: kind,  # lets the checker find the original when it compares live objects
+        "__slots__": (),  # the same layout in memory, so that an instance can change class
         "__hash__": lambda _: 0,
         "__class__": property(lambda _: kind),
         "__module__": kind.__module__,
         "__qualname__": kind.__qualname__,
     }
+    # `__init_subclass__` or a metaclass could register the twin, or demand arguments.
     hook = vars(kind).get("__init_subclass__")
     type.__setattr__(kind, "__init_subclass__", classmethod(lambda _: None))
     try:

@@ -35,6 +35,9 @@ class ProgramScope(MixedScope):
         """Return the user's functions, and the places where a library shards by `hash`.
 
         The sets of libraries need no analysis: the verdict states that each set has one order.
+
+        The caller analyses the former in full, and warns of the latter, since hashes vary by
+        process.
         """
         libraries = [f for f in functions if origin_of(f.namespace) is not Origin.USER]
         places = [location(f.code, line) for f in libraries for line in sharding_uses(f)]
@@ -43,6 +46,7 @@ class ProgramScope(MixedScope):
 
 def sharding_uses(function: Function) -> Iterator[int]:
     """Yield each line with `hash(...) % n`. Other uses in a library are mostly hash tables."""
+    # `hash_uses` gives the lines that use the built-in `hash`, outside any `__hash__` method.
     lines = {*holes.hash_uses(function)} if "hash" in function.code.co_names else set()
     for node in ast.walk(function.tree) if lines else ():
         if isinstance(node, ast.BinOp) and isinstance(node.op, ast.Mod) and node.lineno in lines:

@@ -6,6 +6,12 @@ one piece. Only `ThreadPoolExecutor` is replaced. What asyncio builds on it is a
 
 A job cannot be suspended. One that sleeps runs on, and its result is held back for that long. One
 that *dials*, with a blocking `connect`, is unwound, and runs again when the answer has come.
+
+* A *stub* replaces a function during a program's steps, and gets the node as its first argument.
+* `CURRENT.value` and `RUNNING.effects` are the record of the running step, or None between steps.
+  `RUNNING.job` is set while a job's function runs, and lets it sleep and connect.
+* `may_happen` and `pick` have the search try each answer. `refuse` ends the check with an error.
+* Code runs in an empty `Context`, as in a new thread, so that it sees no caller's variables.
 """
 
 from __future__ import annotations
@@ -69,7 +75,7 @@ class Job(Future[Any]):
     is_held = False  # it is running now, or sleeps
     dial: Socket | None = None  # stands in for the job's own socket until the job runs again
     failed_dials: tuple[int, ...] = ()  # their error codes
-    may_time_out = False  # that dial
+    may_time_out = False  # whether it may run again, and fail, before that dial is answered
 
     def __init__(self, loop: JobLoop, executor: Any, call: Callable[[], object]) -> None:
         super().__init__()
@@ -91,7 +97,11 @@ class Job(Future[Any]):
         return not self.is_held and (self.may_time_out or not is_dialling) and self.has_worker()
 
     def cancel(self) -> bool:
-        """A thread may have taken the job already, and then nothing stops it."""
+        """A thread may have taken the job already, and then nothing stops it.
+
+        So if it has a worker, the search tries both cases. `Future.cancel` fails for one that is
+        marked as running, which therefore stays in the queue.
+        """
         may_have_begun = RUNNING.effects is not None and not self.is_lookup and self.has_worker()
         if may_have_begun and not self.running() and may_happen("job has begun", "job not begun"):
             self.set_running_or_notify_cancel()
@@ -107,14 +117,18 @@ class Job(Future[Any]):
             vars(self.loop).pop("jobs", None)
 
     def run(self, may_sleep: bool = True) -> None:
-        """Run the function. Settle the future now, after its sleeps, or not yet if it dials."""
+        """Run the function. Settle the future now, after its sleeps, or not yet if it dials.
+
+        Without `may_sleep`, the caller is blocking the loop, so no timer could end the sleep.
+        """
         if not self.running():
             self.set_running_or_notify_cancel()
         if not self.is_lookup:
             self.assume(ATOMIC)
+            # With `latency` or `patient`, the clock waits for jobs, so no timeout overtakes one.
             if self.loop.clock.is_timed or self.loop.clock.is_patient:
                 self.assume(INSTANT)
-        self.is_held = True
+        self.is_held = True  # so that it is not started a second time
         run = Run(self)
         if (settle := run.attempt()) is None:
             self.assume(REPEATED)
@@ -130,14 +144,21 @@ class Job(Future[Any]):
         self.loop.clock.precision.assume(self.loop.clock.name, assumption)
 
     def require_repeatable(self) -> None:
-        """Refuse a job unless one more run up to its dial changes nothing and makes no note."""
+        """Refuse a job unless one more run up to its dial changes nothing and makes no note.
+
+        A real job runs that part once, so repeating it must be harmless. A note is a message to a
+        monitor.
+        """
         effects: Any = CURRENT.value
 
         def state() -> object:
-            with effects.references.globals.applied(None):  # which moves them into the node
+            """Return a comparable copy of the whole program, and the number of its notes."""
+            # Swapping the program's globals out stores them in the node, where `freeze` finds them.
+            with effects.references.globals.applied(None):
                 form = freeze(effects.node, effects.references, lenient=True).form
             return form, len(effects.sends)
 
+        # The guards, which watch the program's calls, must not see the checker's own.
         before = effects.unguarded(state)
         if Run(self, is_rehearsal=True).attempt() or effects.unguarded(state) != before:
             effects.refuse(
@@ -161,12 +182,14 @@ class Run:
     def __init__(self, job: Job, is_rehearsal: bool = False) -> None:
         self.job = job
         self.loop: Any = job.loop  # asyncio takes only its own class of loops
-        self.is_rehearsal = is_rehearsal  # no time has passed since the last run
-        self.dials = 0
+        # A rehearsal only tests that the job can be repeated, so its dial stays unanswered.
+        self.is_rehearsal = is_rehearsal
+        self.dials = 0  # so far, which matches each with its answer from an earlier run
         self.has_connection = False
         self.sleeps = 0
-        self.slept = 0.0
-        self.is_in_thread_of: dict[object, bool] = {}  # by the owner of an SQLite connection
+        self.slept = 0.0  # seconds, by which the result will be delayed
+        # For `check_same_thread`: whether this run is in the thread that made an SQLite connection.
+        self.is_in_thread_of: dict[object, bool] = {}
 
     def attempt(self) -> Callable[[], None] | None:
         """Return what settles the job's future, or None if it must wait for a dial."""
@@ -175,10 +198,11 @@ class Run:
         earlier = [*sockets.values()]
         outer = RUNNING.job, asyncio._get_running_loop()
         RUNNING.job = self
-        asyncio._set_running_loop(None)
+        asyncio._set_running_loop(None)  # a worker thread has no running loop
         try:
             return partial(job.set_result, Context().run(self.work))
         except Unanswered:
+            # The next run makes its sockets again. Only the one that is dialling must stay.
             for sock in [*sockets.values()]:
                 if sock not in earlier and sock is not job.dial:
                     sock.close()
@@ -186,7 +210,8 @@ class Run:
         except Refused:  # the step reports it
             return lambda: None
         except (Exception, SystemExit, asyncio.CancelledError) as error:
-            if isinstance(error, AssertionError | MemoryError):  # as in a task
+            # As in a task, these fail the check even if the program handles them.
+            if isinstance(error, AssertionError | MemoryError):
                 job.loop.errors.append(error)
             return partial(job.set_exception, error)
         finally:
@@ -194,6 +219,7 @@ class Run:
             asyncio._set_running_loop(outer[1])
 
     def work(self) -> object:
+        """Call the job's function, after the executor's `initializer` if this is its first job."""
         executor = self.job.executor
         if initializer := initializer_of(executor):
             executor.is_initialized = True  # all jobs share one thread, and its `threading.local`
@@ -210,7 +236,11 @@ class Run:
             refuse("time.sleep", JOB_WAITS)
 
     def connect(self, sock: Socket, address: Address) -> None:
-        """Do a blocking connect to another node. Earlier runs have left their answers."""
+        """Do a blocking connect to another node. Earlier runs have left their answers.
+
+        A dial that has failed before fails again at once. A new one is begun on a separate socket,
+        which survives the unwinding. In the next run, `sock` takes over that socket's outcome.
+        """
         job = self.job
         self.dials += 1
         if self.dials <= len(job.failed_dials):
@@ -220,6 +250,7 @@ class Run:
         if job.dial is None:
             job.dial = sock.begin_dial(address)
             clock = job.loop.clock
+            # With `patient` or `latency`, the job always waits for the answer.
             job.may_time_out = bool(sock.timeout) and not (clock.is_patient or clock.is_timed)
             raise Unanswered
         if self.is_rehearsal:
@@ -231,7 +262,11 @@ class Run:
         self.has_connection = True
 
     def wait_for(self, future: Future[Any]) -> None:
-        """Let the loop run while the job waits for it, as long as it needs no input."""
+        """Let the loop run while the job waits for it, as long as it needs no input.
+
+        An example is `run_coroutine_threadsafe(...).result()`. Meanwhile the code runs as in the
+        loop's thread, where it may not block.
+        """
         loop = self.loop
         RUNNING.job = None
         asyncio._set_running_loop(loop)
@@ -265,6 +300,7 @@ def dial_error(code: int) -> OSError:
 def job_name(call: Any) -> str:
     """Return the name of the user's function, without the wrappers that carry it to a thread."""
     while isinstance(call, partial):
+        # `to_thread` submits `partial(context.run, function)`.
         is_context = isinstance(getattr(call.func, "__self__", None), Context)
         call = call.args[0] if is_context or call.func is in_anyio_worker else call.func
     return str(getattr(call, "__name__", type(call).__name__))
@@ -274,6 +310,10 @@ def set_job_timers(node: Node, effects: Effects, jobs: tuple[Job, ...]) -> None:
     """Give each job that may run a timer, named after its position.
 
     A job only moves forward in the list, so in the end it keeps one timer, which fairness fires.
+
+    A timer is how a node offers the search a step that needs no message. `effects.timers` has those
+    that are set; to set one again would restart it. The methods are those of `Node`, because a
+    program's own raise an error.
     """
     wanted = [f"{JOB}{position}>" for position, job in enumerate(jobs) if job.is_ready()]
     for name in [*effects.timers]:
@@ -300,13 +340,18 @@ def init_executor(
     initializer: Callable[..., object] | None = None,
     initargs: tuple[Any, ...] = (),
 ) -> None:
-    """Leave out what varies: the number of processors, and a counter of the whole process."""
+    """Construct a `ThreadPoolExecutor` that is the same in every run and on every machine.
+
+    The real defaults use the number of processors, and a process-wide counter for the threads'
+    names.
+    """
     workers = MAX_WORKERS if max_workers is None else max_workers
     INIT_EXECUTOR(executor, workers, thread_name_prefix or "executor", initializer, initargs)
     executor._work_queue = Queue()  # it stays empty, and the state of a `SimpleQueue` is unreadable
 
 
 def submit(node: JobOwner, executor: Any, function: Any, /, *arguments: Any, **options: Any) -> Job:
+    """Stand for `ThreadPoolExecutor.submit`: queue the call for a later step, with no thread."""
     if executor._shutdown:
         raise RuntimeError("cannot schedule new futures after shutdown")
     loop = node._loop
@@ -318,6 +363,7 @@ def submit(node: JobOwner, executor: Any, function: Any, /, *arguments: Any, **o
 def shutdown(
     node: JobOwner, executor: Any, wait: bool = True, *, cancel_futures: bool = False
 ) -> None:
+    """Stand for `ThreadPoolExecutor.shutdown`. To wait means to run the remaining jobs now."""
     executor._shutdown = True
     if cancel_futures:
         for job in reversed(node._loop.jobs):  # else each would get the worker of the one before
@@ -332,12 +378,16 @@ def result(node: JobOwner, future: Future[Any], timeout: float | None = None) ->
     if not future.done() and timeout is None and isinstance(future, Job):
         block(node._loop, lambda job: job is future, "Future.result")
     elif not future.done() and RUNNING.job is not None:
-        RUNNING.job.wait_for(future)
-    return RESULT(future, timeout)
+        RUNNING.job.wait_for(future)  # a job waits for the loop, so iterate that
+    return RESULT(future, timeout)  # the real method, which is refused if it has to wait
 
 
 def block(loop: JobLoop, is_awaited: Callable[[Job], bool], call: str) -> None:
-    """Run jobs, in any order, while the caller blocks its thread until some have finished."""
+    """Run jobs, in any order, while the caller blocks its thread until some have finished.
+
+    The answer to a dial or the end of a sleep would need a later step. If only such jobs are left,
+    the blocking function, which `call` names, is refused.
+    """
     while any(map(is_awaited, loop.jobs)):
         if not (ready := [job for job in loop.jobs if job.is_ready() and job.dial is None]):
             refuse(call, BLOCKING)
@@ -358,12 +408,17 @@ class Workers:
 async def run_in_anyio_worker(
     node: JobOwner, function: Any, arguments: Any, *rest: Any, limiter: Any = None, **options: Any
 ) -> Any:
-    """Keep anyio's rules for limiters and cancellation, without its pool of idle threads."""
+    """Keep anyio's rules for limiters and cancellation, without its pool of idle threads.
+
+    This serves `anyio.to_thread.run_sync`. The caller is shielded from cancellation until the job
+    ends, unless it has asked to abandon the job in that case.
+    """
     anyio = import_module("anyio")
     is_abandoned = any((*rest[:1], *options.values()))  # the option's name differs by release
     await anyio.lowlevel.checkpoint()
     async with limiter or anyio.to_thread.current_default_thread_limiter():
         with anyio.CancelScope(shield=not is_abandoned) as scope:
+            # The scope that `from_thread.check_cancelled` tests must lie outside our shield.
             visible = scope if is_abandoned else scope._parent_scope or scope
             call = partial(in_anyio_worker, function, arguments, node._loop, visible)
             return await asyncio.wrap_future(Workers().submit(copy_context().run, call))

@@ -1,4 +1,8 @@
-"""Sockets and disks report each effect that would outlast a crash; see `programs/crashes.py`."""
+"""Sockets and disks report each effect that would outlast a crash.
+
+A step's *watcher* gets these reports. It either picks a moment before or after one at which to
+crash the program, or warns that no crash between a send and a later save was tried.
+"""
 
 from __future__ import annotations
 
@@ -27,6 +31,7 @@ def lasting(effect: Effect) -> AbstractContextManager[None]:
 
 @contextmanager
 def watched_by(watcher: EffectWatcher | None) -> Iterator[None]:
+    """Report this thread's effects to `watcher` meanwhile, or with None to nobody."""
     outer = WATCHER.set(watcher)
     try:
         yield

@@ -1,4 +1,16 @@
-"""asyncio's own selector loop, on virtual sockets and a virtual clock, one iteration at a time."""
+"""asyncio's own selector loop, on virtual sockets and a virtual clock, one iteration at a time.
+
+A *step* gives a program one input, such as data or a timeout, and iterates its loop until that is
+idle. All that the program and its loop then refer to is its *state*. The search makes many *copies*
+of a program by repeating its inputs, so nothing may depend on addresses or process-wide counters.
+
+* The `kernel` holds the program's sockets, and is the loop's selector. The `clock` holds its
+  timers.
+* A *job* is a call that was handed to an executor. It gets no thread, but runs as a later step.
+* `CURRENT.value` is the record of the running step, its `effects`, and None between steps.
+* `COPIES.hold(program)` returns what is kept alive with a copy without being part of its state.
+* asyncio's base class has `_ready`, the queue of callbacks, and `_stopping`, which `stop()` sets.
+"""
 
 from __future__ import annotations
 
@@ -53,15 +65,17 @@ class Loop(RefusingLoop, SelectorLoop):  # type: ignore[misc]
     the program retrieves their exception.
     """
 
-    draws = 0  # see `programs/entropy/`; a program that draws nothing has no such attribute
-    generator: Any = None  # likewise; the global one of `random`, once that has a seed
-    disk: Any = None  # likewise; see `programs/disk`
-    jobs: tuple[Job, ...] = ()  # likewise; those that have not finished, in order of submission
-    named_tasks = 0  # likewise; see `Task.get_name`
-    start_up: Literal["first pause", "later pause"] | None = None  # likewise; see `overlaps.py`
+    # An instance has these only once it needs them, which keeps most states small.
+    draws = 0  # counts random identifiers, so that each differs from those before
+    generator: Any = None  # the global one of `random`, once that has a seed
+    disk: Any = None  # the program's own files
+    jobs: tuple[Job, ...] = ()  # those that have not finished, in order of submission
+    named_tasks = 0  # the last number in a name such as "Task-3" that the user's code has read
+    # Set while the program's start is paused, so that an input can arrive in the middle of it.
+    start_up: Literal["first pause", "later pause"] | None = None
     # Likewise; see `ending.py`.
-    exits_with_main: bool | None = None
-    stage = 0
+    exits_with_main: bool | None = None  # whether the process ends when `main` returns
+    stage = 0  # of the shutdown: 0 before it, and ENDED once the process is gone
     _stopping: bool
     generators: tuple[weakref.ref[Any], ...] = ()  # the asynchronous ones, if it exits with `main`
 
@@ -77,8 +91,8 @@ class Loop(RefusingLoop, SelectorLoop):  # type: ignore[misc]
         self.finalizers: dict[object, object] = {}  # the registry of `weakref.finalize`
         super().__init__(self.kernel)
         self._transports = Forgetful()
-        self._asyncgens: set[object] = set()
-        self._debug = False
+        self._asyncgens: set[object] = set()  # stays empty, since `generators` takes its place
+        self._debug = False  # whatever the checker's own environment says
 
     def do_nothing(self, *arguments: object) -> None:
         pass
@@ -110,16 +124,19 @@ class Loop(RefusingLoop, SelectorLoop):  # type: ignore[misc]
         was_collecting = gc.isenabled()
         gc.disable()  # the moment of a collection is no part of the state
         vars(socket).update(STAND_INS)
+        # Only a process that ends must close its asynchronous generators, and so list them.
         on_first_use = self.note_generator if self.exits_with_main else None
         sys.set_asyncgen_hooks(on_first_use, self._asyncgen_finalizer_hook)
         try:
             asyncio._set_running_loop(self)
             with (
                 refusing(effects),
-                own_finalizers(self.finalizers),
+                own_finalizers(self.finalizers),  # gives `weakref.finalize` this program's registry
                 # A step that is run again, to restore a program, has been watched before.
                 watchable() if effects.definition.guards.is_hooked else nullcontext(),
             ):
+                # The program may still hold a stand-in for a float from an earlier step. So watch
+                # at once for code that could tell the difference, as with `type(t)`.
                 if self.clock.readings.is_exposed:
                     self.clock.readings.expose()
                 yield
@@ -160,29 +177,38 @@ class Loop(RefusingLoop, SelectorLoop):  # type: ignore[misc]
         *args: Any,
         context: Context | None = None,
     ) -> Any:
-        """Skip the arithmetic of readings, which would take longer than the rest of a step."""
+        """Skip the arithmetic of readings, which would take longer than the rest of a step.
+
+        The inherited method computes `time() + delay`, on an object that tracks each use. For an
+        ordinary delay, `reading_after` gives that sum directly, with the deadline in nanoseconds.
+        """
         if (later := self.clock.readings.reading_after(delay)) is None:
             return super().call_later(delay, callback, *args, context=context)
         handle = asyncio.TimerHandle(later[0], callback, args, self, context)
         self.clock.timers.add_timer(handle, later[1])
-        note_timer(handle)
+        note_timer(handle)  # so that a trace can name the line that set it
         return handle
 
     # ---- iterations ------------------------------------------------------------------------------
 
     def is_busy(self) -> bool:
         """Return whether another iteration has something to do without a new input."""
-        if self.stage == ENDED:
+        if self.stage == ENDED:  # the process has exited
             return False
         return (
-            self._stopping
+            self._stopping  # the shutdown has its next stage to begin
             or bool(self._ready)
             or self.clock.timers.has_due()
-            or self.kernel.is_ready()
+            or self.kernel.is_ready()  # a socket has an event that the loop waits for
         )
 
     def iterate(self) -> None:
-        """Like `_run_once`: sockets, then due timers, join the callbacks that are ready."""
+        """Run one iteration, as asyncio's `_run_once` does, but without ever waiting.
+
+        The callbacks of ready sockets, and then due timers, join the queue. Whatever they schedule
+        in turn waits for the next iteration. `sys.exit(0)` begins the shutdown, if the process may
+        end.
+        """
         self._process_events(self.kernel.select())
         self._ready.extend(self.clock.begin_iteration())
         for _ in range(len(self._ready)):
@@ -190,7 +216,7 @@ class Loop(RefusingLoop, SelectorLoop):  # type: ignore[misc]
                 # A task that was made with `asyncio.Task(...)` first shows here.
                 owner = getattr(handle._callback, "__self__", None)
                 if isinstance(owner, asyncio.Task) and not owner.done():
-                    self.watch(owner)
+                    self.watch(owner)  # so that its exception will be noticed
                 try:
                     handle._run()
                 except SystemExit as error:
@@ -200,15 +226,20 @@ class Loop(RefusingLoop, SelectorLoop):  # type: ignore[misc]
                     self.stop()
                     break
         self.inspect_finished_tasks()
-        if self.generators:
+        if self.generators:  # finished ones need no closing, and would tell states apart
             self.generators = tuple(filter(is_unfinished, self.generators))
+        # After `stop()`, `asyncio.run` shuts down in stages: it cancels the tasks, closes the
+        # generators, waits for the jobs, and exits. `wind_down` begins the next stage, which calls
+        # `stop()` when it is done. So the flag is cleared for that call.
         if self._stopping:
             self._stopping = False
+            # Its callbacks copy the current context, which would otherwise be the checker's.
             Context().run(wind_down, self)
 
     # ---- the end ---------------------------------------------------------------------------------
 
     def start(self, main: Coroutine[Any, Any, Any]) -> None:
+        """Schedule `main`. If the process ends with it, its end begins the shutdown."""
         self.main = self.create_task(main)
         if self.exits_with_main:
             self.main.add_done_callback(self.stop_after)
@@ -228,11 +259,12 @@ class Loop(RefusingLoop, SelectorLoop):  # type: ignore[misc]
         """Do what the system does when a process ends. The kernel goes on to refuse dials."""
         for sock in [*self.kernel.sockets.values()]:
             sock.close()
-        self.kernel._fd_to_key.clear()
+        self.kernel._fd_to_key.clear()  # the selector's table of watched sockets
         if self.disk:
-            self.disk.close_streams()
+            self.disk.close_streams()  # flushes the open files
         self.clock.forget_timers()
-        # Code that was still to run must not be finalized within this step.
+        # Freeing the code that was still to run would enter its `finally` blocks, after the exit.
+        # So `earlier_lives` keeps it alive, outside the state.
         tasks = self.unfinished_tasks()
         effects: Any = CURRENT.value
         COPIES.hold(effects.node).earlier_lives.append(({**tasks}, [*self._ready], self.jobs))
@@ -249,12 +281,16 @@ class Loop(RefusingLoop, SelectorLoop):  # type: ignore[misc]
     def create_task(
         self, coro: Coroutine[Any, Any, Any], *, name: str | None = None, **options: Any
     ) -> asyncio.Task[Any]:
-        """Create and watch a task. Its default name lacks asyncio's process-wide counter."""
+        """Create and watch a task. Its default name lacks asyncio's process-wide counter.
+
+        Our `Task` also has a constant hash, so that sets of tasks iterate alike in each copy.
+        """
         task: asyncio.Task[Any]
         if self._task_factory is None:
             task = Task(coro, loop=self, name=name or "Task", **options)
         else:
             task = super().create_task(coro, name=name or "Task", **options)
+        # If `start_server` is the caller, this task may raise when its client hangs up.
         note_handler(task, sys._getframe(1))
         self.watch(task)
         return task
@@ -272,14 +308,17 @@ class Loop(RefusingLoop, SelectorLoop):  # type: ignore[misc]
     @contextmanager
     def holding(self, tasks: list[asyncio.Task[Any]]) -> Iterator[None]:
         """Make tasks that nothing else refers to part of the state, while that is being read."""
-        self.parked = tasks
+        self.parked = tasks  # never read by name: the checker visits all attributes
         try:
             yield
         finally:
             del self.parked
 
     def inspect_finished_tasks(self) -> None:
-        """Note their exceptions. A done callback would add an iteration that asyncio has not."""
+        """Sort the exceptions of finished tasks into fatal `errors`, and those that may be awaited.
+
+        This polls, because a done callback would add an iteration that real asyncio does not make.
+        """
         tasks = self.unfinished_tasks()
         for task in [task for task in tasks.values() if task.done()]:
             del tasks[id(task)]
@@ -290,19 +329,19 @@ class Loop(RefusingLoop, SelectorLoop):  # type: ignore[misc]
                     task.result()
                 except BaseException as escaped:  # even a cancellation, as under `asyncio.run`
                     self.errors.append(escaped)
-            elif is_hang_up(task):
-                excuse(task)
+            elif is_hang_up(task):  # a server's handler whose client has reset the connection
+                excuse(task)  # no failure, but the verdict mentions it
             elif isinstance(error, Exception) and not isinstance(error, ALWAYS_FATAL):
                 self.failed.append(task)
             elif error is not None and not self.is_clean_exit(error):
                 self.errors.append(error)
-        if self.failed:
+        if self.failed:  # asyncio clears `_log_traceback` when an exception is retrieved
             self.failed = [task for task in self.failed if task._log_traceback]
 
     def report_lost_tasks(self, program: object) -> None:
         """Count the exception of a task that the program can no longer reach, and so retrieve."""
         failed = self.failed
-        self.failed = []
+        self.failed = []  # or else the program would reach each task through this list
         for task in failed:
             if refers_to((program, self.unfinished_tasks()), task):
                 self.failed.append(task)
@@ -316,7 +355,7 @@ class Loop(RefusingLoop, SelectorLoop):  # type: ignore[misc]
         """
         # The finalizer of a future reports with that key. Only the exceptions of tasks count.
         is_finalizer = "future" in context and not isinstance(context["future"], asyncio.Task)
-        if asyncio._get_running_loop() is not self:
+        if asyncio._get_running_loop() is not self:  # a finalizer, outside this copy's steps
             return
         if "exception" in context and not is_finalizer and not is_excused(context):
             self.errors.append(context["exception"])
@@ -331,10 +370,12 @@ class Loop(RefusingLoop, SelectorLoop):  # type: ignore[misc]
     def run_in_executor(self, executor: Any, func: Any, *args: Any) -> Any:
         """Submit a job: a call that the search runs in a later step, in place of a thread."""
         if executor is None:
-            self._check_default_executor()
+            self._check_default_executor()  # raises once that has been shut down
+        # `Workers` replaces the default pool of threads, and lets any number of jobs begin.
         return super().run_in_executor(executor or self._default_executor or Workers(), func, *args)
 
     async def shutdown_default_executor(self, timeout: float | None = None) -> None:
+        """Reject new jobs and await the others. The inherited method would start a real thread."""
         self._executor_shutdown_called = True
         while jobs := [job for job in self.jobs if self.is_default(job.executor)]:
             await asyncio.wait([asyncio.wrap_future(jobs[0])])
@@ -356,7 +397,9 @@ class Loop(RefusingLoop, SelectorLoop):  # type: ignore[misc]
 
     def look_up(self, lookup: Callable[[], object]) -> asyncio.Future[Any]:
         """Resolve a name in a later step, as asyncio does in a thread."""
-        job = Workers().submit(lookup)
+        job = Workers().submit(lookup)  # queues it in `jobs`, as for the default executor
+        # A lookup changes nothing. So the verdict need not say that this job ran without a thread
+        # switch, and a cancellation need not also try the case that it has already begun.
         job.is_lookup = True
         return asyncio.wrap_future(job, loop=self)
 
@@ -366,5 +409,5 @@ def is_unfinished(reference: weakref.ref[Any]) -> bool:
 
 
 def is_slow_lookup() -> bool:
-    """Return both answers. In the traces that release 0.3 stored, each name resolves at once."""
+    """Have the search try both answers. In traces of release 0.3, each name resolves at once."""
     return may_happen("name resolves later", "name resolves at once")

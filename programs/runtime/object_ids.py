@@ -3,6 +3,9 @@
 That is harmless until the program keeps or sends it. Then a step is not repeatable, and the search
 starts again with numbers in place of addresses. They are not used from the start, since they are
 part of the state, and keep alive an object without weak references.
+
+A *copy* is a program rebuilt by repeating its inputs. `CURRENT.value` is the record of the running
+step, or None between steps. What a step passes to `assume` is listed in the verdict.
 """
 
 from __future__ import annotations
@@ -40,7 +43,10 @@ def stable_id(program: Any, value: object) -> int:
 
 
 def own_id(value: object, /) -> int:
-    """Replace `id` in a program that has turned out to need numbers."""
+    """Replace `id` in a program that has turned out to need numbers.
+
+    Properties and the standard library still get addresses, which do not match those numbers.
+    """
     effects: Any = CURRENT.value
     if effects is None or not is_program_call(sys._getframe(1)):
         return REAL_ID(value)
@@ -55,15 +61,21 @@ def number_of(program: Any, value: object) -> int:
     Which object has which number is part of the state. The number of a freed object is reused.
     """
     references = handler_effects("id").references
-    # A table that was filled during an import has the real addresses of these.
+    # Classes and `constants`, the objects from import time, are shared by all copies. A table that
+    # was filled during an import has their real addresses.
     if REAL_ID(value) in references.constants or isinstance(value, type):
         return REAL_ID(value)
     number = number_in(vars(program._loop).setdefault("numbered", []), value)
+    # Give each node its own range, and make the result look like an address.
     return (process_id(program) * NUMBERS_PER_NODE + number) * ALIGNMENT
 
 
 def number_in(numbered: list[Any], value: object) -> int:
-    """Return an object's position in a list, to which it is added if need be."""
+    """Return an object's position in a list, to which it is added if need be.
+
+    An entry is a weak reference, or a tuple that holds the object. The first dead entry is reused,
+    so that a program that keeps making objects can return to an earlier state.
+    """
     free = len(numbered)
     for number, entry in enumerate(numbered):
         if type(entry) is tuple:
@@ -83,7 +95,10 @@ def number_in(numbered: list[Any], value: object) -> int:
 
 @contextmanager
 def recording_addresses() -> Iterator[list[int]]:
-    """Yield a list that gets each result of `id` in a program."""
+    """Yield a list that gets each result of `id` in a program.
+
+    This tells whether addresses may be the reason why a step was not repeatable.
+    """
     addresses: list[int] = []
 
     def record(value: object) -> int:

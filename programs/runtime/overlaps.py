@@ -4,6 +4,11 @@ Most steps may pause before any iteration. The first step is special, because th
 initial state for each combination of its programs' outcomes. So that step may pause at only one
 point, the earliest at which an input could come. If it resumes with no input, it gets its overlap
 back and may pause at any later point. `Loop.start_up` tells these pauses from those of other steps.
+
+A *step* gives a program one input and iterates its loop; `effects` is its record. An input is a
+timer, a *job* (a call in an executor) or a *segment* (a message for a socket). A *dial* is a
+request to connect. The kernel's `resolver.addresses` has all programs, and `_fd_to_key` the sockets
+that the loop watches. What is passed to `assume` is listed in the verdict.
 """
 
 from __future__ import annotations
@@ -29,7 +34,10 @@ class Pauses:
         self.effects = effects
         self.budget = budget
         self.is_first_step = effects.event == "start"
+        # Remove the mark, so that it stays in the state only if this step pauses again.
         self.earlier_pause = loop.__dict__.pop("start_up", None)
+        # No input has used the first step's pause, so it is refunded, and may move to a later
+        # point.
         self.is_moving_pause = self.earlier_pause == "first pause" and not has_input
         if self.is_moving_pause:
             self.budget += 1
@@ -43,9 +51,11 @@ class Pauses:
         if not self.budget:
             note_spent_budget(self.loop)
             return False
+        # A pause at each read of a long transfer would multiply the states.
         if self.loop.kernel.is_reading_bulk() or not self.effects.pick_overlap():
             return False
         self.budget -= 1
+        # Tell the next step that the program is still starting.
         if self.is_first_step:
             self.loop.start_up = "first pause"
         elif self.earlier_pause:
@@ -53,6 +63,11 @@ class Pauses:
         return True
 
     def is_at_pause_point(self) -> bool:
+        """Return whether the loop may pause before this iteration. Call it once for each.
+
+        A step with an input always may. The first step may only once, as soon as an input could
+        come, and only in the first `MAX_PAUSED_STARTS` programs.
+        """
         if not self.may_pause:
             self.may_pause = self.is_moving_pause  # once it has made progress
             return False
@@ -79,6 +94,7 @@ def awaits_input(loop: Loop, serving: Container[int]) -> bool:
         return True
     has_peers = len(loop.kernel.resolver.addresses) > 1
     for sock in loop.kernel.sockets.values():
+        # It is connected to another node, or expects a reset, a timeout or the answer to a dial.
         if sock.connection or sock.awaits or sock.state == "connecting":
             return True
         is_public = sock.state == "listening" or sock.type == socket.SOCK_DGRAM
@@ -91,6 +107,7 @@ def note_spent_budget(loop: Loop) -> None:
     """Have the verdict say so, if a loop without overlaps goes on although an input could come."""
     clock = loop.clock
     is_noted = clock.name in clock.precision.assumed.get(BUDGET_SPENT, ())
+    # With the setting `tick`, a move of the clock is an input too.
     if not is_noted and (clock.is_ticking() or awaits_input(loop, loop.kernel.sockets)):
         clock.precision.assume(clock.name, BUDGET_SPENT)
 
@@ -101,6 +118,7 @@ def finds_port_closed(kernel: Kernel, segment: object) -> bool:
         return False
     if segment.kind == "connect":
         streams = kernel.bound(socket.SOCK_STREAM, segment.target)
+        # A "new" socket is bound, but does not listen yet.
         return not streams or any(each.state == "new" for each in streams)
     is_datagram = segment.kind in ("datagram", "connected datagram")
     return is_datagram and not kernel.bound(socket.SOCK_DGRAM, segment.target)

@@ -3,6 +3,10 @@
 A clock that remembered everything would make every state new. So the first build of a model
 remembers little, and a step that turns out to depend on more records a *need*. No result of that
 build is then used: the search starts again with higher `limits`, which only ever grow.
+
+A *build* is one compilation of the model. Its needs gather in the inherited `needed`, an immutable
+`Learned` that `|` merges. The checker looks at that after the step, since the program could catch
+an exception. The inherited `warnings` has one text of each kind, for the verdict.
 """
 
 from __future__ import annotations
@@ -48,12 +52,16 @@ class Precision(Caveats):
         self.number: Callable[[float, float], float] | None = None
         self.exposed: set[str] = set()  # the nodes whose own code has got a stand-in for a float
         # See `programs/runtime/time/uses.py`. Each key begins with a node.
-        self.readings: dict[tuple[object, ...], str] = {}  # the uses that need a `tick`, in words
+        # No time passes between timers unless the user sets `tick`. These two serve to warn of code
+        # that could notice. Each key begins with a node.
+        self.readings: dict[tuple[object, ...], str] = {}
         self.comparisons: dict[tuple[object, ...], set[bool]] = {}  # the outcomes at each place
         self.kinds_read: dict[str, set[bool]] = {}  # by node; True stands for the wall clock
         self.endless: set[str] = set()  # the nodes whose absolute time never stops
         self.assumed: dict[str, set[str]] = {}  # the nodes that have relied on each assumption
-        self.first_answers: set[Any] = set()  # to dials; see `programs/gaps.py`
+        # Whether each first attempt to connect was refused. If one never is, the verdict says that
+        # the server is assumed to start first.
+        self.first_answers: set[Any] = set()
         # As (sender, receiver, port): those sent to a node that has not been heard from, and those
         # that were the first thing to arrive from their sender and found no socket.
         self.first_datagrams: set[tuple[str, str, int]] = set()
@@ -72,7 +80,10 @@ class Precision(Caveats):
                 self.needed = needed | Learned(clocks={key: limit})
 
     def need_tick_dividing(self, microseconds: int) -> None:
-        """Ask for a timed model in which this duration is a whole number of ticks."""
+        """Ask for a timed model in which this duration is a whole number of ticks.
+
+        With `latency`, time passes only in ticks, so a deadline between two would be missed.
+        """
         needed = self.needed or NOTHING_LEARNED
         if self.limits is not None and microseconds not in needed.durations:
             self.needed = needed | Learned(durations=frozenset({microseconds}))

@@ -2,6 +2,9 @@
 
 `ProgramRuntime` lists `READERS`, so they apply to networks with a program and to no others. None of
 these objects can be rebuilt, so a program is restored by running its inputs again.
+
+What a reader returns stands for the object when two states are compared. So it must cover all that
+can affect the program later, and reading must change nothing.
 """
 
 from __future__ import annotations
@@ -50,16 +53,18 @@ def reader_layout(kind: Any, readers: Mapping[type, Reader]) -> ClassLayout:
             return ClassLayout(
                 kind=kind,
                 base=base,
+                # OPAQUE means that it can be compared, but not rebuilt.
                 adapter=Adapter(OPAQUE, reader.read),
                 slots={} if reader.is_whole else python_slots(kind),
                 has_dict=bool(kind.__dictoffset__) and not reader.is_whole,
-                has_identity=not reader.is_value,
+                has_identity=not reader.is_value,  # whether it matters who shares an instance
             )
     return class_layout(kind)
 
 
 def read_future(future: Any) -> tuple[object, ...]:
     """Return all that decides how a future goes on, without retrieving its exception."""
+    # Pending or done; whether its exception is unretrieved; whether it was just yielded to a task.
     flags = future._state, future._log_traceback, future._asyncio_future_blocking
     # A cancelled task keeps the error that ended it, for whoever awaits it. No attribute shows it.
     errors = []
@@ -70,6 +75,7 @@ def read_future(future: Any) -> tuple[object, ...]:
 
 
 def task_context(task: Any) -> Context | None:
+    """Return a task's context variables, for which Python 3.11 has no method."""
     if sys.version_info >= (3, 12):
         return asyncio.Task.get_context(task)
     # The collector lists the task's own context before those of its callbacks.
@@ -79,7 +85,9 @@ def task_context(task: Any) -> Context | None:
 def read_task(task: Any) -> tuple[object, ...]:
     """Return all that decides how a task goes on. Its name loses counters and addresses."""
     name = ARBITRARY_NAME.sub("", asyncio.Task.get_name(task))
+    # Whether a cancellation is still to be thrown in, and how many have been requested.
     cancellation = task._must_cancel, asyncio.Task.cancelling(task)
+    # `_fut_waiter` is the future on which it is suspended.
     return name, task._coro, task._fut_waiter, task_context(task), *cancellation, *read_future(task)
 
 
@@ -101,7 +109,7 @@ def read_proxy(proxy: Any) -> Iterable[object]:
     """Return the callback, if any, and the target, which only a bound method reveals."""
     try:
         return *referents(proxy), proxy.__sizeof__.__self__
-    except ReferenceError:
+    except ReferenceError:  # the target has been freed
         return ()
 
 
@@ -132,7 +140,11 @@ class IdleLoop:
 
 
 def helper_readers() -> Iterator[tuple[type, Reader]]:
-    """Yield readers for the C types that asyncio and the `async` statements do not export."""
+    """Yield readers for the C types that asyncio and the `async` statements do not export.
+
+    The only way to get these types is to make a sample of each. `IdleLoop` notes that of the
+    callback which runs a task's next step.
+    """
 
     async def generate() -> AsyncGenerator[None, None]:
         yield
@@ -143,7 +155,7 @@ def helper_readers() -> Iterator[tuple[type, Reader]]:
     loop: Any = IdleLoop()
     coroutine = wait()
     task: Any = asyncio.Task(coroutine, loop=loop, name="sample")
-    task._log_destroy_pending = False
+    task._log_destroy_pending = False  # it never runs, of which asyncio would warn
     # The first use of a generator calls the hooks of a loop that may be running.
     hooks = sys.get_asyncgen_hooks()
     sys.set_asyncgen_hooks(None, None)

@@ -6,6 +6,11 @@ There are three barriers, because no single one sees everything:
 * `REFUSED_FUNCTIONS` are stubs for functions that block, or start another loop.
 * The audit hook of `guards/barrier.py` sees each real socket, thread and process, under whatever
   name it is reached, and even if C code asks for it.
+
+A *refusal* ends the check with an error. A *stub* replaces a function during a program's steps, and
+gets the node as its first argument. `effects` is the record of the running step, and its
+`definition` has the node's stubs and the *guards* that watch its calls. `find_caller` returns the
+`place` in the code under test, and the standard `function` that was called there, if any.
 """
 
 from __future__ import annotations
@@ -113,9 +118,9 @@ def refusing(effects: Effects | None) -> Iterator[None]:
     The finalizers of discarded copies have no effects, and are only stopped.
     """
     install_audit_hook()
-    PROGRESS.steps += 1
+    PROGRESS.steps += 1  # tells the watchdog for endless steps that a new one has begun
     previous = THIS_THREAD.program_rule, RUNNING.effects
-    THIS_THREAD.program_rule = refuse_event
+    THIS_THREAD.program_rule = refuse_event  # the audit hook passes this thread's events to it
     RUNNING.effects = effects
     try:
         yield
@@ -124,32 +129,44 @@ def refusing(effects: Effects | None) -> Iterator[None]:
 
 
 def refuse(name: str, advice: str) -> NoReturn:
-    """Refuse the running program's call of the function `name`."""
+    """Refuse the running program's call of the function `name`.
+
+    The message names the function that the program itself called, and the advice is fitted to that.
+    """
     caller = find_caller(sys._getframe(1))
     if caller.function.startswith(PROCESS_MODULES) or "ProcessPool" in caller.function:
         advice = PROCESS
     elif advice == BLOCKING and RUNNING.job is not None:
         advice = JOB_WAITS
     effects: Any = RUNNING.effects
+    # The user may have tried to stub this, under a path with the same last name that never ran.
     for path in () if effects is None else effects.definition.stubs.idle_namesakes(name):
         advice += f"; the stub {path!r} has no effect on this call, so stub its caller"
     stop(f"calls {caller.function or name}() {caller.place}: {advice}")
 
 
 def stop(reason: str) -> NoReturn:
-    """Record a refusal, whose text lacks the node's name, and unwind the running task."""
+    """Record a refusal, whose text lacks the node's name, and unwind the running task.
+
+    The first refusal counts. The checker raises it after the step, even if `Refused` was caught.
+    """
     effects: Any = RUNNING.effects
     if effects is not None:
         effects.refusal = effects.refusal or reason
         guards = effects.definition.guards
-        if guards.is_hooked:  # the name of the handler would mean nothing to the user
+        # Guards that are watching report their own refusal. Give them one with the node's name,
+        # since that of the handler, such as `receive`, would mean nothing to the user.
+        if guards.is_hooked:
             guards.refusal = guards.refusal or f"{effects.name} {reason}"
     raise Refused(reason)
 
 
 def is_forbidden() -> bool:
-    """Return whether a program is running, and not just asking `platform` about the machine."""
-    if THIS_THREAD.program_rule is None:
+    """Return whether a program is running, and not just asking `platform` about the machine.
+
+    That module may start a subprocess, but only for facts that stay the same during a check.
+    """
+    if THIS_THREAD.program_rule is None:  # only `refusing` sets it
         return False
     return top_level(find_caller(sys._getframe(1)).function) != "platform"
 
@@ -167,6 +184,7 @@ def refuse_event(event: str, frame: FrameType | None, arguments: tuple[Any, ...]
         effects.precision.assume(effects.name, NO_SIGNAL)
     if event in OPENING_EVENTS and effects and (disk := effects.node._loop.disk):
         disk.refuse_bypass(OPENING_EVENTS[event], frame, arguments[0])
+    # These are calls of NumPy, pyarrow and `os` that work only on real files.
     if event in FILE_RULES and effects and effects.definition.guards.has_disks:
         FILE_RULES[event](frame, arguments)
 
@@ -185,7 +203,7 @@ def refusing_stub(name: str, advice: str) -> Callable[..., Any]:
         if not is_forbidden():
             return original(*arguments, **options)
         if name == "time.sleep" and RUNNING.job is not None:
-            return RUNNING.job.sleep(*arguments)
+            return RUNNING.job.sleep(*arguments)  # returns at once, and delays the job's result
         close_coroutines(arguments)
         refuse(name, advice)
 
@@ -203,6 +221,8 @@ REFUSED_FUNCTIONS = {name: refusing_stub(name, advice) for name, advice in FUNCT
 
 
 def refusing_method(name: str, advice: str) -> Any:
+    """Return a method for the loop whose every call ends the check with this advice."""
+
     def method(_loop: object, /, *arguments: object, **_: object) -> NoReturn:
         close_coroutines(arguments)
         refuse(f"loop.{name}", advice)

@@ -90,7 +90,11 @@ read_settings = attrgetter(*Settings._fields)
 
 
 def changed_setting(program: Any, settings: Settings, bounds: Bounds) -> str | None:
-    """Return the name of a setting that no longer has its value from `__init__`."""
+    """Return the name of a setting that no longer has its value from `__init__`.
+
+    The runtime reads them only once, so a later change would be silently ignored. The loop and its
+    kernel keep the original values that `settings` and `bounds` lack.
+    """
     if program.exits_with_main is not program._loop.exits_with_main:
         return "exits_with_main"
     sizes = program._loop.kernel.sizes
@@ -98,6 +102,7 @@ def changed_setting(program: Any, settings: Settings, bounds: Bounds) -> str | N
         return "tcp_window" if program.tcp_segment == sizes.tcp_segment else "tcp_segment"
     if program.clock_limit != bounds.clock_limit:
         return "clock_limit"
+    # The stored names are a sorted tuple, but the program's may be any collection.
     if (names := program.dormant_timers) != bounds.dormant_timers and (
         not is_function_list(names) or {*names} != {*bounds.dormant_timers}
     ):

@@ -2,6 +2,11 @@
 
 asyncio records only the future on which a task is parked. What that future stands for is read off
 the task's suspended frames: one in `Lock.acquire` has the lock as its `self`.
+
+That future is the task's `_fut_waiter`. *Program code* is the user's or a library's. `place_in`
+finds the user's innermost line in a stack, with the library's line `inside` it, and returns None if
+there is no program code. A *job* is a call that went to an executor. `depth` counts the futures
+that have been followed, since they may wait for each other in a cycle.
 """
 
 from __future__ import annotations
@@ -69,14 +74,19 @@ class Wait(NamedTuple):
 
 def peer_of(holder: Any) -> str | None:
     """Return the node at the other end of a socket, transport, stream or protocol."""
+    # Unwrap layer by layer: a stream or protocol has a transport, which has the socket.
     for name in ("_transport", "transport", "_sock"):
         holder = attributes(holder).get(name) or holder
     peer = getattr(holder, "peer", None) if isinstance(holder, Socket) else None
+    # `peer` is (address, port). Show the address if it is no node's.
     return holder.kernel.resolver.node_at(peer[0]) or peer[0] if peer else None
 
 
 def job_behind(future: Any) -> Job | None:
-    """Return the job whose result `wrap_future` will copy to a future."""
+    """Return the job whose result `wrap_future` will copy to a future.
+
+    The only link is the closure of asyncio's callback that passes a cancellation on to the job.
+    """
     for callback, _ in future._callbacks or ():
         for cell in getattr(callback, "__closure__", None) or ():
             if callback.__module__ == "asyncio.futures" and isinstance(cell.cell_contents, Job):
@@ -97,7 +107,7 @@ class Waits:
         self.names = names
 
     def of(self, task: asyncio.Task[Any]) -> Wait | None:
-        """Return None for a task that runs only asyncio's own code."""
+        """Return where a task waits and for what; None if it runs only asyncio's own code."""
         frames = [*suspended_frames(task.get_coro())]
         if (place := place_in(frames)) is None:
             return None
@@ -190,7 +200,7 @@ class Waits:
         own = [
             (f"self.{name}", part)
             for name, part in attributes(self.program).items()
-            if name != "_loop"
+            if name != "_loop"  # the runtime's, not the user's
         ]
         variables = [
             # Only the program is `self` in a trace.
@@ -212,7 +222,10 @@ def path_to(target: object, roots: list[tuple[str, object]]) -> str | None:
 
 
 def members(path: str, value: object) -> Iterator[tuple[str, object]]:
-    """Yield the items or attributes of a value, each with its path."""
+    """Yield the items or attributes of a value, each with its path.
+
+    Only paths that the user would recognize count: simple keys, and objects of program code.
+    """
     if isinstance(value, dict):
         keys = (key for key in value if type(key) in (str, int, bytes))
         yield from ((f"{path}[{key!r}]", value[key]) for key in keys)

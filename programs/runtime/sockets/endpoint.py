@@ -9,6 +9,10 @@ other end, at once. The *kernel* holds the sockets of one node, and passes their
 * A *window* is how many bytes may be unread. A writer that fills it marks its segment as "last
   data", or is told "window full". It then writes no more until it is told "window open".
 * While a trace of release 0.3 is replayed (`is_former`), no window fills and no write is split.
+
+`refuse` ends the check with an error, whereas `failure` makes an OSError that the program may
+handle. `RUNNING.job` is set while a function runs that the program gave to an executor. Until a
+program uses IPv6 (`is_dual_stack`), the model does not tell the versions of IP apart.
 """
 
 from __future__ import annotations
@@ -102,7 +106,20 @@ def not_modelled(name: str) -> Callable[..., NoReturn]:
 
 
 class Socket(Options):
-    """Stands for `socket.socket`."""
+    """Stands for `socket.socket`.
+
+    A field returns to its default by being deleted, since an assigned one would make another state.
+    These members are inherited:
+
+    * `state` is "new", "listening", "connecting", "connected", "broken" or "closed".
+      `_require_open` raises EBADF in the last. A stream stays "connected" when its peer closes.
+    * `has_eof` says that the peer writes no more. `shutdown` sets `has_sent_eof` and
+      `has_stopped_reading`.
+    * `error` is an `errno` code that a later call raises, once.
+    * `awaits` is the bad news on its way after a write: a "reset" from a peer that has closed, or a
+      "probe answer" about one that is silent.
+    * `_number` reads one of the `options`, and `_buffer_size` a size, which is infinite unless set.
+    """
 
     # An instance stores only what differs from these, which keeps a node's state small.
     host = ""  # the address that it is bound to, unless that is the wildcard
@@ -112,7 +129,7 @@ class Socket(Options):
     connection: Connection | None = None  # through the network
     partner: Socket | None = None  # to the other end, which is in the same node
     silent_peer = ""  # nowhere: this node has given up the connection during a partition
-    # Flow control; see `sizes.py`.
+    # Flow control.
     peer_window: float = inf  # the peer's `tcp_window`, if that is set
     written = 0  # in this step
     is_full = False  # it waits for "window open"
@@ -122,6 +139,7 @@ class Socket(Options):
     def __init__(
         self, family: int = -1, type: int = -1, proto: int = -1, fileno: int | None = None
     ) -> None:
+        """Register a TCP or UDP socket with the running program's kernel. -1 means the default."""
         family = socket.AF_INET if family == -1 else family
         kind = socket.SOCK_STREAM if type == -1 else type & ~TYPE_FLAGS
         if fileno is not None:
@@ -139,7 +157,7 @@ class Socket(Options):
         self.type = socket.SocketKind(kind)
         self.proto = max(proto, 0)
         self.inbox: list[Any] = []  # bytes, (datagram, sender) pairs, or sockets to accept
-        self.fd = lowest(FIRST_FD, self.kernel.sockets)
+        self.fd = lowest(FIRST_FD, self.kernel.sockets)  # numbers are reused, so states recur
         self.kernel.sockets[self.fd] = self
         if type != -1 and type & getattr(socket, "SOCK_NONBLOCK", 0):
             self.timeout = 0.0
@@ -168,7 +186,7 @@ class Socket(Options):
     def getsockname(self) -> Address:
         """Return the own address. Connecting turns a wildcard into the one that the peer sees."""
         self._require_open()
-        if self.family == UNIX:
+        if self.family == UNIX:  # the ends of a `socketpair` have no name
             return ""  # type: ignore[return-value]
         host = self.host or WILDCARD[self.family]
         if self.peer and not self.host:
@@ -182,6 +200,7 @@ class Socket(Options):
             return {4}
         if host:
             return {ip_version(host)}
+        # On the wildcard "::", Linux also takes IPv4 unless this option is set.
         return {6} if self._number(socket.IPV6_V6ONLY, socket.IPPROTO_IPV6) else {4, 6}
 
     def speaks(self, version: int) -> bool:
@@ -194,10 +213,15 @@ class Socket(Options):
     # ---- connecting ------------------------------------------------------------------------------
 
     def bind(self, address: Address) -> None:
+        """Take a port, or any free one for 0.
+
+        Another socket on that port is in the way only if their versions of IP and their addresses
+        overlap. The wildcard is stored as "", and overlaps every address.
+        """
         self._require_open()
         host, port = self._resolved(address)
         host = "" if host in WILDCARD.values() else host
-        if self.port:
+        if self.port:  # already bound
             raise failure(errno.EINVAL)
         for other in self.kernel.bound(self.type, port):
             is_same_host = host == other.host or not host or not other.host
@@ -210,7 +234,11 @@ class Socket(Options):
         self.port = port or self.kernel.free_port(self.type)
 
     def _share_port(self, other: Socket) -> None:
-        """Raise an error unless this socket may bind the port of another."""
+        """Raise an error unless this socket may bind the port of another.
+
+        SO_REUSEADDR lets a server bind again while its old connections remain. Linux also lets
+        several sockets receive on one port, but which of them gets what is not modelled.
+        """
 
         def both_set(name: str) -> bool:
             key = socket.SOL_SOCKET, getattr(socket, name, -1)
@@ -224,6 +252,7 @@ class Socket(Options):
         raise failure(errno.EADDRINUSE)
 
     def listen(self, backlog: int = 0) -> None:
+        """Begin to take connections, on a free port if unbound. The backlog never fills."""
         self._require_open()
         if self.type != socket.SOCK_STREAM:
             raise failure(errno.EOPNOTSUPP)
@@ -233,6 +262,7 @@ class Socket(Options):
         self.state = "listening"
 
     def accept(self) -> tuple[Socket, Address]:
+        """Return the oldest of the connections that the kernel has established and queued."""
         self._require_open()
         if self.state != "listening":
             raise failure(errno.EINVAL)
@@ -253,6 +283,8 @@ class Socket(Options):
             raise OSError(errno.EHOSTUNREACH, f"No route to host: {host} is not in `hosts`")
         blocked_job = RUNNING.job if is_stream and self.getblocking() else None
         if blocked_job and node != self.kernel.name:
+            # This unwinds the job. It runs again once the answer has come, and then gets the
+            # outcome.
             blocked_job.connect(self, address)
             return
         self._bind_any()
@@ -262,7 +294,7 @@ class Socket(Options):
             self.kernel.dial(self, node, port)
             if not blocked_job:
                 self._wait("connect", errno.EINPROGRESS)
-            self._report_error()
+            self._report_error()  # a job's dial within this node has its answer already
 
     def begin_dial(self, address: Address) -> Socket:
         """Return another socket that connects in place of this one.
@@ -277,12 +309,16 @@ class Socket(Options):
         return dial
 
     def finish_dial(self, dial: Socket) -> int:
-        """Take over the connection of a socket from `begin_dial`. Return 0, or an `errno` code."""
+        """Take over the connection of a socket from `begin_dial`. Return 0, or an `errno` code.
+
+        EINPROGRESS means that no answer has come, which the job sees as a timeout.
+        """
         is_refused = dial.state == "broken" and dial.error in (errno.ECONNREFUSED, errno.ETIMEDOUT)
         if is_refused or dial.state == "connecting":
             code = dial.error or errno.EINPROGRESS
             dial.close()
             return code
+        # Become that socket, but keep the descriptor and the blocking mode that the job knows.
         del self.kernel.sockets[dial.fd]
         vars(self).update(vars(dial), fd=self.fd, timeout=self.timeout)
         if self.connection in self.kernel.streams:
@@ -290,6 +326,7 @@ class Socket(Options):
         return 0
 
     def connect_ex(self, address: Address) -> int:
+        """Return an `errno` code or 0. As with a real socket, an unknown host still raises."""
         try:
             self.connect(address)
         except socket.gaierror:
@@ -327,11 +364,12 @@ class Socket(Options):
                 self._wait("recv", flags=flags)
         if not is_peeking:
             self.inbox[:1] = [data[size:]] if size < len(data) else []
-            if self.partner:
+            if self.partner:  # a peer on another node is told at the end of the step
                 self.advertise_window()
         return data[:size], None
 
     def recvfrom_into(self, buffer: Any, size: int = 0, flags: int = 0) -> tuple[int, Any]:
+        """Receive into any writable buffer, viewed as bytes. A `size` of 0 means all that fits."""
         with memoryview(buffer) as view, view.cast("B") as target:
             data, sender = self.recvfrom(size or len(target), flags)
             target[: len(data)] = data
@@ -354,7 +392,10 @@ class Socket(Options):
         return sum(map(len, self.inbox))
 
     def advertise_window(self) -> None:
-        """Tell the peer if it must wait, or need not any more."""
+        """Tell the peer if it must wait, or need not any more.
+
+        `owes_window` says that the peer is waiting, so that each change is announced only once.
+        """
         is_full = self.unread() >= self.receive_window()
         if is_full and not self.owes_window and not self.kernel.is_former():
             self.owes_window = True
@@ -365,6 +406,7 @@ class Socket(Options):
 
     def is_reading_bulk(self) -> bool:
         """Return whether over two windows are unread, as only within a long transfer."""
+        # Only then does the inbox hold bytes.
         is_stream = self.type == socket.SOCK_STREAM and self.state != "listening"
         is_bulk = is_stream and self.unread() > 2 * self.receive_window()
         return is_bulk and not self.kernel.is_former()
@@ -405,7 +447,7 @@ class Socket(Options):
             raise failure(errno.EPIPE)
         elif data and (self.connection or self.partner or self.silent_peer):
             return self._write(data, flags)
-        elif self.family == UNIX and not self.partner:
+        elif self.family == UNIX and not self.partner:  # a `socketpair` knows at once of a close
             raise failure(errno.EPIPE)
         elif data:  # the peer has closed. This write succeeds, and provokes a reset
             self.awaits = "reset"
@@ -415,7 +457,11 @@ class Socket(Options):
         return len(data)
 
     def _room(self) -> float:
-        """Return how many bytes would fill the window."""
+        """Return how many bytes would fill the window.
+
+        Another node's unread data cannot be seen from here, so only this step's writes count. The
+        result is at least 1, since only `is_full` makes a writer wait.
+        """
         if self.kernel.is_former():
             return inf
         window = min(self.kernel.sizes.tcp_window, self._buffer_size(socket.SO_SNDBUF))
@@ -442,6 +488,7 @@ class Socket(Options):
             kind = "last data"
             self.is_full = True
             if self.connection:
+                # To deliver each of the small writes that led here would take a step of its own.
                 self.kernel.merge_writes(self.connection)
         cut = self._choose_cut(
             len(data), is_first=not self.has_reopened, is_last=len(data) == length
@@ -461,6 +508,10 @@ class Socket(Options):
         """Return the length of the first part of a write, or 0 if it arrives whole.
 
         A write that takes several windows is cut only near its beginning or its end.
+
+        `is_first` and `is_last` say whether this piece has those. The search tries no cut, the
+        first few boundaries of segments, and one before the last byte. Each cut multiplies the
+        states, so a program gets only one (`has_split`), which the verdict states.
         """
         segment = self.kernel.sizes.tcp_segment
         is_loopback = self.partner and segment == REAL_SIZES.tcp_segment  # its segments are larger
@@ -506,6 +557,7 @@ class Socket(Options):
     # ---- ending ----------------------------------------------------------------------------------
 
     def shutdown(self, how: int) -> None:
+        """End one direction or both. The peer is told only of the end of writing, and only once."""
         self._require_connected()
         if how != socket.SHUT_RD and not self.has_sent_eof:
             self.has_sent_eof = True
@@ -522,14 +574,14 @@ class Socket(Options):
                 waiting._transmit(Segment("reset"))
                 waiting.close()
         elif self.state == "connecting":
-            self.kernel.dials[self.port] = None
+            self.kernel.dials[self.port] = None  # keeps the port taken until the answer comes
         elif (self.inbox or self._is_abortive()) and not self.silent_peer:
             self._transmit(self.kernel.reset("reset"))
         if self.partner:
             self.partner.arrive(Segment("close"))
         elif self.connection:
             self.kernel.hang_up(self.connection)
-        self.kernel.release_port(self)
+        self.kernel.release_port(self)  # so that the very next socket does not get it
         # How a closed socket was used must not tell states apart.
         for name in vars(self).keys() - {"kernel", "family", "type", "proto", "timeout"}:
             delattr(self, name)
@@ -542,11 +594,12 @@ class Socket(Options):
         # The system closes the sockets of a process that dies, unless its machine dies too.
         if kind == "crash":
             kind = "reset" if may_happen("reset", "end of file") else "close"
-        if kind == "silence" and self.sends_probes():
+        if kind == "silence" and self.sends_probes():  # unanswered probes reveal a partition
             kind = "timeout"
-        if isinstance(segment, Burst):
+        if isinstance(segment, Burst):  # too many joined writes to try each grouping
             self.kernel.assume(f"a read of {{}} gets at most {MAX_JOINED} writes, or all in flight")
         if kind in DATA:
+            # TCP keeps no boundaries, so join it to what is unread.
             self.inbox[-1:] = [b"".join([*self.inbox[-1:], segment.data])]
             if kind == "last data":
                 self.owes_window = True
@@ -566,19 +619,20 @@ class Socket(Options):
             self._break(errno.ETIMEDOUT)
         elif kind in ("reset", "disconnect"):
             self._break(errno.EPIPE if self.has_eof else errno.ECONNRESET)
+            # A server's handler may end with this error if the peer's own close has caused it.
             self.is_hang_up = segment.kind == "reset"
         else:  # "close", or "unwanted": our data has reached a socket that was closed
             self._disconnect()
             self.has_eof = True
             if kind == "unwanted":
                 self.awaits = "reset"
-        self.kernel.woken.append(self.fd)
+        self.kernel.woken.append(self.fd)  # the selector reports sockets in this order
 
     def _reopen(self) -> None:
         """Allow writes again, since the peer has read enough."""
         if self.is_full:  # "window full" may have crossed "last data", and each gets an answer
             del self.is_full
-            self.has_reopened = True
+            self.has_reopened = True  # lets the next write take more than one window
 
     def sends_probes(self) -> bool:
         """Return whether TCP expects answers from the peer even while no data is in flight."""
@@ -606,7 +660,7 @@ class Socket(Options):
     # ---- shared parts ----------------------------------------------------------------------------
 
     def events(self) -> int:
-        """Return what a selector would report."""
+        """Return the selector's mask of what would not block. An error or an end is readable."""
         has_ended = self.has_eof or self.has_stopped_reading or self.state == "broken"
         is_readable = self.inbox or self.error or has_ended
         is_writable = self.state not in ("connecting", "listening") and not self.is_full
@@ -644,7 +698,11 @@ class Socket(Options):
             raise failure(errno.ENOTCONN)
 
     def _report_error(self) -> None:
-        """Raise the pending error, once. Mark one that the peer's close caused, as excusable."""
+        """Raise the pending error, once.
+
+        One that the peer's close caused is marked. The loop does not count it as a failure if it
+        ends the server's handler of that connection.
+        """
         if code := vars(self).pop("error", 0):
             error = failure(code)
             if self.is_hang_up:
@@ -665,7 +723,7 @@ class Socket(Options):
 def socketpair(
     family: int | None = None, type: int = socket.SOCK_STREAM, proto: int = 0
 ) -> tuple[Socket, Socket]:
-    """Stands for `socket.socketpair`."""
+    """Stand for `socket.socketpair`: two streams that deliver straight to each other."""
     if type & ~TYPE_FLAGS != socket.SOCK_STREAM:
         refuse("socket.socketpair", "only a pair of streams is modelled; use UDP")
     pair = Socket(type=type), Socket(type=type)

@@ -8,6 +8,14 @@ kernel is both. Its messages are *segments*. A *dial* opens a stream with three 
   a connection, a `Post` outside any connection, and a `Close` ends a connection.
 * History must not tell equal states apart. So the lowest free descriptor and port are used, the
   tables are sorted after each step, and an attribute is deleted when it returns to its default.
+
+A *connection* is (peer node, number). A segment's `source` and `target` are ports. A *window* is
+how many bytes may be unread before the sender must wait. A socket's `partner` is its other end
+within this node, and its `_break(code)` ends the connection with an error that a later call raises.
+
+`effects`, also in `CURRENT.value`, is the record of the running step, from which the checker takes
+the sends. `lasting("send")` marks one before or after which a crash may be tried. `may_happen` has
+the search try both answers, and `refuse` ends the check with an error.
 """
 
 from __future__ import annotations
@@ -58,7 +66,10 @@ SEPARATE_WRITES = 2  # such as a header, before those that `merge_writes` joins
 
 
 def addressed(host: str, segment: Segment) -> Segment:
-    """Return a segment in the version of IP by which it reaches a numeric address."""
+    """Return a segment in the version of IP by which it reaches a numeric address.
+
+    Until some program uses IPv6 (`is_dual_stack`), the model does not tell the versions apart.
+    """
     if ip_version(host) == 6 and is_dual_stack():
         return Ipv6Segment(segment.kind, segment.data, segment.source, segment.target)
     return segment
@@ -68,19 +79,20 @@ class Kernel(selectors._BaseSelectorImpl):
     """A node's sockets, and the selector of its loop."""
 
     # The stubs of `selectors` omit these.
-    _fd_to_key: dict[int, selectors.SelectorKey]
-    _fileobj_lookup: Callable[[Any], int]
+    _fd_to_key: dict[int, selectors.SelectorKey]  # the sockets that the loop watches
+    _fileobj_lookup: Callable[[Any], int]  # returns a socket's descriptor
 
     # An instance stores only what differs from these.
     sizes = REAL_SIZES
-    has_split = False  # a write
+    has_split = False  # whether a write has arrived in two parts, which only one may
     closed_ports: tuple[tuple[int, int], ...] = ()  # (type, port), since a port was last assigned
     probed: tuple[str, ...] = ()  # the nodes for which a "probe" is on its way
 
     def __init__(self, name: str, network: Surroundings) -> None:
         super().__init__()
         self.name = name
-        self.is_tcp = network.is_tcp
+        self.is_tcp = network.is_tcp  # whether the network has connections, which streams need
+        # The user's `hosts` are known only after the program's `__init__`; `set_hosts` adds them.
         self.resolver = Resolver(name, network.programs or [name], {})
         self.sockets: dict[int, Socket] = {}  # the open ones, by descriptor
         self.streams: dict[Connection, Socket] = {}
@@ -88,7 +100,7 @@ class Kernel(selectors._BaseSelectorImpl):
         self.dials: dict[int, Socket | None] = {}
         self.outbox: list[Send | Post | Close] = []
         self.woken: list[int] = []  # descriptors, in the order in which their input arrived
-        self.has_reset_in_flight = False
+        self.has_reset_in_flight = False  # whether the reminder that `flush` sends is on its way
 
     def set_hosts(self, hosts: Mapping[str, str], effects: Effects) -> None:
         """Apply the setting `hosts`, such as {"db.example.com": "db"}. Refuse an unknown node."""
@@ -104,6 +116,7 @@ class Kernel(selectors._BaseSelectorImpl):
         No write was split then, no window filled, and no state had closed ports.
         """
         effects: Any = CURRENT.value  # a finalizer may close a socket outside any step
+        # Loading such a trace puts this key among the model's settings.
         return effects is not None and FORMER_SOCKETS in (precision_of(effects).limits or ())
 
     def assume(self, assumption: str) -> None:
@@ -113,7 +126,11 @@ class Kernel(selectors._BaseSelectorImpl):
     # ---- the loop's side -------------------------------------------------------------------------
 
     def select(self, timeout: float | None = None) -> list[tuple[selectors.SelectorKey, int]]:
-        """Return the ready sockets, in the order in which their input arrived."""
+        """Return the ready sockets, in the order in which their input arrived.
+
+        Those without new input follow by descriptor. This never waits: input comes only between
+        steps.
+        """
         keys = self._fd_to_key
         order = dict.fromkeys([*self.woken, *sorted(keys)])
         self.woken = []
@@ -125,7 +142,11 @@ class Kernel(selectors._BaseSelectorImpl):
         return any(map(self._ready_events, self._fd_to_key))
 
     def is_reading_bulk(self) -> bool:
-        """Return whether the loop is in the middle of a long transfer, where no input overlaps."""
+        """Return whether the loop is about to read a socket that has over two windows unread.
+
+        It is then not paused for other inputs, since a pause at each read would multiply the
+        states.
+        """
         return any(
             fd in self._fd_to_key and self._ready_events(fd) & selectors.EVENT_READ
             for fd, sock in self.sockets.items()
@@ -137,12 +158,14 @@ class Kernel(selectors._BaseSelectorImpl):
         return self._fd_to_key[fd].events & self.sockets[fd].events() if fd in self.sockets else 0
 
     def register(self, fileobj: Any, events: int, data: Any = None) -> selectors.SelectorKey:
+        """Watch a socket. Ours are numbered from `FIRST_FD`, so a lower descriptor is real."""
         if self._fileobj_lookup(fileobj) < FIRST_FD:
             refuse("loop.add_reader", "real file descriptors are not modelled; use a socket")
         key: selectors.SelectorKey = super().register(fileobj, events, data)
         return key
 
     def outgoing_data(self) -> Iterator[bytes]:
+        """Yield the bytes that this step sends, which the clock searches for its readings."""
         for send in self.outbox:
             if isinstance(send, Send):
                 yield send.message.data
@@ -151,6 +174,11 @@ class Kernel(selectors._BaseSelectorImpl):
 
     @staticmethod
     def send_all(outbox: list[Send | Post | Close], effects: Effects) -> None:
+        """Hand an outbox to the checker.
+
+        A `Send` goes the way of any node's message. A `Post` or a `Close` is a request to the
+        network itself, and is recorded as it is.
+        """
         for send in outbox:
             if isinstance(send, Send):
                 effects.send(send.to, send.message, send.connection)
@@ -160,11 +188,13 @@ class Kernel(selectors._BaseSelectorImpl):
     def flush(self, effects: Effects) -> None:
         """End a step: send the outbox, and forget the orders that cannot matter."""
         for sock in self.sockets.values():
-            if sock.written:
+            if sock.written:  # bytes count against the window only within one step
                 del sock.written
             if sock.connection and (sock.inbox or sock.owes_window):
-                sock.advertise_window()
+                sock.advertise_window()  # tells the peer to wait or to go on, if that has changed
             elif sock.silent_peer and sock.sends_probes():
+                # The peer gave up during a partition. A keep-alive or a window probe finds that
+                # out.
                 sock._transmit(Segment("probe"))
         is_reset_due = any(sock.awaits == "reset" for sock in self.sockets.values())
         if is_reset_due and not self.has_reset_in_flight:
@@ -173,6 +203,7 @@ class Kernel(selectors._BaseSelectorImpl):
             self.outbox.append(Send(self.name, Segment("unwanted")))
         self.send_all(self.outbox, effects)
         self.outbox = []
+        # The order of arrival matters only if the loop has yet to handle some socket.
         self.woken = [*dict.fromkeys(self.woken)] if self.woken and self.is_ready() else []
         tables: list[dict[Any, Any]] = [self._fd_to_key, self.sockets, self.streams, self.dials]
         for table in tables:
@@ -187,7 +218,12 @@ class Kernel(selectors._BaseSelectorImpl):
         return [s for s in self.sockets.values() if port and (s.type, s.port) == (kind, port)]
 
     def free_port(self, kind: int) -> int:
-        """Assign a port, but none that was just closed. Older ones return, so states repeat."""
+        """Assign a port, but none that was just closed. Older ones return, so states repeat.
+
+        `kind` is SOCK_STREAM or SOCK_DGRAM, whose ports are separate. Linux rarely reuses a port at
+        once, and a peer could take the new socket for the old. A dial keeps its port until it is
+        answered.
+        """
         used = {each.port for each in self.sockets.values() if each.type == kind}
         closed = vars(self).pop("closed_ports", ())
         used |= {port for each, port in closed if each == kind}
@@ -222,7 +258,7 @@ class Kernel(selectors._BaseSelectorImpl):
         if node != self.name:
             if not self.is_tcp:
                 refuse("socket.connect", 'a stream to another node needs Network(transport="tcp")')
-            self.dials[sock.port] = sock
+            self.dials[sock.port] = sock  # the answer finds it by its port
             self.outbox.append(Post(node, request))
         elif listener := self.listener(request):
             sock.state = "connected"
@@ -239,12 +275,17 @@ class Kernel(selectors._BaseSelectorImpl):
             self._receive_datagram(node, host, datagram)
         elif node is not None:
             effects = CURRENT.value  # a finalizer may send outside any step
+            # A node that has not been heard from might really not have started. Unless some
+            # execution shows that case, the verdict says that it was left out.
             if effects and node not in COPIES.hold(effects.node).known_peers:
                 precision_of(effects).first_datagrams.add((self.name, node, datagram.target))
+            # "undeliverable" is the kernel's own reply. A TCP network has no plain link for a
+            # `Send`.
             with UNWATCHED if datagram.kind == "undeliverable" else lasting("send"):
                 self.outbox.append((Post if self.is_tcp else Send)(node, datagram))
 
     def emit(self, connection: Connection, segment: Segment) -> None:
+        """Queue a segment on a connection, until the end of the step."""
         peer, number = connection
         # The other kinds are the kernel's own, or tell the peer no more than a crash would.
         with lasting("send") if segment.kind in DATA else UNWATCHED:
@@ -303,7 +344,7 @@ class Kernel(selectors._BaseSelectorImpl):
                 f"gets the message {segment!r}, but a Program has only sockets;"
                 " send from another Program"
             )
-        if peer == self.name:
+        if peer == self.name:  # only the reminder from `flush` comes this way
             self._receive_reset()
         elif segment.kind in ("datagram", "connected datagram", "undeliverable"):
             host = self.resolver.address_of(peer, segment.ip_version)
@@ -325,7 +366,11 @@ class Kernel(selectors._BaseSelectorImpl):
                 sock._break(errno.EPIPE)
 
     def _receive_probe_answer(self, peer: str, answer: Segment) -> None:
-        """Break the sockets that retransmit to a peer: by a timeout, or else by its reset."""
+        """Break the sockets that retransmit to a peer: by a timeout, or else by its reset.
+
+        Their `silent_peer` gave up the connection during a partition. If that still lasts, the
+        probe was lost. Otherwise it has reached a node that no longer knows the connection.
+        """
         if others := tuple(each for each in vars(self).pop("probed") if each != peer):
             self.probed = others
         for sock in self.sockets.values():
@@ -336,6 +381,7 @@ class Kernel(selectors._BaseSelectorImpl):
         """Play the server in a handshake: answer "connect", or make a socket on "confirm"."""
         listener = self.listener(segment)
         is_first = segment.kind == "connect"
+        # If it closed after "accept", the client is connected and needs a reset.
         if listener is None:
             self.emit(connection, segment.reply("refuse") if is_first else Segment("reset"))
             self.outbox.append(Close(*connection))
@@ -391,7 +437,9 @@ class Kernel(selectors._BaseSelectorImpl):
             return
         if segment.kind == "crash":
             self._assume_noticed(connection[0])
-        if segment.kind in ENDINGS:  # its number is already free
+        # The network has already freed the connection's number, so `hang_up` must not close it
+        # again.
+        if segment.kind in ENDINGS:
             del self.streams[connection]
         sock.arrive(segment)
 
@@ -403,6 +451,7 @@ class Kernel(selectors._BaseSelectorImpl):
         """
 
         def takes(sock: Socket) -> bool:
+            """An unconnected socket takes anyone's data, but never hears of an error."""
             if sock.peer is None:
                 return segment.kind != "undeliverable"
             if is_dual_stack() and ip_version(sock.peer[0]) != segment.ip_version:

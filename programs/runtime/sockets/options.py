@@ -26,7 +26,10 @@ def failure(code: int) -> OSError:
 
 
 class Options(ConnectionState):
-    """The part of a socket that holds its settings."""
+    """The part of a socket that holds its settings.
+
+    It inherits `state`, such as "listening" or "closed", and `error`, a pending `errno` code.
+    """
 
     fd = -1  # once it is closed
     type: socket.SocketKind
@@ -56,15 +59,17 @@ class Options(ConnectionState):
         return False
 
     def setsockopt(self, level: int, option: int, value: Any, size: int = 0) -> None:
+        """Store an option; sorted, so that the order of the calls does not tell states apart."""
         self._require_open()
         if (level, option) in MULTICAST:
             refuse("socket.setsockopt", "multicast is not modelled; send to each node")
         self.options = tuple(sorted({**dict(self.options), (level, option): value}.items()))
 
     def getsockopt(self, level: int, option: int, size: int = 0) -> Any:
+        """Return what was set, or else a default: for most, 0 or `size` zero bytes."""
         self._require_open()
         if (level, option) == (socket.SOL_SOCKET, socket.SO_ERROR):
-            return vars(self).pop("error", 0)
+            return vars(self).pop("error", 0)  # as on Linux, reading the error clears it
         known = {
             **dict.fromkeys(BUFFER_SIZES, 212_992),  # the default of Linux
             (socket.SOL_SOCKET, socket.SO_TYPE): self.type,
@@ -81,7 +86,7 @@ class Options(ConnectionState):
     def _is_abortive(self) -> bool:
         """Return whether SO_LINGER is on, with no time to linger."""
         linger = dict(self.options).get((socket.SOL_SOCKET, socket.SO_LINGER), b"")
-        half = len(linger) // 2
+        half = len(linger) // 2  # the bytes of `struct linger`: on or off, then the seconds
         return any(linger[:half]) and not any(linger[half:])
 
     def _number(self, option: int, level: int = socket.SOL_SOCKET) -> int | None:

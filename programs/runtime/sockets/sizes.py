@@ -37,6 +37,7 @@ def bulk_write(length: int, window: int) -> int:
     A round trip for each window would multiply the states by the length. So the middle travels in
     a few parts. The end is held back, so the sender still waits if the peer stops reading.
     """
+    # Hold back more than `LOW_WATER` if possible, or else `drain` would not wait for the rest.
     held_back = max(length // 16, LOW_WATER + 1, window) if length > LOW_WATER + 1 else window
     return max(window, length - held_back)
 

@@ -26,7 +26,10 @@ class ClockBounds:
         self.overtaken: Timer | None = None  # for a trace: the first dormant one that became due
 
     def silence(self, timers: list[Timer]) -> list[Timer]:
-        """Keep the timers that are cut off, and return those that may still fire."""
+        """Move the timers that are cut off to `dormant` or `late`, and return the others.
+
+        A timer's `functions` are those that were on the stack when it was set.
+        """
         allowed = []
         self.late = [timer for timer in self.late if not timer.handle.cancelled()]
         self.dormant = [timer for timer in self.dormant if not timer.handle.cancelled()]

@@ -12,6 +12,17 @@ the model is *timed*: its ticks move all clocks together, and a timeout only rel
 * Times are in nanoseconds. Only `precision.tick`, the tick of a timed model, is in microseconds.
 
 `precision` is shared by the whole search, and collects the warnings and assumptions of its verdict.
+
+A *reading* is a result of `time.time()` or the like, and `readings.latest` the latest time that one
+stands for. At the level RELATIVE, states hold only their ages. PHASE adds the fraction of the
+current second. From ABSOLUTE on, each reading adds a microsecond of `drift` to later ones.
+
+A timer is `pending` until its deadline, and then `due`. One beyond the user's `horizon` is
+`distant`, and never fires. Nor do those that the `bounds` silence: the `late` ones lie beyond
+`clock_limit`, and the setting `dormant_timers` selects the `dormant` ones.
+
+`time.step` grows between steps, so that a reading can tell whether the running step made it.
+`time.is_on_time` says that only the start and timers have led here, so a real clock would agree.
 """
 
 from __future__ import annotations
@@ -46,7 +57,9 @@ class Clock:
         self.bounds = ClockBounds()
         self.tick: int | None = None  # the program's own setting
         self.is_patient = False  # whether timers wait until no message is in flight
-        self.is_still = False  # whether the last step has only aged readings that were forgotten
+        # Whether the last step has only let time pass, with no timer or reading to notice it. A
+        # program that is compared by its history of inputs leaves such a step out of that.
+        self.is_still = False
         self.last_run = EPOCH  # of the loop
         self.awaited: Timer | None = None  # the `deciding_timer` when this step began
 
@@ -56,6 +69,7 @@ class Clock:
         """Apply the program's settings, in seconds. They are known only after its `__init__`."""
         self.time.step += 1
         self.bounds.settings = bounds
+        # No clock reaches `LATEST`, so a limit beyond it is none.
         if bounds.clock_limit is not None and bounds.clock_limit * SECOND < LATEST:
             self.bounds.end = EPOCH + nanoseconds(bounds.clock_limit)
         self.is_still = False
@@ -67,13 +81,15 @@ class Clock:
         self.tick = None if tick is None else max(MICROSECOND, nanoseconds(tick))
         self.time.horizon = math.inf if horizon in (None, math.inf) else nanoseconds(horizon or 0)
         self.timers.apply_horizon()
+        # Times beyond the horizon all count as equal, unless an earlier search saw one being used.
         self.readings.reach = (
             math.inf if self.readings.limit("reach") else min(self.time.horizon, YEAR)
         )
         self.readings.dormant_functions = bounds.dormant_timers
+        # With a tick, time passes between timers, so there is no need to warn that it does not.
         self.readings.uses.has_tick = self.tick is not None
         if self.tick is not None:
-            self.readings.need_tick(self.tick)
+            self.readings.need_tick(self.tick)  # a timed model's own tick must divide it
 
     def compared(self) -> tuple[object, ...]:
         """Return all that a state holds of this clock. Deadlines count from now.
@@ -92,7 +108,8 @@ class Clock:
             parts += self.readings.drift, self.readings.drifting_steps
         if self.bounds.settings == NO_BOUNDS:
             return parts
-        # If these were left out, one state could hide the warning that another is due.
+        # These flags decide whether the user is advised to set `tick`. If they were left out, a
+        # state that needs no such warning could stand for one that does.
         on_time = self.time.is_on_time, *(timer.is_on_time for timer in self.timers.pending)
         may_warn = self.tick is None and not self.is_timed
         return *parts, *self.bounds.compared(self.time.now), may_warn and on_time
@@ -117,7 +134,7 @@ class Clock:
         self.bounds.late = []
         self.bounds.dormant = []
         self.time.is_on_time = not self.time.step  # a restart may come at any time
-        self.time.delays += 1
+        self.time.delays += 1  # marks the time between earlier and later readings as inexact
 
     # ---- the passing of time ---------------------------------------------------------------------
 
@@ -157,7 +174,7 @@ class Clock:
     def idle_time_left(self) -> int:
         """Return for how long ticks make a difference to a state without the absolute time."""
         end = self.readings.latest + self.readings.memory + 1  # then every reading is forgotten
-        if self.readings.level == PHASE:
+        if self.readings.level == PHASE:  # go on until the fractions of a second repeat
             end = max(end, self.last_run + math.lcm(self.tick or SECOND, SECOND))
         return max(0, end - self.time.now)
 
@@ -165,6 +182,8 @@ class Clock:
         """Return how far a real clock may get before this one's next move, within the bounds.
 
         With `tick`, the user has chosen the moments that matter, so nothing counts as skipped.
+
+        Properties are also tried within that span, which ends a microsecond before the move.
         """
         if self.tick is not None or self.timers.due:
             return 0
@@ -175,7 +194,11 @@ class Clock:
         return max(0, int(min(limits)) - self.readings.drift - MICROSECOND)
 
     def is_ticking(self) -> bool:
-        """Return whether `tick` keeps the clock going. It ends, so that the node can terminate."""
+        """Return whether `tick` keeps the clock going. It ends, so that the node can terminate.
+
+        It goes on while a timer waits. After that, it ends once ticks no longer change the state
+        or, with the absolute time, once the node has been idle beyond its horizon.
+        """
         if self.tick is None or self.is_timed or self.has_ended():
             return False
         if self.timers.pending or self.bounds.late:
@@ -190,6 +213,7 @@ class Clock:
             return True
         if self.readings.level >= ABSOLUTE:
             return self.has_stopped()
+        # States hold the distance to each timer and to the limit, and the ages of recent readings.
         is_waiting = self.timers.pending or self.bounds.end < math.inf or self.idle_time_left()
         return self.readings.level == RELATIVE and not is_waiting
 
@@ -232,15 +256,17 @@ class Clock:
             wait = math.inf if first is None else first.deadline - self.time.now
             self.elapse(int(min(wait, self.tick or math.inf)))
         if first is not None and first.deadline <= self.time.now:
+            # Its callback belongs to the input that set the timer: the time since then is exact.
             self.time.era = first.era
             self.timers.release()
-            if self.readings.drift:
+            if self.readings.drift:  # waits were rounded, yet no callback may seem to run early
                 self.readings.catch_up(handle.when() for handle in self.timers.due)
 
     def pass_tick(self, microseconds: int) -> None:
         """Handle a tick of a timed model."""
         self.elapse(microseconds * MICROSECOND)
         self.time.step += 1
+        # The clock may have reached its limit, which the verdict must say.
         if self.bounds.end < math.inf:
             self.silence_timers()
 
@@ -257,7 +283,7 @@ class Clock:
             self.time.era = self.time.eras = self.time.eras + 1
 
     def begin_iteration(self) -> list[TimerHandle]:
-        """Return the timers that the loop runs next."""
+        """Hand the due timers to the loop. Its code is about to run, so the node is not idle."""
         self.is_still = False
         self.last_run = self.time.now
         due = self.timers.due
@@ -265,10 +291,12 @@ class Clock:
         return due
 
     def deciding_timer(self) -> Timer | None:
-        """Return the timer whose end restarts the node's own timer.
+        """Return the program's timer whose end restarts the node's one timer.
 
-        In a timed model that is the next one. Otherwise a restart only lifts the obligation to fire
-        in the end. That is right for timeouts that are renewed forever, unless an older one waits.
+        In a timed model that is the next one, which gives the duration. Otherwise only fairness is
+        at stake: a timer must fire in the end, unless it is restarted forever. So the oldest one
+        decides. A timeout that is always renewed need never fire, but cannot starve an older timer.
+        With `tick` there is none, since the clock must go on in any case.
         """
         if self.is_timed:
             return self.timers.next_timer()
@@ -288,11 +316,13 @@ class Clock:
         for name in RESUMING:
             if name != resume:
                 Node.cancel_timer(node, name)
+            # The node's running timers. The methods are those of `Node`, since a program's refuse.
             elif name not in effects.timers:
                 Node.set_timer(node, name)
         self.set_clock_timer(node, effects)
         self.awaited = None
         self.readings.finish_step(node, effects)
+        # No time passes between timers here. Warn, once, if that alone decides the order of two.
         if self.tick is None and not self.is_timed and "order" not in self.precision.warnings:
             self.timers.warn_of_order()
 

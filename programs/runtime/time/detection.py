@@ -5,6 +5,12 @@ program may catch. Both are watched from the moment that code outside asyncio ha
 
 Python 3.12 reports calls and errors through `sys.monitoring`. Python 3.11 has only one trace
 function, so that of a debugger, coverage.py or `Recorder` gets its events passed on.
+
+A *reading* is a result of `time.time()` or the like. It is an instance of one of the `STAND_INS`,
+which pose as numbers and report how they are used. If code may have noticed that, the model could
+differ from a real run. So `clock.need_plainer()` restarts the search with readings that are more
+like real numbers, which is always safe but costs states. `INDIFFERENT` are the modules, such as
+asyncio and the checker, that are known not to care.
 """
 
 from __future__ import annotations
@@ -57,7 +63,11 @@ WATCHED = Watched()
 
 @contextmanager
 def watchable() -> Iterator[None]:
-    """Run a step, in which `watch` may be called."""
+    """Run a step, in which `watch` may be called.
+
+    Watching is slow, so it begins only on demand. The stack collects what must be undone at the
+    end.
+    """
     with ExitStack() as WATCHED.step:
         try:
             yield
@@ -70,14 +80,18 @@ def watch(clock: Source) -> None:
     if WATCHED.step is None or WATCHED.clock is not None:
         return
     WATCHED.clock = clock
-    if MONITORING is None:
+    if MONITORING is None:  # before Python 3.12
         WATCHED.step.enter_context(tracing(clock))
-    elif clock_tool() is None:
+    elif clock_tool() is None:  # nothing can be watched, so assume the worst
         clock.need_plainer()
 
 
 def may_be_rejection(error: BaseException, traceback: TracebackType | None) -> bool:
-    """Return whether an error may say that some code did not accept a reading."""
+    """Return whether an error may say that some code did not accept a reading.
+
+    When in doubt, it may. Ruled out are errors whose kind or text shows another cause, and those
+    that come from a `raise` statement and not from C code.
+    """
     if names_stand_in(error) or isinstance(error, TypeError):
         return True
     if isinstance(error, UNRELATED_ERRORS):
@@ -129,7 +143,10 @@ def clock_tool() -> int | None:
 
 
 def prepare(frame: FrameType) -> None:
-    """Ask for the calls of a frame's code, before it first runs."""
+    """Ask for the calls of a frame's code, before it first runs.
+
+    Events for calls are slow, so only code that mentions `type` gets them. Python 3.11 has no tool.
+    """
     is_suspect = may_call_type(frame.f_code) and not module_of(frame).startswith(INDIFFERENT)
     if is_suspect and (tool := clock_tool()) is not None:
         MONITORING.set_local_events(tool, frame.f_code, MONITORING.events.CALL)
@@ -174,6 +191,7 @@ def is_calling_type(frame: FrameType) -> bool:
     address = ctypes.c_size_t.from_address(id(frame) + object.__basicsize__ + word).value
     size = InterpreterFrame.from_address(address).stacktop
     top = address + ctypes.sizeof(InterpreterFrame) + (size - 1) * word
+    # The argument is on top of the stack, and the function just below it.
     if ctypes.c_size_t.from_address(top - word).value != id(type):
         return False
     return issubclass(type(ctypes.py_object.from_address(top).value), STAND_INS)
@@ -183,10 +201,12 @@ def frame_tracer(clock: Source, frame: FrameType, other: Tracer | None) -> Trace
     """Return the trace function of one frame. `other` is the one that it would have had."""
     had_lines = frame.f_trace_lines
     had_opcodes = frame.f_trace_opcodes
+    # Events are slow: only `other` needs lines, and we need instructions only to see `type(t)`.
     frame.f_trace_lines = had_lines and other is not None
     frame.f_trace_opcodes = had_opcodes or may_call_type(frame.f_code)
 
     def trace(frame: FrameType, event: str, argument: Any) -> None:
+        """Look for a recognized reading, and pass `other` the events that it has asked for."""
         nonlocal other
         if event == "opcode":
             if is_calling_type(frame):
@@ -213,11 +233,12 @@ def tracing(clock: Source) -> Iterator[None]:
     Python counterpart gets them instead.
     """
     previous: Any = sys.gettrace()
-    recorder = ACTIVE.value
+    recorder = ACTIVE.value  # notes which code the search has reached
     is_native = previous is not None and recorder is not None and previous is recorder.native_tracer
     other: Any = recorder.trace_call if recorder is not None and is_native else previous
 
     def trace_call(frame: FrameType, event: str, argument: Any) -> Tracer | None:
+        """Show a new frame to the previous tracer, and wrap its answer if the frame matters."""
         local: Tracer | None = None
         if other is not None:
             local = other(frame, event, argument)

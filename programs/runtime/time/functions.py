@@ -1,4 +1,10 @@
-"""The standard functions that tell the time, served from a program's clock."""
+"""The standard functions that tell the time, served from a program's clock.
+
+Each is a *stub*: it replaces the function during a step, and gets the program as an extra first
+argument. Its result, a *reading*, poses as a number and reports how it is used, so that states need
+hold no more of the time than matters. `bare(revealed(t))` gives the real number, at the cost of
+putting the absolute time into the state.
+"""
 
 from __future__ import annotations
 
@@ -24,7 +30,11 @@ STUB_PACKAGES = ("roamcheck.nodes.", "roamcheck.programs.")
 
 
 def read(program: Any, unit: int = SECOND, is_wall: bool = True, as_date: bool = False) -> Any:
-    """Read a program's clock on behalf of the code that has called one of these stubs."""
+    """Read a program's clock on behalf of the code that has called one of these stubs.
+
+    `unit` is the result's unit in nanoseconds, and `as_date` asks for a real number. The caller's
+    frame is passed on because the clock watches the program's code, but trusts asyncio's.
+    """
     frame: FrameType = sys._getframe(1)
     while module_of(frame).startswith(STUB_PACKAGES) and frame.f_back is not None:
         frame = frame.f_back
@@ -37,7 +47,11 @@ def reader(name: str, unit: int) -> Callable[[Any], Any]:
 
 
 def deadline(program: Any, timer: Any) -> Any:
-    """Replace the methods through which asyncio hands out a reading of its own."""
+    """Stand for `when()` of a timer or timeout, by which a reading leaves asyncio.
+
+    If the caller is neither asyncio nor the checker, the clock must watch it from now on, just as
+    if it had read the time itself.
+    """
     caller = sys._getframe(2)  # beyond the stub's dispatcher
     if not module_of(caller).startswith(LIBRARY):
         program._loop.clock.readings.hand_out(is_wall=False)
@@ -52,6 +66,7 @@ def with_time(name: str, arguments: tuple[Any, ...], now: Callable[[], Any]) -> 
     position = CONVERSIONS[name]
     given = arguments[position:]
     if not given or (len(given) == 1 and given[0] is None):
+        # These two take a `struct_time`, and the others take seconds.
         given = (localtime(now()) if name in ("asctime", "strftime") else now(),)
     return *arguments[:position], *map(bare, map(revealed, given))
 
@@ -62,7 +77,8 @@ def conversion(name: str) -> Callable[..., Any]:
 
     def convert(program: Any, *arguments: Any) -> Any:
         arguments = with_time(name, arguments, lambda: read(program, as_date=True))
-        # The guards cannot count the arguments of this call.
+        # The guards, which watch a step for uses of the real clock, cannot see that this call is
+        # given a time. So they are paused.
         effects: Any = CURRENT.value
         return effects.unguarded(original, *arguments)
 
@@ -95,6 +111,7 @@ def date_method(owner: type, function: Callable[..., Any]) -> tuple[type, str, A
     original = vars(owner)[function.__name__]
 
     def method(kind: type, *arguments: Any, **options: Any) -> Any:
+        """Use the time of the running property, else of the running step, else the real one."""
         if (observer := current_observer()) and (seconds := observer.date()) is not None:
             return function(kind, seconds, *arguments, **options)
         program = getattr(CURRENT.value, "node", None)

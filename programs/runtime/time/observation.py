@@ -6,6 +6,11 @@ with no single owner, such as the body of `one_leader(a, b)`, needs the common c
 
 The property gets the same stand-ins as a program. They make states hold as much of the time as it
 uses, so two states that it could tell apart are never merged.
+
+A *stand-in* poses as a number and reports its uses; `bare(revealed(t))` is the real number. Here a
+`clock` is a program's `Readings`, which hands them out. `unit` is a reading's unit in nanoseconds,
+and `is_wall` tells the wall clock from the monotonic one. A `Net` is a property's view of all
+nodes.
 """
 
 from __future__ import annotations
@@ -84,11 +89,16 @@ class ClockObservation:
         self.place = ""  # of the first reading
         self.refusal = ""  # kept, since the property may catch the error
         self.units: dict[Readings, set[int]] = {}  # of the readings of each clock
-        self.margins: set[float] = set()  # see `Uses.compared`
+        # For each comparison, how much more time would turn its outcome, in the reading's unit.
+        self.margins: set[float] = set()
         self.has_plain_readings = False  # whose comparisons cannot be seen
 
     def run(self, function: Callable[[], Any]) -> Any:
-        """Return `function()`. Its frame marks where the stack of the property begins."""
+        """Return `function()`. Its frame marks where the stack of the property begins.
+
+        Meanwhile the functions that tell the time find this object in `OBSERVING`. Reading changes
+        a clock's records, so those are put back: a property must leave its programs as they were.
+        """
         outer = OBSERVING.observer
         saved = [(clock, clock.calls, clock.latest, clock.uses) for clock in self.clocks]
         try:
@@ -105,6 +115,7 @@ class ClockObservation:
         """Answer a call of a function of the module `time`, such as "time.monotonic"."""
         if not (frames := self.callers()):
             return real(*arguments)
+        # If the user has replaced this function in the owner, the property sees that too.
         stubbed = [program for program in self.programs if path in type(program).stubs]
         if stubbed and path not in self.running_stubs:
             if (owner := self.owner(frames)) is None:
@@ -112,13 +123,14 @@ class ClockObservation:
             if path in type(owner).stubs:
                 return self.call_stub(owner, path, arguments)
         name = path.removeprefix("time.")
-        if name in CONVERSIONS:
+        if name in CONVERSIONS:  # such as `gmtime`, whose time defaults to now
             return real(*with_time(name, arguments, self.date))
         if (kind := name.removesuffix("_ns")) not in CLOCKS:
             self.refuse(NOT_SERVED)
         return self.read_for(frames, unit=SECOND if kind == name else 1, is_wall=kind == "time")
 
     def call_stub(self, program: Any, path: str, arguments: tuple[Any, ...]) -> Any:
+        """Call the user's replacement for `path`. If that calls `path`, it gets the clock."""
         self.begin_reading()
         self.running_stubs.add(path)
         try:
@@ -134,7 +146,10 @@ class ClockObservation:
         return float(bare(revealed(self.read_for(frames, SECOND, is_wall=True))))
 
     def loop(self) -> object:
-        """Return what stands for the running loop, or None if the caller gets the real one."""
+        """Return what stands for the running loop, or None if the caller gets the real one.
+
+        This serves `asyncio.get_running_loop().time()`. With no single owner, `time` is all it has.
+        """
         if not (frames := self.callers()):
             return None
         if (owner := self.owner(frames)) is not None:
@@ -150,16 +165,21 @@ class ClockObservation:
         """Return the time of all the programs. Only a state with the absolute time knows it."""
         if not self.clocks:
             self.refuse(NO_PROGRAM)
-        if self.clocks[0].precision.tick is None:
+        if self.clocks[0].precision.tick is None:  # the network has no `latency`
             self.refuse(NO_COMMON_CLOCK)
         if absolute := [clock for clock in self.clocks if clock.level >= ABSOLUTE]:
             # A bound may have stopped some of them.
             latest = max(absolute, key=lambda clock: clock.time.now + clock.drift)
             return self.read(latest, unit, is_wall)
+        # This stand-in means "now" on the clock of whichever reading it is compared with.
         return CommonInstant.of(self.read(self.clocks[0], unit, is_wall))
 
     def read(self, clock: Readings, unit: int, is_wall: bool) -> Any:
-        """Return what the program would read next. Unlike its own reading, this adds no drift."""
+        """Return what the program would read next, plus any wait that `waits` asks for.
+
+        Unlike the program's own reading, this does not make later ones a microsecond later. The
+        records tell the caller at which later times to try the property again.
+        """
         if clock not in self.clocks:
             self.refuse(NO_PROGRAM)
         self.begin_reading()
@@ -169,6 +189,7 @@ class ClockObservation:
             return clock.read(unit, is_wall, is_exact=True)
 
     def begin_reading(self) -> None:
+        """At the first reading, note its line, and divert the reports of comparisons to us."""
         if not self.place:
             self.place = place_of(sys._getframe())
             for clock in self.clocks:
@@ -211,13 +232,16 @@ class ClockObservation:
             values = subjects(frame)
             owners = {id(p): p for p in map(self.holder, values) if p is not None}
             if len(owners) > 1 or any(issubclass(type(value), Net) for value in values):
-                break
+                break  # it works on several programs, so no outer frame can decide
             if owners:
                 return owners.popitem()[1]
         return self.programs[-1] if len({clock.name for clock in self.clocks}) == 1 else None
 
     def holder(self, value: object) -> Any:
-        """Return the program that is or holds an object, or None."""
+        """Return the program that is or holds an object, or None.
+
+        Strings, numbers and the like may be shared by accident, and so belong to nobody.
+        """
         if type(value) in ATOMS or id(value) in self.shared or issubclass(type(value), Net):
             return None
         for program in self.programs:  # the usual case needs no walk
@@ -227,6 +251,7 @@ class ClockObservation:
             # A program has thousands of parts, but the object is near the top of one of them.
             rows = zip_longest(*map(reachable, self.programs))
             places = (place for row in rows for place, part in enumerate(row) if part is value)
+            # The cache keeps the object alive, so that no other gets its address.
             self.owners[id(value)] = value, next((self.programs[place] for place in places), None)
         return self.owners[id(value)][1]
 
@@ -238,6 +263,7 @@ def readings_of(program: Any) -> Readings:
 
 @contextmanager
 def ahead(clock: Readings, wait: int) -> Iterator[None]:
+    """Show a clock `wait` nanoseconds later for a moment. No timer fires."""
     now = clock.time.now
     try:
         clock.time.now += wait
@@ -262,4 +288,5 @@ def subjects(frame: FrameType) -> list[object]:
     names = (*code.co_varnames[: code.co_argcount + code.co_kwonlyargcount], *code.co_freevars)
     variables = frame.f_locals
     values = [variables.get(name) for name in (("self",) if "self" in names else names)]
+    # An empty tuple or frozenset may be one object for everybody, and so shows no owner.
     return [value for value in values if type(value) not in (tuple, frozenset) or value]

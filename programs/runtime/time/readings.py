@@ -12,6 +12,11 @@ Below PLAIN a reading is a *stand-in*, which calls a `need_` method here if it i
 the state does not determine. The need is noted in `precision`, which all copies of all nodes share,
 and the search starts again. So the level and the memory are fixed within one search, and only grow
 from one to the next. Times and durations are in nanoseconds.
+
+`time.now` starts at `EPOCH`, as does the wall clock. The monotonic clock then shows `UPTIME`. An
+`Instant` is the stand-in below ABSOLUTE, and `stamp` makes the one at that level.
+`bare(revealed(t))` turns either into a real number. A reading is *exact* if only the start and
+timers have led to it (`time.is_on_time`). After a message, a real clock could show any later time.
 """
 
 from __future__ import annotations
@@ -66,15 +71,16 @@ class Readings:
         self.name = name
         self.precision = precision
         self.time = time
-        self.uses = Uses(name, precision)
-        # What states hold.
+        self.uses = Uses(name, precision)  # warns of code that relies on an inexact reading
+        # What states hold. Without `limits` the search cannot restart, so they hold the time at
+        # once.
         self.level = ABSOLUTE if precision.limits is None else self.limit("level")
         self.memory = self.limit("memory")
         self.reach: float = YEAR  # readings that lie further ahead all count as equal
         self.tells_kinds = bool(self.limit("kinds"))  # wall clock or monotonic
         self.tells_order = bool(self.limit("order")) and self.level < ABSOLUTE  # of the calls
         # What has been handed out.
-        self.calls = 0
+        self.calls = 0  # numbers the readings, which breaks ties between equal times
         self.latest = EPOCH  # of the readings, and the deadlines computed from them
         self.is_exposed = False  # whether code outside asyncio has got a stand-in
         self.found: set[Moment] | None = None  # during `rank_readings`
@@ -105,6 +111,7 @@ class Readings:
         moment = self.new_moment(is_wall, is_exact)
         if self.level < ABSOLUTE and self.precision.number is None:
             return Instant(self, moment, self.time.now, unit)
+        # `origin` is what this kind of clock shows at the start.
         number = in_unit(self.time.now + self.drift - EPOCH + moment.origin, unit)
         if self.precision.number is not None:
             return self.precision.number(number, stamp(self, moment, number, unit))
@@ -117,6 +124,7 @@ class Readings:
         between two readings is exact only if their eras are equal.
         """
         self.calls += 1
+        # `delays` counts restarts and executor jobs, which may also take any time.
         era = None if is_exact or self.time.is_on_time else (self.time.era, self.time.delays)
         return Moment(self, self.calls, era, is_wall)
 
@@ -135,16 +143,19 @@ class Readings:
             return in_unit(EPOCH, unit)
         if module.startswith(LIBRARY) and not as_date:
             return self.read(unit, is_wall)
+        # Code whose timers the user has silenced needs no warning either.
         is_exact = self.time.is_on_time or self.is_dormant(frame)
         reading = self.read(unit, is_wall, is_exact)
         self.hand_out(is_wall)
         if as_date or not self.has_stand_ins:  # what becomes of it cannot be seen
             if is_wall:
-                self.uses.assume_wall_clock()
+                self.uses.assume_wall_clock()  # the verdict says that it is never set back
             if not is_exact:
                 self.uses.converted(frame)
             return bare(revealed(reading))
         if self.level >= ABSOLUTE and not is_exact:
+            # C code can read a subclass of float unnoticed, so sent data is searched for this
+            # value.
             self.uses.look_for_stamp(bare(reading) * unit / SECOND, frame)
         return reading
 
@@ -158,7 +169,8 @@ class Readings:
         if self.level < ABSOLUTE:
             kinds = self.precision.kinds_read.setdefault(self.name, set())
             kinds.add(is_wall)
-            if len(kinds) == 2:  # one variable may then hold either
+            # One variable may now hold a time of either clock, so states must say of which.
+            if len(kinds) == 2:
                 self.need("kinds", 1)
         elif self.drifting_steps < MAX_DRIFTING_STEPS:
             self.drift += MICROSECOND
@@ -170,7 +182,11 @@ class Readings:
             self.precision.assume(self.name, text)
 
     def reading_after(self, delay: Any) -> tuple[Any, int] | None:
-        """Return `read() + delay` and its deadline, if that is an ordinary time in the future."""
+        """Return `read() + delay` and its deadline, if that is an ordinary time in the future.
+
+        This is a fast path for `call_later`. None sends the caller the general way, as is needed
+        for an unusual delay, with the absolute time, and in an audit.
+        """
         is_ordinary = type(delay) in (int, float) and 0.001 <= delay < YEAR / SECOND
         if not is_ordinary or self.level >= ABSOLUTE or self.precision.number is not None:
             return None
@@ -181,7 +197,10 @@ class Readings:
     def deadline_of(self, when: Any) -> float:
         """Return the value of `now` at which a timer is due. `when` is on the monotonic clock."""
         if type(when) is Instant and when.clock is self and when.unit == SECOND:
+            # `exact` has states hold its distance from now. A time of the wall clock that is passed
+            # by mistake lies decades ahead, as in a real loop.
             return when.exact() if not when.moment.is_wall else when.value + EPOCH - UPTIME
+        # Infinity, NaN, or a time that no clock reaches.
         if not (seconds := bare(revealed(when))) * SECOND < LATEST:
             return math.inf
         wait = nanoseconds(seconds) - UPTIME + EPOCH - self.time.now - self.drift
@@ -212,6 +231,8 @@ class Readings:
         found: set[Any] = set()
         self.found = found
         try:
+            # The frozen copy is not needed. The guards, which watch the program's calls, are
+            # paused.
             effects.unguarded(lambda: freeze(node, effects.references, lenient=True))
         finally:
             self.found = None
@@ -231,7 +252,7 @@ class Readings:
         """Until the step ends, watch for code that recognizes a stand-in, as by `type(t)`."""
         if self.has_stand_ins:
             self.is_exposed = True
-            self.precision.exposed.add(self.name)
+            self.precision.exposed.add(self.name)  # the audit then also tries real floats
             watch(self)
 
     # ---- remembering more ------------------------------------------------------------------------
@@ -277,7 +298,10 @@ class Readings:
             self.need("level", PLAIN)
 
     def need_resolution(self, duration: float) -> None:
-        """Have the model's ticks divide a duration that the program adds or compares."""
+        """Have the model's ticks divide a duration that the program adds or compares.
+
+        With `latency`, time passes in whole ticks, which could otherwise skip the deciding moment.
+        """
         # What asyncio adds becomes a timer, and counts as one.
         may_matter = self.precision.tick is not None and abs(duration) <= self.time.horizon
         if may_matter and not module_of(caller()).startswith(LIBRARY):

@@ -14,6 +14,14 @@ notices. Once the absolute time is compared, the clock returns floats.
 Real clocks never stand still, so `now - sent > 5` is true after `sleep(5)`. Adding that instant to
 the time would make every round of a loop a new state. So it only breaks ties: of two equal numbers,
 the one from the later reading is the greater.
+
+* A reading that is older than the memory is *forgotten*. To *reveal* one is to hand out its plain
+  number, after which states must hold all that this depends on.
+* The model's clock stands still between timers, but a message may really arrive at any moment. A
+  number is *inexact* if that would change it. `clock.uses` warns if the program relies on one.
+* `clock.time.now` is in nanoseconds, and starts at `EPOCH`. The wall clock then shows `EPOCH`, and
+  the monotonic one `UPTIME`. Every reading lies between half of that *origin* and `LATEST`.
+* `caller()` is the frame that uses a reading. Uses by the `CHECKER`'s own modules do not count.
 """
 
 from __future__ import annotations
@@ -49,15 +57,15 @@ class Source(Protocol):
     tells_kinds: bool  # whether states say which readings are of the wall clock
     found: set[Moment] | None  # while the readings in a state are being collected
 
-    def phase(self) -> int | None: ...
+    def phase(self) -> int | None: ...  # the fraction of the second, if states hold just that
     def new_moment(self, is_wall: bool) -> Moment: ...
-    def need_memory(self, more: float) -> None: ...
-    def need_order(self) -> None: ...
-    def need_reach(self) -> None: ...
-    def need_phase(self) -> None: ...
-    def need_absolute(self) -> None: ...
-    def need_plainer(self) -> None: ...
-    def need_resolution(self, duration: float) -> None: ...
+    def need_memory(self, more: float) -> None: ...  # hold ages for so many more nanoseconds
+    def need_order(self) -> None: ...  # hold which reading was made first
+    def need_reach(self) -> None: ...  # hold distances beyond `reach`
+    def need_phase(self) -> None: ...  # hold the fraction of the current second
+    def need_absolute(self) -> None: ...  # hold the time itself
+    def need_plainer(self) -> None: ...  # hand out readings that are more like real numbers
+    def need_resolution(self, duration: float) -> None: ...  # use a tick that divides it
 
 
 def nanoseconds(amount: float, unit: int = SECOND) -> int:
@@ -109,6 +117,7 @@ def decide(clock: Source, value: float, slack: Slack, limit: float, comparison: 
     the passing of time could have changed it.
     """
     outcome = comparison(slack.lean, 0) if value == limit else comparison(value, limit)
+    # The last argument is how far the value has yet to move until the outcome turns.
     clock.uses.compared(outcome, slack.may_cross(limit), (limit - value) * (slack.lean or 1))
     return outcome
 
@@ -120,9 +129,11 @@ class Moment:
 
     def __init__(self, clock: Source, number: int, era: object, is_wall: bool) -> None:
         self.time = clock.time.now
-        self.step = clock.time.step
+        self.step = clock.time.step  # tells whether the running step has made it
         self.number = number  # in the order of the calls
-        self.era = era  # only timers lie between the calls of one era; None for that of the start
+        # Calls have the same era if only timers lie between them, so that the time between them is
+        # exact. None is the era of the program's start.
+        self.era = era
         self.is_wall = is_wall
         self.rank = 0  # among those in the state, once their order has mattered
 
@@ -133,9 +144,13 @@ class Moment:
 
 
 def gap(clock: Source, one: Moment, other: Moment, difference: float, unit: int) -> Slack:
-    """Return the slack of a difference between two readings."""
+    """Return the slack of a difference between two readings.
+
+    It leans towards the later call. Within one era it is exact. Across eras, more time may really
+    have passed, and its `start` is what remains without the time between the calls.
+    """
     if one.is_wall and other.is_wall and one is not other:
-        clock.uses.assume_wall_clock()
+        clock.uses.assume_wall_clock()  # the verdict says that it is never set back
     direction = sign(one.number - other.number)
     if one.era == other.era:
         return Slack(direction, 0, 0)
@@ -144,6 +159,7 @@ def gap(clock: Source, one: Moment, other: Moment, difference: float, unit: int)
 
 def note_use_of_class() -> None:
     """Ask for plainer numbers if a program inspects a stand-in's class, which is not `float`."""
+    # `CURRENT` has the running step, if any. Frame 2 is the caller of the special method.
     program = getattr(CURRENT.value, "node", None)
     loop = getattr(program, "_loop", None) if is_program_class(type(program)) else None
     if loop is not None and not module_of(sys._getframe(2)).startswith(INDIFFERENT):
@@ -208,11 +224,14 @@ class ClockReading(metaclass=StandIn):
         return getattr(self.revealed(), name)
 
     def __hash__(self) -> int:
-        """Return a constant. Use as a key reveals the number, except in a timer's own hash."""
+        """Return a constant. Use as a key reveals the number, except in a timer's own hash.
+
+        asyncio hashes a timer by its deadline, which tells the program nothing.
+        """
         frame = caller()
         is_of_timer = frame.f_code.co_qualname == "TimerHandle.__hash__"
         if not is_of_timer:
-            self.shown()
+            self.shown()  # called only to reveal it
         return 0
 
     def __bool__(self) -> bool:
@@ -244,7 +263,12 @@ def revealed(value: Any) -> Any:
 
 
 def add_operators() -> None:
-    """Give `ClockReading` the operators of a number. Subclasses replace those that reveal less."""
+    """Give `ClockReading` the operators of a number. Subclasses replace those that reveal less.
+
+    Each reveals its operands and works on the plain numbers, which is always sound. Only
+    comparisons go to `compare`. Python looks operators up on the class, so each must be defined
+    there.
+    """
 
     def add(name: str, function: Callable[..., Any]) -> None:
         setattr(ClockReading, f"__{name}__", lambda *operands: function(*map(revealed, operands)))
@@ -288,8 +312,9 @@ class Instant(ClockReading):
         self.unit = unit
         self.bound = bound
         self.step = clock.time.step  # until that ends, its distance from now is known
+        # A time beyond the reach, such as a deadline that never comes, does not age in states.
         self.is_distant = is_distant = bound is None and value - clock.time.now > clock.reach
-        if not is_distant:
+        if not is_distant:  # an idle clock ticks on until `latest` is forgotten
             clock.latest = max(clock.latest, value if bound is None else bound)
 
     def compared(self) -> tuple[object, ...]:
@@ -302,6 +327,7 @@ class Instant(ClockReading):
         text = f"{'' if bound is None else 'before '}now{f' {distance:+}' if distance else ''}"
         text += "" if self.unit == SECOND else " (ns)"
         text += " (wall clock)" if self.moment.is_wall and clock.tells_kinds else ""
+        # If the order of the calls has mattered, the clock collects them here, to give each a rank.
         if bound is None and clock.found is not None:
             clock.found.add(self.moment)
         if bound is None and self.moment.rank:
@@ -310,7 +336,10 @@ class Instant(ClockReading):
         return (text,) if clock.phase() is None else (text, clock.phase())
 
     def known_bound(self, is_fresh: bool) -> int | None:
-        """Return the time before which the state says that this lies; None if it says exactly."""
+        """Return the time before which the state says that this lies; None if it says exactly.
+
+        A *fresh* one was computed in the running step, so no state has yet forgotten its value.
+        """
         oldest = self.clock.time.now - self.clock.memory
         if self.bound is not None:
             return max(self.bound, oldest)
@@ -362,7 +391,7 @@ class Instant(ClockReading):
         difference = self.minus(other)
         if module_of(caller()).startswith(CHECKER):  # timers with one deadline keep their order
             return comparison(difference, 0)
-        if not difference:
+        if not difference:  # a tie goes to the later call
             self.order_calls(other)
         slack = gap(self.clock, self.moment, other.moment, difference, self.unit)
         return decide(self.clock, difference, slack, 0, comparison)
@@ -379,7 +408,11 @@ class Instant(ClockReading):
             self.clock.need_order()
 
     def order_against(self, other: Instant) -> None:
-        """Have states record enough to tell which of the two is earlier."""
+        """Have states record enough to tell which of the two is earlier.
+
+        If both are forgotten, the later one must be remembered. If one is, the memory must grow
+        until its bound is no later than the other. `need_memory` ignores an amount of zero or less.
+        """
         own, others = self.used(), other.used()
         if own is not None and others is not None:
             (self if self.value > other.value else other).exact()
@@ -402,9 +435,10 @@ class Instant(ClockReading):
             self.exact()
         bound = self.used()
         distance = (self.value if bound is None else bound) + offset - self.clock.time.now
+        # `compare` relies on every `Instant` lying in this range.
         if not -self.moment.origin / 2 < distance < LATEST / 2:
             return self.revealed() + amount
-        self.clock.need_resolution(offset)
+        self.clock.need_resolution(offset)  # or else the model's ticks could skip that time
         bound = None if bound is None else bound + offset
         return Instant(self.clock, self.moment, self.value + offset, self.unit, bound)
 
@@ -420,14 +454,16 @@ class Instant(ClockReading):
         own, others = self.used(), other.used()
         if other is self:
             return difference
-        if own is not None and others is None:
+        if own is not None and others is None:  # swap them, which gives the next case
             return -(other - self)
         slack = gap(self.clock, self.moment, other.moment, difference, self.unit)
         if own is None and others is not None:
+            # The other lies before its bound, so states know that the difference exceeds this.
             least = in_unit(
                 self.value - others + self.moment.origin - other.moment.origin, self.unit
             )
             return Elapsed(self.clock, difference, least, self.unit, slack)
+        # Neither or both are forgotten. States must then determine the whole difference.
         self.exact()
         other.exact()
         self.order_calls(other)
@@ -435,9 +471,9 @@ class Instant(ClockReading):
 
     def __ceil__(self) -> Any:
         """Round up, as libraries do so that their timers fire together."""
-        if self.unit != SECOND:
+        if self.unit != SECOND:  # nanoseconds are whole already
             return self
-        self.clock.need_phase()
+        self.clock.need_phase()  # the result depends on the fraction of the current second
         return Instant(self.clock, self.moment, -(-self.exact() // SECOND) * SECOND, SECOND)
 
 
@@ -462,6 +498,7 @@ class CommonInstant(Instant):
         if type(other) is CommonInstant:
             return self.operands(None)[0], other.operands(None)[0]
         clock = other.clock if type(other) is Instant else self.clock
+        # It counts as a new call of that clock, and keeps its distance from now.
         moment = self.moment if clock is self.clock else clock.new_moment(self.moment.is_wall)
         value = self.value - self.clock.time.now + clock.time.now
         return Instant(clock, moment, value, self.unit), other
@@ -524,6 +561,7 @@ class Elapsed(ClockReading):
         return decide(self.clock, self.value, self.slack, other, comparison)
 
     def __add__(self, other: Any) -> Any:
+        """Shift the value and its bound alike. Only a finite number does so without revealing."""
         if type(other) is Instant:
             return other + self
         if not is_number(other) or not math.isfinite(other):
@@ -533,6 +571,11 @@ class Elapsed(ClockReading):
         return Elapsed(self.clock, self.value + other, self.bound + other, self.rate, slack)
 
     def __mul__(self, other: Any) -> Any:
+        """Scale the value and its bound alike, as in `elapsed * 1000`, which reveals nothing.
+
+        A negative factor turns `rate`, and so the side of the bound. Zero, infinity or another
+        reading would leave no useful bound, so then the number is revealed.
+        """
         if not is_number(other) or not other or not math.isfinite(other):
             return self.revealed() * revealed(other)
         other = bare(other)
@@ -540,6 +583,7 @@ class Elapsed(ClockReading):
         return Elapsed(self.clock, self.value * other, self.bound * other, self.rate / other, slack)
 
     def __truediv__(self, other: Any) -> Any:
+        """Divide the value and its bound alike. Only a finite, non-zero number reveals nothing."""
         if not is_number(other) or not other or not math.isfinite(other):
             return self.revealed() / revealed(other)
         other = bare(other)
@@ -587,7 +631,11 @@ class Followed(metaclass=StandIn):
         return self._number()
 
     def _apply(self, function: Callable[..., Any], *operands: Any) -> Any:
-        """Return the result of an operation that is not linear, which has `self` as an operand."""
+        """Return the result of an operation that is not linear, which has `self` as an operand.
+
+        With an inexact operand, a number stays followed, and may cross any limit. Another result,
+        such as the tuple of `divmod`, cannot be followed, and so gets the warning at once.
+        """
         followed = [each for each in operands if issubclass(type(each), Followed)]
         result = function(*(each._number() if is_followed(each) else each for each in operands))
         if not any(each._is_inexact() for each in followed):
@@ -633,7 +681,11 @@ REPLACED = "replaced"  # a key in the memo of a deep copy that is to have plain 
 
 
 def with_plain_numbers(value: Any) -> Any:
-    """Return a value that can leave its program: a copy, if it holds a followed number."""
+    """Return a value that can leave its program: a copy, if it holds a followed number.
+
+    Such a number refers to its clock. `Followed.__deepcopy__` sees the key in the memo, returns a
+    plain number, and notes there that it did.
+    """
     memo: dict[Any, Any] = {REPLACED: False}
     try:
         copy = deepcopy(value, memo)
@@ -654,9 +706,15 @@ def bare(value: Any) -> Any:
 
 
 def add_followed_operators() -> None:
-    """Give `Followed` the operators of a number, each of which reports its use."""
+    """Give `Followed` the operators of a number, each of which reports its use.
+
+    Those of `float` and `int` would return plain results unnoticed. Subclasses supply sums and
+    differences, whose slack they can compute.
+    """
 
     def add(name: str, method: Callable[..., Any]) -> None:
+        """Define an operator that leaves anything but a number to the other operand."""
+
         def checked(self: Any, other: Any) -> Any:
             return method(self, other) if is_number(other) else NotImplemented
 
@@ -692,13 +750,17 @@ class Duration(Followed):
         return bare(self), self._slack.lean
 
     def _compare(self, other: Any, comparison: Comparison) -> bool:
+        """Compare with a limit. For two durations, test their difference, which has both slacks."""
         if issubclass(type(other), Duration):
             difference = bare(self) - bare(other)
             return decide(self._clock, difference, self._sum(other, -1), 0, comparison)
         return decide(self._clock, bare(self), self._slack, bare(other), comparison)
 
     def _sum(self, other: Any, factor: int) -> Slack:
-        """Return the slack of `self + factor * other`."""
+        """Return the slack of `self + factor * other`.
+
+        An exact `other` only shifts it. With an inexact one, the sum is taken to cross any limit.
+        """
         own = self._slack
         if not issubclass(type(other), Duration):
             return own.shifted(factor * other)
@@ -765,6 +827,7 @@ def duration(clock: Source, value: float, slack: Slack) -> Any:
     result._clock = clock
     result._slack = slack
     if slack.direction:
+        # C code formats a float unnoticed, so guess the two usual spellings.
         for shown in (value, round(value, 3)):
             clock.uses.look_for_duration(repr(shown))
     return result
@@ -796,9 +859,12 @@ class Stamp(Followed):
         difference = round(bare(self) - bare(other), 6)
         if type(other) is type(self):
             return difference, gap(self._clock, self._moment, other._moment, difference, self._unit)
-        if not abs(difference) * self._unit < UPTIME / 2:  # as with `last = 0`
+        # Years apart, as with `last = 0`: no delay could matter.
+        if not abs(difference) * self._unit < UPTIME / 2:
             return difference, EXACT
-        self._number()  # the other is a reading too, from a message or a file
+        # The other is a reading too, from a message or a file. For the wall clock, this call has
+        # the verdict say that it is never set back.
+        self._number()
         return difference, UNKNOWN if self._is_inexact() else EXACT
 
     def _compare(self, other: Any, comparison: Comparison) -> bool:
@@ -812,6 +878,10 @@ class Stamp(Followed):
         return stamp(self._clock, self._moment, round(bare(self) + bare(other), 6), self._unit)
 
     def __sub__(self, other: Any) -> Any:
+        """Give an earlier `Stamp` for `now - 5`, and a `Duration` for `now - then`.
+
+        A plain number counts as a time if it is large enough to be a reading.
+        """
         if not is_number(other):
             return NotImplemented
         if type(other) is not type(self) and bare(other) * self._unit < UPTIME / 2:
@@ -819,6 +889,7 @@ class Stamp(Followed):
         return duration(self._clock, *self._minus(other))
 
     def __rsub__(self, other: Any) -> Any:
+        """Give the `Duration` for `deadline - now`, where the deadline is a plain number."""
         if not is_number(other):
             return NotImplemented
         difference, slack = self._minus(other)

@@ -3,6 +3,9 @@
 The layout of a heap depends on its history, and it keeps cancelled timers. Both would tell equal
 states apart. So timers are kept in lists, in order of creation. Each is in one list only, and
 between steps none is cancelled.
+
+The *horizon* is the user's setting for the longest timer that fires. `precision` collects the
+warnings and assumptions of the verdict, and `name` is the node's.
 """
 
 from __future__ import annotations
@@ -44,6 +47,7 @@ class Timers:
         The functions that are setting it are noted, since `dormant_timers` selects by their names.
         """
         functions = running_functions(sys._getframe(1))
+        # This record shows if a name in that setting never matches.
         self.precision.timer_functions.setdefault(self.name, set()).update(functions)
         if YEAR < deadline - self.time.now < math.inf and self.time.horizon > YEAR:
             self.precision.assume(self.name, "a timer of {} that is over a year away never fires")
@@ -94,6 +98,7 @@ class Timers:
         """
         for early in self.pending:
             for late in self.pending:
+                # `early` stems from a later input, and yet fires first.
                 if early.era > late.era and early.deadline < late.deadline:
                     self.precision.warnings["order"] = (
                         f"{self.name}'s timer at {early.place} fires before the one at"

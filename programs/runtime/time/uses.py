@@ -3,6 +3,11 @@
 Most readings are only logged, stored, or turned into the deadline of a timer, and a `tick` would
 cost states for nothing. So the warning is given for three uses only: a comparison whose outcome
 could be another and never is, sent data, and a conversion that hides the reading from then on.
+
+A *reading* is a result of `time.time()` or the like, and `tick` is the setting that lets time pass
+between timers. `precision` is shared by the whole search. Its `readings` has each such use in
+words, its `comparisons` the outcomes seen at each instruction, and its `warnings` go into the
+verdict.
 """
 
 from __future__ import annotations
@@ -32,7 +37,10 @@ def module_of(frame: FrameType) -> str:
 
 
 def caller() -> FrameType:
-    """Return the frame that is using a reading or the clock."""
+    """Return the frame that is using a reading or the clock.
+
+    Skipped are this package's frames, and those of `abc`, through which `isinstance` may ask.
+    """
     frame = sys._getframe(1)
     helpers = ("abc.", "roamcheck.programs.runtime.time.")
     while frame.f_back is not None and module_of(frame).startswith(helpers):
@@ -71,7 +79,7 @@ class Uses:
     def __init__(self, name: str, precision: Precision) -> None:
         self.name = name
         self.precision = precision
-        self.has_tick = False
+        self.has_tick = False  # if so, nothing needs a warning
         # C code reads a float unnoticed, so sent data is searched for these, each with its place.
         self.stamps: dict[bytes, str] = {}
         self.durations: dict[str, str] = {}  # of this step only, since "0.0" is no rare text
@@ -108,6 +116,7 @@ class Uses:
         if not self.has_tick:
             digits = str(int(seconds))[:-2]  # also of milliseconds, and of a near deadline
             time_of_day = time.strftime("%H:%M:%S", time.gmtime(seconds))
+            # The leading bytes, which nearby times share. They are sought in both byte orders.
             packed = struct.pack(">d", seconds)[:5]
             forms = digits.encode(), time_of_day.encode(), packed, packed[::-1]
             self.stamps |= dict.fromkeys(forms, place_of(frame))
@@ -124,6 +133,8 @@ class Uses:
             data = b"\n".join(sent)
             places = [place for form, place in self.stamps.items() if form in data]
             for text, place in self.durations.items():
+                # Match a whole number, with any trailing zeros: "1.5" in "1.500", but not in
+                # "21.5".
                 if re.search(rb"(?<![\d.])%b0*(?![\d.])" % re.escape(text.encode()), data):
                     places.append(place)
             if places:
@@ -139,7 +150,7 @@ class Uses:
         use = next(iter(self.precision.readings.values()), None)
         if use is None:
             del self.precision.warnings["reading"]
-        elif self.precision.tick is None:
+        elif self.precision.tick is None:  # the network has no `latency`
             self.precision.warnings["reading"] = (
                 f"{use}, but it moves only when a timer fires; set tick to let time pass between"
                 " timers"

@@ -9,6 +9,12 @@ had the form's hash, then none of these could ever be renamed. So files have two
 
 Invariant: neither has a name that is defined in this package. An object of the runtime is reduced
 to a fixed `Label`, or to nothing.
+
+A *form* is the frozen copy of a state: `(root, record 0, record 1, ...)`. A *record* is one object:
+`(style, class name, content, attribute names, attribute values)`, where the content is that of its
+built-in base, such as a list's items. Its parts are *terms*: plain values, `(LINK, n)` for record
+n, or `(REFERENCE, name)` for a class, function or constant, which `references.resolve` looks up.
+The inherited `term` summarizes one, and calls `label` and `record` for what it meets.
 """
 
 from __future__ import annotations
@@ -61,6 +67,7 @@ class ProgramSummarizer(Summarizer):
                 return LABELS[item].value
             if (base := item.__bases__[-1]).__module__ in IMITATED_MODULES:
                 return str(vars(item).get("_stored_label", base.__name__))
+        # Releases up to 0.4 had a private name here, so this digest cannot match one of theirs.
         self.is_as_released = False
         return ""
 
@@ -68,11 +75,12 @@ class ProgramSummarizer(Summarizer):
         """Summarize one object, down to `depth` further levels, without the runtime's fields."""
         style, name, content, names, values = record
         kind = self.references.resolve(name)
-        if kind is Settings:
+        if kind is Settings:  # a new setting must not change stored digests
             content = content[: len(content) - len(Settings._fields) + STORED_SETTINGS]
         elif is_runtime(kind):
             return self.label(name)
         elif is_program_class(kind):
+            # `Program`'s own attributes get the file format's names, or are dropped if it has none.
             stored = {
                 STORED_ATTRIBUTES.get(attribute, attribute): value
                 for attribute, value in zip(names, values, strict=True)
@@ -106,11 +114,13 @@ class DetailedSummarizer(ProgramSummarizer):
         elif kind is Inode:
             for data in content:
                 if type(data) is bytes:
+                    # SQLite's header has its version, which differs between machines.
                     yield data[SQLITE_HEADER:] if data.startswith(SQLITE_MAGIC) else data
         elif kind is Loop:  # one of its dicts has the changed globals
             for style, _, entries, *_ in self.linked_records(values):
                 if style == MAPPING:  # the default factory, then keys and values in turn
                     for key, value in zip(entries[1::2], entries[2::2], strict=True):
+                        # The user's globals have keys such as "<model 0>.COUNT".
                         if type(key) is str and key.startswith("<model"):
                             yield key.partition(".")[2], self.term(value, MAX_DEPTH)
 

@@ -2,6 +2,11 @@
 
 A list of every gap would go unread. These functions observe whether a program touches one. The
 simpler gaps call `Precision.assume` where they arise; docs/reference/programs.md lists them all.
+
+`precision` is the record that all steps of one *build* of the model share. In an assumption, "{}"
+stands for the node. A *dial* is an attempt to connect, and a *segment* a message between sockets,
+from the port `source` to the port `target`. The model starts all programs before any segment
+arrives, which may hide the failure of a client that comes too early.
 """
 
 from __future__ import annotations
@@ -34,6 +39,7 @@ class FirstAnswer(NamedTuple):
 def note_state(definition: NodeDefinition, program: Any) -> None:
     """Record the gaps that show in the state of a program, which has just been frozen."""
     note_unreferenced_tasks(program)
+    # Freezing has met a set of several members, whose real order could be another.
     if (hashes := definition.references.hashes) and hashes.has_met_order:
         precision_of(definition).assume(definition.name, ONE_ORDER)
 
@@ -44,6 +50,7 @@ def note_unreferenced_tasks(program: Any) -> None:
     asyncio's set of tasks is weak, and so is a stream's reference to its reader. The checker holds
     every task, since the moment of a collection is no part of the state.
     """
+    # Begin with all its tasks, by address, and strike out those that the program refers to.
     tasks = {**COPIES.tasks_of(program)}
     for value in reachable(program):
         tasks.pop(id(value), None)
@@ -62,8 +69,12 @@ def task_name(task: asyncio.Task[Any]) -> str:
 
 
 def note_first_answer(program: Any, peer: str, segment: object) -> None:
-    """Record what became of a dial or datagram that may have preceded its receiver's start."""
-    known = COPIES.hold(program).known_peers
+    """Record what became of a dial or datagram that may have preceded its receiver's start.
+
+    `program` is about to receive `segment`. Once it has heard from a peer, that peer has certainly
+    started, and nothing more is recorded. A refusal or a timeout is no such proof.
+    """
+    known = COPIES.hold(program).known_peers  # kept beside the program, outside its state
     if peer in known or not isinstance(segment, Segment):
         return
     clock = program._loop.clock
@@ -78,7 +89,11 @@ def note_first_answer(program: Any, peer: str, segment: object) -> None:
 
 
 def datagram_orders(node: str, builds: Collection[Precision]) -> Iterator[tuple[str, str]]:
-    """As `start_orders`, for each first datagram of a node that has never come too early."""
+    """Yield an assumption, and the node, for each first datagram that never came too early.
+
+    Both sets hold (sender, receiver, port). An early datagram has found no socket in some
+    execution, so that case was checked.
+    """
     sent = {each for build in builds for each in build.first_datagrams}
     early = {each for build in builds for each in build.early_datagrams}
     for sender, receiver, _ in sorted(sent - early):

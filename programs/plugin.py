@@ -1,4 +1,13 @@
-"""All that the checker's core learns about programs."""
+"""All that the checker's core learns about programs.
+
+The core calls the methods of a `Runtime`, and so never asks which kind of node it has. Most helpers
+are imported on demand, since each command needs only some.
+
+To *freeze* a node is to turn its objects into a comparable state. A program cannot be rebuilt from
+that, so each *copy* is made by repeating its inputs. `COPIES` keeps the copies and their tasks
+alive, and decides when they are garbage-collected. `Learned` has the settings that a model turned
+out to need, and with which it is compiled again.
+"""
 
 from __future__ import annotations
 
@@ -85,7 +94,10 @@ class ProgramRuntime(Runtime):
 
     @contextmanager
     def stepping(self) -> Iterator[None]:
-        """As `uncollected`, and keep file and random functions redirected across many steps."""
+        """As `uncollected`, and keep file and random functions redirected across many steps.
+
+        Each step would otherwise patch and restore them, which takes as long as a simple step.
+        """
         with COPIES.uncollected(), REDIRECTIONS.held(), BOUND_METHODS.redirections.held():
             yield
 
@@ -134,6 +146,8 @@ class ProgramRuntime(Runtime):
     def extend(self, references: References) -> None:
         """Teach a network's freezer to read tasks and the like, and to keep the order of sets."""
         if references.hashes is None:  # each class of programs leads here
+            # These say where an object keeps its state, when no garbage may be collected, and which
+            # objects get a hash that does not depend on their address.
             references.layout_of = partial(reader_layout, readers=self.readers)
             references.uncollected = self.uncollected
             references.hashes = ConstantHashes(references)
@@ -193,7 +207,7 @@ class ProgramRuntime(Runtime):
         """Return the settings and assumptions that head the verdicts. This may build programs."""
         from .checking.facts import ProgramFacts
 
-        with system.imports():
+        with system.imports():  # the user's code may import the modules beside it
             return ProgramFacts(system.network)
 
     def presenter(self) -> type[ProgramPresenter]:

@@ -2,6 +2,14 @@
 
 Each handler is one *step*: it applies an input to the kernel or the clock, iterates the loop until
 it is idle, and turns what the program wrote and scheduled into sends and timers.
+
+The *kernel* holds the program's sockets, and exchanges *segments* with those of other nodes. A
+*job* is a call that went to an executor, and runs as a step of its own. A clock *reading* poses as
+a float and reports how it is used, so that states need hold little of the time.
+
+`effects` is the record of the running step: the checker takes the sends and timers from it, and its
+`refuse` ends the check with an error. A program is restored by repeating its inputs, so many
+*copies* of it exist. `COPIES` keeps each alive until it can be freed unnoticed.
 """
 
 from __future__ import annotations
@@ -79,7 +87,12 @@ class Program(Node):
     stable_id = staticmethod(stable_id)  # a stub for "builtins.id"
 
     def __init_subclass__(cls, **options: Any) -> None:
-        """Add the class's stubs to the inherited ones. `Stubs` reports those of a wrong type."""
+        """Add the class's stubs to the inherited ones.
+
+        A stub replaces a function, by its dotted path, during the node's steps. Each class's own
+        table is kept apart, so that merging follows the order of the bases. A table that is no
+        mapping is left as it is, to be reported when the model is loaded.
+        """
         super().__init_subclass__(**options)
         cls._declared_stubs = vars(cls).get("stubs", {})
         bodies = map(vars, reversed(cls.__mro__))
@@ -102,6 +115,7 @@ class Program(Node):
         """
         require_program_class(type(self))
         if crashed is None:  # on a restart, a finalizer could change a durable attribute
+            # Free abandoned copies, unseen by the guards that watch the program's calls.
             effects.unguarded(COPIES.collect_if_due)
         remains = COPIES.hold(self)
         if crashed is not None:
@@ -115,10 +129,11 @@ class Program(Node):
         kernel = Kernel(self.name, precision_of(effects).surroundings)
         self._loop = remains.loop = loop = Loop(kernel, clock)
         if crashed is not None and crashed["_loop"].draws:
-            loop.draws = crashed["_loop"].draws
+            loop.draws = crashed["_loop"].draws  # so that no random identifier is repeated
         if crashed is not None and crashed["_loop"].disk:
             loop.disk = crashed["_loop"].disk
-            loop.disk.crash()
+            loop.disk.crash()  # keeps the files, and loses buffers and locks
+        # As in a step, `__init__` gets its own loop, hashes, globals, files and randomness.
         with (
             loop.running(effects),
             effects.references.hashes.applied(loop),
@@ -132,6 +147,7 @@ class Program(Node):
             effects.refuse(error)
         self._settings = settings = settings_of(self)
         self._overlaps = settings.overlaps  # what is left of that budget
+        # Store these two only if they are set, which keeps most states small.
         if self.exits_with_main is not None:
             loop.exits_with_main = self.exits_with_main
         if (sizes := Sizes(self.tcp_segment, self.tcp_window)) != REAL_SIZES:
@@ -147,14 +163,20 @@ class Program(Node):
                 effects.refuse(f"self.{name} has a name that Program uses; rename it")
 
     def note(self, to: str, word: Any) -> None:
-        """Tell the monitor `to` a value. Clock readings in it become plain numbers."""
-        if self._loop.clock.readings.is_exposed:
+        """Tell the monitor `to` a value. Clock readings in it become plain numbers.
+
+        A monitor is a node that records history for the properties. A reading refers to this
+        program's clock, and so cannot leave it.
+        """
+        if self._loop.clock.readings.is_exposed:  # otherwise the program has no reading
             word = handler_effects("note").unguarded(with_plain_numbers, word)
         try:
-            with lasting("note"):
+            with lasting("note"):  # a crash may be tried just before or after it
                 super().note(to, word)
         except ModelError:
-            self._loop.clock.readings.need_absolute()  # only plain numbers can be copied
+            # The cause may be a reading that knows only its age. Have the search start again with
+            # absolute times, which can be copied as plain numbers.
+            self._loop.clock.readings.need_absolute()
             raise
 
     def _has_only_waited(self) -> bool:
@@ -183,6 +205,7 @@ class Program(Node):
 
     def receive(self, sender: str, message: Any, *, connection: int) -> None:
         """Hand a segment from the network to the kernel, and run whatever that wakes."""
+        # Lets the verdict say if no execution has a client that comes before its server.
         note_first_answer(self, sender, message)
         self._step(partial(self._loop.kernel.deliver, sender, connection, message), segment=message)
 
@@ -191,6 +214,7 @@ class Program(Node):
         if name in RESUMING:
             self._step(lambda: None, has_input=False)
         elif name.startswith(JOB):
+            # A real job takes some time, so the time between readings across it is not exact.
             self._loop.clock.time.delays += 1
             self._step(self._loop.jobs[job_position(name)].run)
         else:
@@ -213,38 +237,45 @@ class Program(Node):
         loop.clock.begin_step(effects)
         with (
             loop.running(effects),
-            effects.references.hashes.applied(loop),
+            effects.references.hashes.applied(loop),  # sets iterate alike in every copy
             effects.references.globals.applied(self),
             mounted(effects),
             own_entropy(effects),
-            crash_watch(self, effects),
+            crash_watch(self, effects),  # handles a crash in the middle of the step
         ):
             had_main = loop.main is not None or effects.event == "start"
             if loop.start_up and finds_port_closed(loop.kernel, segment):
-                # Verdicts assume that a program opens its ports before its peers use them.
+                # The start was paused for this input, which is for a port that is not open yet.
+                # Verdicts assume that ports open before peers use them, so let the start go on
+                # first.
                 del loop.start_up
                 self._iterate(effects, has_input=False)
             loop.context.run(apply_input)
             resume = self._iterate(effects, has_input)
         self._require_own(effects, _loop=loop, _settings=settings)
-        loop.report_lost_tasks(self)
+        loop.report_lost_tasks(self)  # an exception that nobody can retrieve any more is an error
+        # If an error says that a reading is no real float, the search restarts with plainer ones.
         loop.clock.readings.inspect([*loop.errors, self._unretrieved_error()])
         for error in loop.errors:
             raise error
         if name := changed_setting(self, self._settings, loop.clock.bounds.settings):
             effects.refuse(f"changes the setting self.{name}: set it in __init__, or rename it")
         if had_main and loop.main is None and resume is None and self.exits_with_main is None:
+            # `main` has just returned, so a real process would end
             warn_of_pending_tasks(loop)
+        # Warn if the sent bytes have a time that could really have been later.
         loop.clock.readings.uses.finish_step(loop.kernel.outgoing_data())
         loop.kernel.flush(effects)
         loop.clock.finish_step(self, effects, resume)
         if had_jobs or loop.jobs:
-            set_job_timers(self, effects, loop.jobs)
+            set_job_timers(self, effects, loop.jobs)  # lets the search run each ready job
 
     def _iterate(self, effects: Effects, has_input: bool) -> str | None:
-        """Run the loop until it is idle, or choose to stop earlier so that an input can overlap.
+        """Run the loop until it is idle or has failed, or pause it so that an input can overlap.
 
-        Returns the timer that resumes it, if it is not idle.
+        The search tries both going on and pausing, as long as `_overlaps`, the budget of pauses,
+        lasts. If work is left, return the name of the timer that resumes it: PAUSED, or SPINNING
+        for a loop that stays busy, and that would otherwise never get another input.
         """
         loop = self._loop
         pauses = Pauses(loop, effects, self._overlaps, has_input)
@@ -272,6 +303,7 @@ def require_program_class(kind: type[Program]) -> None:
     """Refuse a class without a `main`, or with a method that the network would call."""
     if kind.main is Program.main or not iscoroutinefunction(kind.main):
         raise ModelError(f"{kind.__name__} is a Program, so it needs `async def main(self)`")
+    # A subclass must not override, by accident, a private member on which steps rely.
     own = (name for name in vars(Program) if name.startswith("_") and not name.startswith("__"))
     for name in {*own, *OWN_ATTRIBUTES} - {"_declared_stubs"}:
         if getattr(kind, name, None) is not getattr(Program, name, None):

@@ -64,11 +64,11 @@ class Redirections:
     """A context in which these changes are made. It may be entered again meanwhile."""
 
     def __init__(self, changes: Iterable[Change]) -> None:
-        self.changes = [*changes]
+        self.changes = [*changes]  # keeps their owners alive
         self.make = [each for change in self.changes for each in change.make]
         self.undo = [each for change in self.changes for each in change.undo]
-        self.depth = 0
-        self.is_held = False
+        self.depth = 0  # of nested entries; only the last exit undoes the changes
+        self.is_held = False  # whether `held` has made them, so that an entry need not
 
     @contextmanager
     def held(self) -> Iterator[None]:
@@ -188,6 +188,7 @@ def has_known_layout() -> bool:
 
     Try it all on a private copy of a function. Each test makes the next one safe.
     """
+    # Without the GIL, another thread could see a function half changed.
     if not getattr(sys, "_is_gil_enabled", lambda: True)():
         return False
     if BuiltinFunctionType.__basicsize__ != object.__basicsize__ + ctypes.sizeof(Fields):

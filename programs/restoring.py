@@ -12,6 +12,11 @@ A program may hold an object that cannot even be read, such as a C parser. Such 
 *compared by history*: it also has the digest of the state before it, and the call between them.
 Handlers are repeatable, so these determine what is hidden. The rule looks only at the state itself,
 so it needs no restart, and states merge again once the object is gone.
+
+`COPIES` keeps each live program until its next collection, and `uncollected` puts that off. A
+node's `definition` has its class (`kind`), its *stubs*, which replace functions, and the *guards*,
+which watch a step for calls to the outside and for changed globals. `effects` is the record of one
+call. Its `widths` has the number of options at each choice, from which the other scripts follow.
 """
 
 from __future__ import annotations
@@ -70,6 +75,8 @@ class RerunState(LocalState):
 
         Even an equal form would not show that it is unchanged: the garbage may have been all that
         would keep an object alive once the program drops it.
+
+        The inherited `restore` asks here first, and repeats the inputs if it gets None.
         """
         if not self.spares:
             return None
@@ -94,6 +101,7 @@ class RerunState(LocalState):
 
         To show a step's choices, a trace otherwise tries every script, and each repeats the inputs.
         """
+        # This ends as None if the history is short, and so cheap to repeat.
         ancestor: LocalState | None = self
         for _ in range(MANY_INPUTS):
             ancestor = ancestor.derivation.previous if ancestor and ancestor.derivation else None
@@ -143,15 +151,20 @@ class ProgramTable(table.LocalStateTable):
     def react_without_overlaps(
         self, state: LocalState, call: HandlerCall, key: str
     ) -> tuple[Any, ...]:
-        """Return a call's outcomes, except those in which a busy loop pauses for another input."""
+        """Return a call's outcomes, except those in which a busy loop pauses for another input.
+
+        `key` identifies the call in the state's memo, `reactions`. The inherited `handle` runs each
+        script that the widths allow.
+        """
 
         def run_script(*arguments: Any) -> Ran:
+            """Run one script as usual, and then hide that it could have paused."""
             effects, result = self.run_twice(*arguments)
             for position in cast(ProgramCall, effects).overlap_choices:
                 effects.widths[position] = 1  # which leaves no other option to try
             return effects, result
 
-        if call.event in QUERIES:
+        if call.event in QUERIES:  # these only read the node, and never pause
             return self.react(state, call)
         key = f"{key} without overlaps"
         if key not in state.reactions:
@@ -169,9 +182,12 @@ class ProgramTable(table.LocalStateTable):
 
         The step runs again if it shows that it needed more preparation: it has changed a global of
         which it had no copy, or put into a set an object that was still hashed by its address.
+
+        Return the call's record and its result: a transition, a failure, or None if it was
+        deferred.
         """
         guards = cast(OwningGuards, definition.guards)
-        guards.shared.accept_imports()
+        guards.shared.accept_imports()  # what an import has changed since is not this step's doing
         hashes = definition.references.hashes
         assert hashes is not None
         if not is_program_class(definition.kind):  # `COPIES` decides when programs are collected
@@ -190,11 +206,13 @@ class ProgramTable(table.LocalStateTable):
                 return self.run(definition, derivation, is_guarded, runner)
             if not is_handled:
                 return effects, failure
+            # Freezing adds to `twins` each class whose instances need a constant hash from now on.
             rehashed_classes = len(hashes.twins)
             frozen = freeze_node(definition, effects.node, derivation.call)
             if len(hashes.twins) != rehashed_classes:
                 return self.run(definition, derivation, is_guarded, runner)
             result = self.transition(effects, derivation, frozen)
+            # If the state was first reached another way, this object may differ in unseen details.
             if isinstance(result.state, RerunState) and result.state.derivation == derivation:
                 result.state.keep_spare(effects.node)
             return effects, result
@@ -205,7 +223,11 @@ class ProgramTable(table.LocalStateTable):
                 state.spares.clear()
 
     def offer_for_trial(self, definition: NodeDefinition, way: Derivation, result: Result) -> None:
-        """Let the guards repeat only calls of plain nodes. In programs they tolerate nothing."""
+        """Let the guards repeat only calls of plain nodes. In programs they tolerate nothing.
+
+        The guards may let a plain node do something doubtful, such as filling a shared cache. They
+        then repeat a sample of its calls before the verdict, to see whether that has mattered.
+        """
         if not is_program_class(definition.kind):
             super().offer_for_trial(definition, way, result)
 
@@ -224,14 +246,16 @@ class ProgramTable(table.LocalStateTable):
                 history = way.previous.history
         known = len(self.states)
         timers = tuple(sorted(effects.timers.items()))
+        # Find an equal state, or add this one. Only a new one needs the set-up below.
         state = self.intern(definition, program, timers, way, frozen, history, RerunState)
         if len(self.states) > known:
             assert isinstance(state, RerunState)
             state.history = history
             state.spares = []
             if (error := program._unretrieved_error()) is not None:
+                # A task has failed. That is a violation if the network comes to rest in this state.
                 state.unretrieved = place_of(error)
-            note_state(definition, program)
+            note_state(definition, program)  # has the verdict mention unreferenced tasks and sets
         return state
 
     def refuse_known_cause(self, definition: NodeDefinition, derivation: Derivation) -> None:
@@ -247,9 +271,10 @@ class ProgramTable(table.LocalStateTable):
             self.run(definition, derivation, is_guarded=False)
         if addresses:
             precision_of(definition).need((definition.name, "ids"), 1)
-            definition.precision.verify()
+            definition.precision.verify()  # raises for the restart, unless numbers are in use
         if derivation.previous is not None:
             derivation.previous.peek()  # so that only the last step runs below
+        # Each stub adds its path to this set. Empty it for a while, to see those of this step.
         called = definition.stubs.called
         earlier = {*called}
         called.clear()
@@ -265,7 +290,11 @@ class ProgramTable(table.LocalStateTable):
 
 
 def history_digest(way: Derivation, unordered: bool = False) -> str:
-    """Return what identifies the resulting state, whatever that holds."""
+    """Return what identifies the resulting state, whatever that holds.
+
+    That is the previous state, the call and its choices. With `unordered`, the order of the
+    previous state's dicts is ignored. A call that a crash may cut short counts as another event.
+    """
     before = way.previous
     start = before and (before.unordered_digest if unordered else before.digest)
     # A script may omit the final choices that take the first option.

@@ -1,4 +1,10 @@
-"""Remember a program's data in the middle of a step, to compare it or to put it back later."""
+"""Remember a program's data in the middle of a step, to compare it or to put it back later.
+
+The base class, `Savepoint`, walks from a root and lists all that it meets in `reached`. Unless it
+`skips` an object, it calls `save`, which returns the object's parts and adds to `undo` what
+restores them in place. `save_content` does that for the items of a container. A *durable* attribute
+is one that survives a crash.
+"""
 
 from __future__ import annotations
 
@@ -31,6 +37,7 @@ class DataSavepoint(Savepoint):
     """
 
     def skips(self, value: object) -> bool:
+        """Also skip the runtime's objects, except files and random generators, which are data."""
         kind = type(value)
         if kind in ProxyTypes:  # even `isinstance` fails on a dead one
             return True
@@ -38,6 +45,7 @@ class DataSavepoint(Savepoint):
         return (is_runtime and not issubclass(kind, Inode | Random)) or super().skips(value)
 
     def save_content(self, value: Any) -> Iterator[Any]:
+        """Yield a container's members, and arrange to refill it only if they have changed."""
         if not isinstance(value, CONTAINERS):
             yield from super().save_content(value)
             return
@@ -63,6 +71,8 @@ class DurableValue(DataSavepoint):
         self.hidden: list[object] = []  # the C objects, such as an `itertools.count`
         self.sizes: list[int] = []  # these show that an item has moved to the next container
         super().__init__(value)
+        # The walk cannot see into C objects, so those are compared by frozen copies. `lenient`
+        # marks one that cannot be read at all, instead of raising.
         frozen = [freeze(each, references, lenient=True) for each in self.hidden]
         self.hidden_forms = [each.form for each in frozen]
         self.is_readable = not any(each.unreadable for each in frozen)
@@ -72,6 +82,8 @@ class DurableValue(DataSavepoint):
         return super().skips(value) or isinstance(value, Node)
 
     def save(self, value: Any) -> Iterator[Any]:
+        """Return an object's parts, and note their number and whether C code hides others."""
+        # The last base is `object`, which holds nothing.
         is_built_in = any(base.__flags__ & IS_BUILT_IN for base in type(value).__mro__[:-1])
         if is_built_in and not isinstance(value, TRANSPARENT) and not callable(value):
             self.hidden.append(value)
@@ -80,6 +92,7 @@ class DurableValue(DataSavepoint):
         return iter(parts)
 
     def equals(self, other: DurableValue) -> bool:
+        """Return whether both walks have met the same structure, with like objects in turn."""
         if (self.sizes, self.hidden_forms) != (other.sizes, other.hidden_forms):
             return False
         return all(map(self.are_alike, self.reached, other.reached))
@@ -88,6 +101,7 @@ class DurableValue(DataSavepoint):
         """Compare two objects without their parts, which `reached` lists separately."""
         if old is new or type(old) is not type(new):
             return old is new
+        # The parts of a skipped object are not listed, so two of those must count as different.
         return old == new if type(old) in SCALARS else not self.skips(old)
 
 

@@ -5,6 +5,10 @@ So each call in that queue becomes a job, of a pool with one worker.
 A statement that meets the lock of another connection would block its thread. To fail at once would
 be a false alarm in every service that opens a connection per request. So its job stays in the
 queue, and is tried again after each call of another connection.
+
+A *job* is a future with a `call`. It waits in `loop.jobs`, and the search may `run` it as a step
+whenever it `is_ready`. The inherited `run` makes the call, and passes `finish` a `settle`, which is
+`partial(set_result, value)` or `partial(set_exception, error)`.
 """
 
 from __future__ import annotations
@@ -25,8 +29,8 @@ class Statement(Job):
     """A call in the queue of a connection."""
 
     timer: asyncio.TimerHandle | None = None  # runs from its first wait for a lock
-    is_blocked = False
-    is_overdue = False
+    is_blocked = False  # it has met a lock, and no call has ended since
+    is_overdue = False  # its timer has fired
 
     def __init__(self, worker: Worker, reply: asyncio.Future[Any] | None, call: Any) -> None:
         super().__init__(worker.loop, worker, call)
@@ -42,8 +46,10 @@ class Statement(Job):
     def run(self, may_sleep: bool = True) -> None:
         """Try the call. `patience` is how long it may wait for a lock; 0 on its last try."""
         database = self.executor.database
+        # Only a connection to a file has that method. A job that runs while blocked is overdue.
         can_wait = hasattr(database, "_busy_timeout") and not self.is_blocked
         self.patience = database._busy_timeout() if can_wait else 0
+        # A batch cannot be tried twice, so it waits beforehand.
         if self.patience and self.is_batch() and self.may_meet_lock(database):
             self.wait()
         else:
@@ -57,14 +63,16 @@ class Statement(Job):
         call: Any = self.call
         is_autocommit = database.isolation_level is None and not database.in_transaction
         commits = is_autocommit or call.func.__name__ == "executescript"
-        session = database._session
+        session = database._session  # knows the locks that other connections have on its file
         return bool(session.has_rival_writer() or (commits and session.is_commit_blocked()))
 
     def wait(self) -> None:
         """Stay in the queue until another call ends, or SQLite's busy timeout expires."""
-        self.assume(LOCK_WAITS)
+        self.assume(LOCK_WAITS)  # for the verdict to list
         self.is_blocked = True
-        vars(self).pop("is_held", None)
+        vars(self).pop("is_held", None)  # the mark of a running job, which would prevent a retry
+        # The timeout counts from the first wait. An empty context keeps the caller's out of the
+        # state.
         if self.timer is None:
             self.timer = self.loop.call_later(self.patience, self.expire, context=Context())
 
@@ -86,6 +94,7 @@ class Statement(Job):
         for job in self.loop.jobs:
             vars(job).pop("is_blocked", None)
         if self.reply is not None and self.done():
+            # As the real thread would, through the loop.
             self.loop.call_soon(self.answer, self.reply)
 
     def answer(self, reply: asyncio.Future[Any]) -> None:

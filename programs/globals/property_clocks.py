@@ -4,6 +4,14 @@ A model's clock jumps from timer to timer, but a real one passes every moment be
 run out there, in no state of the model. And without `latency`, one program's clock may lag behind
 another's, so that an expired lease seems to last. Both are found by *probes*: further calls of the
 property, with clocks that are shown ahead. A probe gives a warning or a refusal, never a verdict.
+
+`seen` is the `ClockObservation` that answered one call's uses of the time. It has the `clocks` of
+all the property's programs, the `units` (in nanoseconds) of those that were read, and the `place`
+of the first reading, or "". Its `margins` say how much later each comparison would have turned.
+
+States hold only as much of the time as is known to matter. `precision`, which all clocks share,
+gathers in `needed` what more they must hold, and its `verify` then restarts the search. Its `tick`
+is None unless the network has a `latency`. A property returns True, or else has failed.
 """
 
 from __future__ import annotations
@@ -32,9 +40,10 @@ class PropertyClocks:
     """Calls the properties of one network. Their functions are known by address."""
 
     def __init__(self, shared: SharedState, readers: set[int]) -> None:
-        self.shared = shared
+        self.shared = shared  # knows the objects from import time, which are no program's
         self.readers = readers  # gains those that have read a clock
-        self.printed: dict[tuple[CodeType, int], bool] = {}  # see `ClockObservation`
+        # By instruction, whether its reading is only printed, and so may be the real time.
+        self.printed: dict[tuple[CodeType, int], bool] = {}
         self.decisive: dict[int, bool] = {}  # the answer that settles a verdict, if one does
         self.settled: set[int] = set()  # those that have given it, and need no more probes
         self.has_constraint = False  # an answer outside it settles nothing
@@ -44,6 +53,7 @@ class PropertyClocks:
         uses = Counter(id(f) for _, (_, funcs) in declared_properties(network) for f in funcs)
         answers = {id(function): False for function in (*network.always, *network.every_step)}
         answers |= {id(function): True for function in network.sometimes}
+        # A function that serves several properties may matter in both ways.
         self.decisive = {key: answer for key, answer in answers.items() if uses[key] == 1}
         self.has_constraint = network.constraint is not None
 
@@ -65,6 +75,8 @@ class PropertyClocks:
             result: bool | str = with_observed_clocks(seen.run, evaluate)
         except Exception as error:
             for clock in seen.units:
+                # A reading only poses as a float. If that caused the error, restart with plainer
+                # ones.
                 clock.inspect([error])
             self.require_valid(function, seen, needed)
             raise
@@ -78,8 +90,9 @@ class PropertyClocks:
         if seen.refusal:
             raise ModelError(f"{function_label(function)} {seen.refusal}") from None
         if seen.place:
-            self.readers.add(id(function))
+            self.readers.add(id(function))  # so that sampled runs never call it without clocks
             precision = seen.clocks[0].precision
+            # From now on, the attributes that a property reads do not alone determine its answer.
             precision.need(OBSERVED_CLOCKS, 1)
             if precision.needed is not needed:
                 precision.verify()
@@ -87,7 +100,12 @@ class PropertyClocks:
     def review(
         self, function: object, seen: ClockObservation, evaluate: Evaluate, answer: bool
     ) -> None:
-        """Refuse an answer that is due to a lagging clock, and warn of one that does not last."""
+        """Refuse an answer that is due to a lagging clock, and warn of one that does not last.
+
+        A decisive answer, such as a violated invariant, must not be an artefact of lag. If it is
+        not, the verdict is settled, and an earlier warning is moot. Any other answer is tried again
+        at the times that the model skips.
+        """
         precision = seen.clocks[0].precision
         decisive = self.decisive.get(id(function))
         label = function_label(function)
@@ -132,7 +150,7 @@ class PropertyClocks:
     ) -> int | None:
         """Return a wait of these clocks, up to `longest`, after which the answer is another."""
         waits = {longest}
-        if seen.has_plain_readings:
+        if seen.has_plain_readings:  # their comparisons are unseen, so try even and doubling waits
             waits.update(longest * part // EVEN_PROBES for part in range(EVEN_PROBES))
             waits.update(SECOND << power for power in range((longest // SECOND).bit_length()))
         wait = 0
@@ -144,7 +162,7 @@ class PropertyClocks:
                 turns = (margin * unit for margin in seen.margins if 0 <= margin * unit < longest)
                 waits.update(wait + round(turn) + MICROSECOND for turn in turns)
             wait = min(each for each in waits if each > wait) if left else longest
-            owners = seen.owners
+            owners = seen.owners  # keep the cache of which program holds which object
             seen = self.observation(seen.programs, dict.fromkeys(clocks, wait))
             seen.owners = owners
             if probe(seen, evaluate) != answer:
@@ -153,7 +171,11 @@ class PropertyClocks:
 
 
 def unexplored_waits(seen: ClockObservation) -> Iterator[tuple[list[Readings], int]]:
-    """Yield clocks that may really move together while no state changes, and by how much."""
+    """Yield clocks that may really move together while no state changes, and by how much.
+
+    A clock may run until just before its next timer or tick, unless its loop has callbacks ready.
+    Without `latency`, each one that was read may also move alone.
+    """
     waits = {}
     for loop in (program._loop for program in seen.programs):
         waits[loop.clock.readings] = 0 if loop._ready else loop.clock.skipped_time()
@@ -163,7 +185,11 @@ def unexplored_waits(seen: ClockObservation) -> Iterator[tuple[list[Readings], i
 
 
 def probe(observation: ClockObservation, evaluate: Evaluate) -> bool | None:
-    """Return a property's answer, or None if it raises. No state need hold what it has used."""
+    """Return a property's answer, or None if it raises. No state need hold what it has used.
+
+    A probe is no part of the model. So its requests for a more precise clock are taken back, along
+    with the lines that they blame (`reasons`).
+    """
     precision = observation.clocks[0].precision
     needed, reasons = precision.needed, dict(precision.reasons)
     try:

@@ -8,6 +8,10 @@ the phase keeps one more clock: a timer is due its duration after the phase has 
 
 A step is an index into the model's steps. Its *script* has the option that it takes at each choice,
 such as which timer fires. A property has *settled* once it has stayed true for a while.
+
+The run's *executor* takes the steps, and its *observer* evaluates the properties. A state begins
+with one entry for each node. A *fair* step is one that must happen if it stays enabled, unlike a
+fault. In a network with a `latency`, time passes in steps of its own, the *ticks*.
 """
 
 from __future__ import annotations
@@ -51,10 +55,12 @@ class CalmPhase:
         properties: Sequence[Property] = (),
         on_step: Callable[[int], None] = lambda _: None,
     ) -> None:
+        """Begin at the run's last state, with the phase's clock at 0, and evaluate that state."""
         self.on_step = on_step  # gets the length so far
         self.run = run
         self.executor = run.observer.executor
         self.properties = properties
+        # The steps of the run before the phase.
         self.start = len(run.taken)
         self.seconds = 0.0
         self.busy_steps = 0  # since the network was last idle
@@ -76,7 +82,8 @@ class CalmPhase:
     def awaited_seconds(self) -> float:
         """How long the phase must be to outlast the pending timers.
 
-        One is taken to recur if its node has fired one of about its duration.
+        One is taken to recur if its node has fired one of at least half its duration, and is then
+        awaited AWAITED_ROUNDS times. Any other gets twice its duration, so that its effect shows.
         """
         return max(
             (
@@ -90,7 +97,10 @@ class CalmPhase:
 
     @property
     def most_inputs(self) -> int:
-        """The most inputs that one node has had. A node with too many cannot be rebuilt."""
+        """The most inputs that one node has had. A node with too many cannot be rebuilt.
+
+        A node returns to a state by repeating the inputs in its `history`, whose length is limited.
+        """
         states: Any = self.run.state[: len(self.executor.names)]
         histories = (getattr(state.node, "history", None) for state in states)
         return max((history.length for history in histories if history), default=0)
@@ -102,6 +112,8 @@ class CalmPhase:
             if self.properties and self.length >= MIN_STEPS and not self.unsettled():
                 return
             has_moved = self.advance()
+            # With no step left, the properties of final states apply. But a run that is cut off has
+            # not come to rest: its next step raised, or left the model's bounds.
             if not has_moved and not self.run.is_cut_off:
                 self.run.check_rest()
             self.is_over = not has_moved or bool(self.run.failures)
@@ -114,6 +126,9 @@ class CalmPhase:
         """Note which properties are false in the present state, and since when a response is due.
 
         Termination counts as false for as long as the run goes on.
+
+        `may_fail` also takes an exception for false. The observer's `awaiting` has each `leads_to`,
+        for each choice of nodes, whose trigger has held with no response since.
         """
         observer = self.run.observer
         for prop in self.properties:
@@ -142,13 +157,17 @@ class CalmPhase:
         """Take the first enabled step of `options`, and move the clock. Return False if none is."""
         for step, script, seconds in self.options():
             if self.run.take(step, script):
+                # This lets `options` give the steps turns.
                 self.last_taken[step] = self.length
                 self.busy_steps = self.busy_steps + 1 if seconds is None else 0
+                # Jump to the time of a timer or tick. Other steps take time only once there are so
+                # many in a row that they would starve the timers.
                 if seconds is not None:
                     self.seconds = max(self.seconds, seconds)
                 elif self.busy_steps > INSTANT_STEPS:
                     self.seconds += STEP_SECONDS
                 return True
+            # The step was enabled, but raised or left the bounds. To skip it would be unfair.
             if self.run.is_cut_off:
                 break
         return False
@@ -164,6 +183,7 @@ class CalmPhase:
         immediate: list[tuple[int, tuple[int, ...]]] = []
         timers: list[tuple[float, int, tuple[int, ...]]] = []
         ticks = []
+        # Candidates may be enabled; only taking one tells for sure.
         for index in self.executor.candidates(self.run.state):
             step = steps[index]
             if step.kind is StepKind.ENVIRONMENT:
@@ -180,6 +200,7 @@ class CalmPhase:
                 immediate.append((index, ()))
         immediate.sort(key=lambda option: self.last_taken.get(option[0], 0))
         timers.sort(key=lambda timer: (timer[0], self.last_taken.get(timer[1], 0)))
+        # The traffic does not stop, so the timers that are due go before it.
         if self.busy_steps > INSTANT_STEPS:
             yield from ((i, script, None) for due, i, script in timers if due <= self.seconds)
         yield from ((index, script, None) for index, script in immediate)
@@ -197,12 +218,15 @@ class CalmPhase:
         state: Any = self.run.state[layout.slot[name]]
         timers = layout.timers(state)
         seen, known = self.timers.get(name, (None, {}))
+        # The node has taken a step since, which may have set, fired or cancelled timers.
         if seen is not state.node:
             waits: Mapping[Any, float]
             if is_program(state.node):
                 waits = loop_waits(state.node.restore())
             else:
+                # A plain node may give a range of seconds, of which the least counts.
                 waits = {timer: timer_range(timer, timers[timer])[0] for timer in timers}
+            # From these, `awaited_seconds` guesses which timers recur.
             fired = [timer.duration for timer in known.values() if timer.due <= self.seconds]
             self.longest_fired[name] = max([self.longest_fired.get(name, 0.0), *fired])
             known = {
@@ -211,6 +235,7 @@ class CalmPhase:
             }
             self.timers[name] = state.node, known
         for position, timer in enumerate(timers):
+            # Which timer fires is the step's first choice, unless there is only one.
             script = (position,) if len(timers) > 1 else ()
             if not is_program(state.node):
                 yield script, known[timer].due
@@ -229,6 +254,7 @@ def loop_waits(program: Any) -> dict[object, float]:
         (timer.deadline, timer.era): (timer.deadline - clock.time.now) / SECOND
         for timer in clock.timers.pending
     }
+    # With the setting `tick`, the clock also advances between timers. That counts as one more.
     if clock.tick is not None and clock.is_ticking():
         waits[clock.time.now] = clock.tick / SECOND
     return waits

@@ -20,7 +20,10 @@ from roamcheck.programs.checking.live import is_program
 
 
 class ChosenOutcomes:
-    """Runs the handlers of one build of the model, in place of its table's `react`."""
+    """Runs the handlers of one build of the model, in place of its table's `react`.
+
+    `has_omitted` says that some call lacks outcomes. Whoever needs them all must then rebuild.
+    """
 
     def __init__(self, merger: Merger) -> None:
         self.table = merger.table
@@ -30,7 +33,10 @@ class ChosenOutcomes:
 
     @classmethod
     def of(cls, merger: Merger) -> ChosenOutcomes:
-        """Return the instance through which `merger` calls handlers; install one on first use."""
+        """Return the instance through which `merger` calls handlers; install one on first use.
+
+        The merger is the part of the model that asks the table for outcomes, by its `run_handler`.
+        """
         handler: object = merger.run_handler
         if isinstance(handler, cls):
             return handler
@@ -48,6 +54,7 @@ class ChosenOutcomes:
                 end = getattr(old.node, "history", None)
                 while entry and end and entry.length > end.length:
                     script = [*entry.script]
+                    # A missing choice takes option 0, so final zeros say nothing.
                     while script and not script[-1]:  # as in the table's own derivations
                         script.pop()
                     self.scripts[entry.call.name, call_key(entry.call)] = (*script,)
@@ -61,11 +68,14 @@ class ChosenOutcomes:
         if (state, key) in self.chosen:
             return self.chosen[state, key]
         script = self.scripts.get((call.name, key))
+        # `reactions` is the memo. If it has the call, all outcomes cost nothing.
         if script is None or key in state.reactions:
             return self.table.react(state, call)
+        # This may repeat the call to test determinism. The result is None if the node defers it.
         effects, result = self.table.run_twice(state.definition, state, call, script)
         results = () if result is None else (result,)
         if effects.widths:  # the call has made choices, so it has other outcomes
+            # Without `has_branched`, a trace would not look for choices to show.
             self.has_omitted = self.table.has_branched = True
             self.chosen[state, key] = results
         else:

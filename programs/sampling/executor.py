@@ -6,6 +6,9 @@ A step may make choices: which timer fires, whether a write is cut, what `random
 The model has a compiled step for everything, which `fire` takes. The base class has faster
 *shortcuts* for the common ones, but a run is replayed without them. Hence the invariant: after
 `take`, `scripts.taken` is the script with which the compiled step does the same.
+
+A *live* node is one real object, and its *history* is the linked list of its inputs, the latest
+first. The *runtime* is the virtual loop and kernel on which a program runs.
 """
 
 from __future__ import annotations
@@ -31,6 +34,8 @@ START_RATE = 3 / 4  # so many of the runtime's choices are random in a first ste
 
 
 class UnfrozenState(ProgramState, SampledState):
+    """A state of a live node that is known only by its history, with no copy of its attributes."""
+
     objects: UnfrozenObjects
 
     def rebuild(self, handled: InputLog | None = None) -> None:
@@ -38,11 +43,14 @@ class UnfrozenState(ProgramState, SampledState):
 
         A step property needs each state once more, after the node has left it. So a second object
         trails the node, and needs one input for each step instead of all.
+
+        `handled` describes the node's own object, which stays where it is, so it is ignored.
         """
         trailing = self.objects.trailing
         live = trailing.get(self.name)
         if live is None or not continues(self.history, live.history):
             live = trailing[self.name] = copy(self.live)
+            # Without a history, the copied wrapper builds a new node and gives it all inputs.
             live.history = None
         self.live = live
         super().rebuild(live.history)
@@ -62,6 +70,7 @@ class UnfrozenObjects(KnownObjects):
 
 class SamplingExecutor(DirectExecutor, ProgramExecutor):
     def __init__(self, *arguments: Any, **keywords: Any) -> None:
+        """Pass all arguments to the bases, which compile the network into `model`."""
         super().__init__(*arguments, **keywords)
         # The index of the step that lets time pass, if the model has one.
         self.tick = None if model_tick(self.model) is None else len(self.model.steps) - 1
@@ -74,7 +83,11 @@ class SamplingExecutor(DirectExecutor, ProgramExecutor):
         return UnfrozenObjects(classes, self.choose_by_script)
 
     def start(self) -> State:
-        """Start the nodes, with frequent pauses: any overlap of a first step needs one here."""
+        """Start the nodes, with the runtime's choices random more often than in later steps.
+
+        One such choice pauses a busy loop, so that the next input overlaps its work. A first step
+        offers that only once, so at a low rate hardly any run would have an overlap at start-up.
+        """
         rates = self.rates
         if rates is not None:
             self.rates = START_RATE, rates[1]  # constant, so that a replay pauses alike
@@ -89,13 +102,21 @@ class SamplingExecutor(DirectExecutor, ProgramExecutor):
         return super().take(state, index)
 
     def successors(self, state: State, index: int, script: Script = ()) -> Iterator[State]:
-        """Yield the outcomes of a step. An idle tick has none, so that a run can come to rest."""
+        """Yield the outcomes of a step. An idle tick has none, so that a run can come to rest.
+
+        A tick lets time pass in a network with a `latency`, and could do so for ever.
+        """
         if index == self.tick and self.is_timeless(state, index):
             return iter(())
         return super().successors(state, index, script)
 
     def is_timeless(self, state: Any, tick: int) -> bool:
-        """Return whether a tick would change nothing, although it gives each program an input."""
+        """Return whether a tick would change nothing, although it gives each program an input.
+
+        That input makes a state look new. So each node is asked whether time matters to it. Then
+        the step `tick` is taken while `probing`, which leaves programs alone, to see whether it
+        changes anything else, such as a message's delay. `ExactTuple` compares types too.
+        """
         nodes = (value.node for value in state[: len(self.names)] if is_snapshot(value.node))
         if not all(node.restore()._ignores_ticks() for node in nodes):
             return False
@@ -109,13 +130,20 @@ class SamplingExecutor(DirectExecutor, ProgramExecutor):
 
         Only the compiled step records which one it picks, and knows whether a *patient* timer,
         which waits for messages in flight, may fire.
+
+        `options` are those of the node in `slot`, and `event` names their handler. Returns the
+        state after step `index`, or None if it is disabled.
         """
         if len(options) > 1 or (event == "timeout" and PATIENT_CLOCK in options):
             return self.fire(state, index)
         return super().try_options(index, slot, event, state, options)
 
     def finish(self, state: State, index: int, call: HandlerCall, outcomes: Any) -> State | None:
-        """Let the compiled step route what a shortcut's handler has sent, and join both scripts."""
+        """Let the compiled step route what a shortcut's handler has sent, and join both scripts.
+
+        `outcomes` is what `call` has given, so the handler does not run again. The compiled step
+        begins a new script, which would lose the handler's choices.
+        """
         chosen = self.scripts.taken
         try:
             return super().finish(state, index, call, outcomes)
@@ -124,6 +152,7 @@ class SamplingExecutor(DirectExecutor, ProgramExecutor):
 
     def choose(self, options: Sequence[Any]) -> int:
         """Return the index of an option for a choice in a shortcut, and add it to the script."""
+        # Tells the base class that the call has other outcomes, so it must not memoize this one.
         self.has_chosen = True
         drawn = self.drawn(options)
         self.scripts.taken.append(super().choose(options) if drawn is None else drawn)
@@ -142,11 +171,15 @@ class SamplingExecutor(DirectExecutor, ProgramExecutor):
         if self.rates is None:
             return None
         fraction = self.rng.random() / self.rates[type(options) is not range]
+        # A fraction below 1 is itself uniform, so one random number serves both decisions.
         return int(fraction * len(options)) if fraction < 1 else 0
 
 
 def continues(history: InputLog, start: InputLog | None) -> bool:
-    """Return whether `history` has all the inputs of `start`, and more."""
+    """Return whether `history` has all the inputs of `start`, and more.
+
+    It goes back to the length of `start`, where both must share the very same entry.
+    """
     earlier = history.earlier
     while earlier is not None and start is not None and earlier.length > start.length:
         earlier = earlier.earlier

@@ -13,6 +13,11 @@ suspicion that awaits confirmation.
 
 Any step may ask for a *rebuild* of the model, after which the search makes a new *attempt* with the
 same seeds. Only `Leads` survives that.
+
+The *executor* takes live steps, and the *observer* evaluates properties on them. The *sampler* has
+the search's graph, counts, traces and time limit (`seconds`). Its `pending` numbers the properties
+without a trace, where EXCEPTION stands for a step that raises. The *guards* notice impure code.
+STATE_KINDS are invariants and goals, which one state decides; CYCLE_KINDS are those of liveness.
 """
 
 from __future__ import annotations
@@ -83,6 +88,7 @@ class Calm(NamedTuple):
         return cls(phase.length, phase.seconds, phase.awaited_seconds)
 
     def __str__(self) -> str:
+        """Word the suspicion for the verdict, and admit it if a timer might still have helped."""
         text = (
             f"it has not settled after a calm phase of {self.steps:,} steps and"
             f" {self.seconds:,.1f} s without faults; no cycle was found, so it still might"
@@ -140,6 +146,7 @@ class ProgramFindings:
     def __init__(
         self, builder: NetworkBuilder, sampler: Sampler, executor: SamplingExecutor, leads: Leads
     ) -> None:
+        """Serve one attempt. `builder` has its model, and `leads` may be from earlier ones."""
         self.builder = builder
         self.sampler = sampler
         self.executor = executor
@@ -167,7 +174,9 @@ class ProgramFindings:
             self.deadline = self.sampler.seconds or inf
             phase, unsettled = self.guarded(lambda: self.run_calmly(next(runs), watched))
             run = phase.run
+            # The caller has counted only the random part.
             self.sampler.steps += phase.length
+        # A property that has a trace already needs no lead.
         names = [name for name in (*run.failures, *unsettled) if self.indices(name)]
         for name in names:
             lead = self.shrunk(run, name, length, phase if unsettled else None)
@@ -178,13 +187,20 @@ class ProgramFindings:
         """Call a function that takes steps on live objects, without garbage collections.
 
         The guards against impure code may call it a second time, so it must start its run afresh.
+
+        They do if it has changed a global that the programs still shared. `stepping` holds back the
+        collections, whose finalizers would change a live program.
         """
         guards = self.executor.objects.classes.guards
         with self.runtime.stepping():
             return guards.live_run(partial(execute, *arguments))
 
     def heed(self, activity: str) -> None:
-        """Show what is going on. Raises KeyboardInterrupt, OutOfTime."""
+        """Show what is going on. Raises KeyboardInterrupt, OutOfTime.
+
+        Work on one finding may take long, so it calls this often. `activity` joins the progress
+        line, and `deadline` is when the present calm phase or shrinking must end.
+        """
         check_interrupt()
         self.sampler.show_progress(activity)
         if self.sampler.elapsed >= self.deadline:
@@ -216,9 +232,15 @@ class ProgramFindings:
         return phase, []
 
     def unsettled(self, phase: CalmPhase) -> list[str]:
-        """Return the properties that do not settle, however long the phase is made."""
+        """Return the properties that do not settle, however long the phase is made.
+
+        A short phase comes first. It is lengthened only if something is unsettled, and only while
+        the added steps stay within half of the search's, plus an allowance. Otherwise nothing is
+        suspected. Properties that are suspected already are not watched any further.
+        """
         sampler = self.sampler
         phase.extend(min(MIN_STEPS, longest_calm(phase)))
+        # A result such as 1 instead of a bool is a mistake, which no waiting will mend.
         refuse_results(phase, TruthyResult)
         # Only a quiescent end can still improve on a suspicion.
         phase.properties = [p for p in phase.properties if p.name not in sampler.suspicions]
@@ -249,6 +271,7 @@ class ProgramFindings:
             counts=(sampler.run_count, sampler.steps, sampler.max_depth),
             calm=None if phase is None else Calm.of(phase),
         )
+        # Leave time to confirm the lead, and for further runs.
         if sampler.seconds is not None:
             share = max(sampler.seconds_left / 2, MIN_SHRINKING_SHARE * sampler.seconds)
             self.deadline = sampler.elapsed + share
@@ -261,6 +284,7 @@ class ProgramFindings:
                 try:
                     shrinker.shrink()
                 finally:
+                    # Keep the progress, even if time runs out or the user interrupts.
                     lead.turns = shrinker.best
         except OutOfTime:  # the lead is still confirmed, as short as it is by now
             pass
@@ -269,7 +293,11 @@ class ProgramFindings:
         return lead
 
     def failing(self, observer: ProgramObserver, lead: Lead, turns: Sequence[Turn]) -> Attempt:
-        """Try other turns for a lead. Return the steps spent, and the turns taken if it fails."""
+        """Try other turns for a lead. Return the steps spent, and the turns taken if it fails.
+
+        Turns that raise, or whose programs cannot be restored (`Unrepeatable`), count as passing.
+        The calm phase is kept so short that the run exceeds `turns` by at most one step.
+        """
         self.heed(f"shrinking, trying {len(turns):,} steps")
         prop = self.properties.get(lead.name)
         with suppress(Unrepeatable, HandlerError):
@@ -281,7 +309,12 @@ class ProgramFindings:
         return len(turns), None
 
     def shrink_suspicion(self, observer: ProgramObserver, lead: Lead) -> None:
-        """Shrink with short calm phases, and with longer ones if the result is merely slow."""
+        """Shrink with short calm phases, and with longer ones if the result is merely slow.
+
+        A full phase for every try would cost too much, but a short one also accepts runs that would
+        settle later. So the result replaces the lead's turns only if a full phase leaves it
+        unsettled too. Otherwise shrinking starts again, with phases at least twice as long.
+        """
         length = MIN_STEPS
         while length <= MANY_CALM_STEPS:
             attempt = partial(self.guarded, self.unsettling, observer, lead, length)
@@ -299,7 +332,10 @@ class ProgramFindings:
     def long_phase(
         self, observer: ProgramObserver, lead: Lead, turns: Sequence[Turn]
     ) -> tuple[CalmPhase, list[str]]:
-        """Replay turns with a full calm phase. Return it, and the lead's property if unsettled."""
+        """Replay turns with a full calm phase. Return it, and the lead's property if unsettled.
+
+        This tests a shrunk suspicion as strictly as the original run was tested.
+        """
         run = LiveRun.replay(observer, lead.origin, turns, lead.name)
         phase = CalmPhase(run, [self.properties[lead.name]], self.on_calm_step)
         return phase, lengthen(phase)
@@ -310,6 +346,8 @@ class ProgramFindings:
         """Try other turns for a suspicion, with a calm phase of only `length` steps.
 
         Return the steps spent and, if the property stays unsettled, the turns before the phase.
+
+        Turns that raise, or whose programs cannot be restored (`Unrepeatable`), count as settling.
         """
         self.heed(f"shrinking, trying {len(turns):,} steps")
         with suppress(Unrepeatable, HandlerError):
@@ -336,6 +374,7 @@ class ProgramFindings:
     @property
     def chosen(self) -> ChosenOutcomes:
         """What lets the guarded model compute only the outcome of a step that the live run took."""
+        # The lowering turns node objects into values of the model; its merger calls their handlers.
         assert self.builder.lowering is not None
         return ChosenOutcomes.of(self.builder.lowering.merger)
 
@@ -343,10 +382,15 @@ class ProgramFindings:
         """Rebuild the model if `chosen` has left outcomes out, and leave none out from then on."""
         if self.chosen.has_omitted:
             self.leads.needs_all_outcomes = True
+            # The same model is wanted, only without the incomplete results that it has memoized.
             raise RebuildWith(NOTHING_LEARNED)
 
     def spot_check(self, run: LiveRun, steps: int = SPOT_CHECK_STEPS) -> None:
-        """Let the guards see the beginning of a run. Raises NeedsGraph if they give another."""
+        """Let the guards see the beginning of a run. Raises NeedsGraph if they give another.
+
+        The steps are repeated on the guarded model, with no property. If it cannot follow them,
+        live runs are unreliable here, and NeedsGraph has the rest of the search sample the graph.
+        """
         try:
             StepFollower(self.lockstep, self.sampler.graph, ()).follow(run, steps)
         except Diverges:
@@ -357,6 +401,7 @@ class ProgramFindings:
 
         Each lead is first marked as unconfirmed, so that the result mentions it even after Ctrl-C.
         """
+        # So `confirm_remaining` skips this seed.
         self.examined.add(seed)
         leads = self.leads.by_seed.get(seed, ())
         for lead in leads:
@@ -372,7 +417,10 @@ class ProgramFindings:
             raise
 
     def leave_unconfirmed(self, lead: Lead, obstacle: str) -> None:
-        """Give the lead's property an `unknown` verdict that says what was seen."""
+        """Give the lead's property an `unknown` verdict that says what was seen.
+
+        `obstacle` says why there is no trace. `counts[0]` is the number of the lead's run.
+        """
         finding = "fails" if lead.calm is None else "does not settle"
         self.unconfirmed[lead.name] = Unknown(
             f"run {lead.counts[0]} {finding} on live objects after {len(lead.turns):,} steps, but"
@@ -380,7 +428,10 @@ class ProgramFindings:
         )
 
     def on_confirmed_step(self, total: int, number: int) -> None:
-        """Show progress. After Ctrl-C, give up a long confirmation once its grace is over."""
+        """Show progress. After Ctrl-C, give up a long confirmation once its grace is over.
+
+        It is called before step `number` of the `total` that the guarded model must take.
+        """
         self.sampler.show_progress(f"confirming step {number:,} of {total:,}")
         self.leads.poll_interrupt()
         since = self.leads.interrupted_at
@@ -392,12 +443,15 @@ class ProgramFindings:
         sampler = self.sampler
         for seed, leads in self.leads.by_seed.items():
             if seed not in self.examined:
+                # A rebuild has reset the counts. Raise them to those at which the lead was found,
+                # so that the result includes its run. The runs that this adds were all live.
                 counts = sampler.run_count, sampler.steps, sampler.max_depth
                 sampler.run_count, sampler.steps, sampler.max_depth = max(counts, leads[0].counts)
                 sampler.live_runs += sampler.run_count - counts[0]
                 try:
                     self.confirm_leads(seed, observer)
                 except KeyboardInterrupt:
+                    # Go on: the other leads must at least be mentioned, and may be short.
                     self.leads.note_interrupt()
 
     def confirm(self, lead: Lead, observer: ProgramObserver) -> str | None:
@@ -413,10 +467,12 @@ class ProgramFindings:
         indices = self.indices(name)
         if not indices:
             return None
+        # `length` leaves out the calm phase, which only a suspicion (`lead.calm`) has.
         live, length = self.guarded(self.replayed, lead, observer)
         fails = name in live.failures or lead.calm is not None
         if not fails and lead.layout is not sampler.model.layout:
             return None  # it relied on an assumption that a rebuild has dropped
+        # Any step may also raise on the way.
         sought = indices | (sampler.pending & {EXCEPTION})
         on_step = partial(self.on_confirmed_step, len(live.taken))
         chosen = None if self.leads.needs_all_outcomes else self.chosen
@@ -430,11 +486,14 @@ class ProgramFindings:
             return None
         if name != NO_EXCEPTION and EXCEPTION in run.violations:  # in another outcome of a step
             sampler.record(run)
+            # The exception has its trace now, so a second try does not stop at it.
             return self.confirm(lead, observer)
+        # `loop` is where the cycle of a liveness violation begins.
         if any(loop is not None for _, loop in run.violations.values()):
             self.require_all_outcomes()  # fairness depends on them
         if run.violations:
             sampler.record(run, lead.found_length)
+            # It may have two numbers, and one trace answers both.
             if name == NO_EXCEPTION:
                 sampler.pending -= indices
         elif lead.calm is not None and (end := self.false_at(run, name, length)) is not None:
@@ -456,7 +515,10 @@ class ProgramFindings:
         return None
 
     def fails_at_once(self, live: LiveRun, name: str) -> bool:
-        """Return whether a failure stands, whatever steps may follow."""
+        """Return whether a failure stands, whatever steps may follow.
+
+        An exception or an invariant does. Other failures rely on the run having come to rest.
+        """
         prop = self.properties.get(name)
         return live.raising_step is not None or (prop is not None and prop.kind in STATE_KINDS)
 
@@ -470,6 +532,7 @@ class ProgramFindings:
         turns = [Turn(indices[keys[n]], script) for n, script in lead.turns if keys[n] in indices]
         live = LiveRun.replay(observer, lead.origin, turns, lead.name)
         length = len(live.taken)
+        # For a suspicion, add calm steps in which the guarded model may find a cycle.
         if lead.calm is not None:
             CalmPhase(live).extend(CYCLE_STEPS)
         return live, length
@@ -478,6 +541,10 @@ class ProgramFindings:
         """Return the length for the trace of a suspicion, which ends where the property fails.
 
         It shows SHOWN_CALM_STEPS of the calm phase if it can, else fewer, else more.
+
+        The phase begins after `calm_start` steps, and `run.nodes` are the states. A `leads_to`
+        fails where a trigger still lacks its response, and termination fails anywhere. Returns None
+        if the property is true throughout the phase.
         """
         prop = self.properties[name]
         shown = min(calm_start + SHOWN_CALM_STEPS, len(run.steps))
@@ -491,7 +558,12 @@ class ProgramFindings:
         return None
 
     def reject(self, name: str, run: LiveRun, reason: str) -> None:
-        """Record a failure that does not replay. Raises ModelError if the guards see why."""
+        """Record a failure that does not replay. Raises ModelError if the guards see why.
+
+        The run is followed again with every node compared, to add the first difference to `reason`.
+        The text goes into the sampler's `disagreements`, and the property is no longer sought.
+        """
+        # An omitted outcome may be the whole cause. If there is any, try again with all.
         self.require_all_outcomes()
         sampler = self.sampler
         try:
@@ -499,8 +571,10 @@ class ProgramFindings:
             cause = "no node differs, so the property or a program reads something outside"
         except Diverges as diverges:
             cause = str(diverges)
+        # The guards put off some checks, such as for changed globals, until now.
         self.builder.verify()
         causes = [*dict.fromkeys([reason, cause])]
+        # The user has exempted these from the guards, so one run may affect the next through them.
         if harmless := self.builder.system.network.harmless:
             causes.append(f"all runs share what harmless= names: {', '.join(harmless)}")
         sampler.disagreements[name] = (
@@ -516,7 +590,11 @@ def longest_calm(phase: CalmPhase) -> int:
 
 
 def refuse_results(phase: CalmPhase, kind: type[ModelError]) -> None:
-    """Raise a property's error of this kind, which would otherwise pass for being unsettled."""
+    """Raise a property's error of this kind, which would otherwise pass for being unsettled.
+
+    A phase takes any exception for "not yet true". `is_flagged` evaluates the property again in the
+    last state, and lets the exception through.
+    """
     for prop in phase.properties:
         if prop.kind is PropertyKind.EVENTUALLY_ALWAYS and prop.name in phase.unsettled():
             try:
@@ -528,13 +606,20 @@ def refuse_results(phase: CalmPhase, kind: type[ModelError]) -> None:
 
 
 def lengthen(phase: CalmPhase) -> list[str]:
-    """Extend a phase until its properties settle, and return those that never do."""
+    """Extend a phase until its properties settle, and return those that never do.
+
+    It grows in three stages: to MANY_CALM_STEPS, then to MANY_CALM_SECONDS or its most steps, and
+    then until it has outlasted the pending timers. A phase that stays below the first is too short
+    to suspect anything.
+    """
     phase.extend(min(MANY_CALM_STEPS, longest_calm(phase)))
+    # After so many steps, an invalid result is a mistake in the property.
     refuse_results(phase, ModelError)
     phase.extend(longest_calm(phase), MANY_CALM_SECONDS)
     # Frequent timers may have filled the phase before a slow one has had its effect.
     with suppress(OutOfTime):
         while phase.unsettled(LAST_QUARTER) and phase.seconds < phase.awaited_seconds:
+            # A node records only so many inputs, without which it cannot be restored.
             room = MAX_RECORDED_INPUTS - MIN_STEPS - phase.most_inputs
             room = min(room, MAX_WAITING_STEPS - phase.length, MIN_STEPS)
             if room <= 0 or phase.length < MIN_STEPS:

@@ -6,6 +6,10 @@ A wrong pick may lose a finding, but cannot invent one: every path of the graph 
 
 A *row* is a state of the guarded model: for each slot (a node, a channel), the number of its value.
 A *position* pairs a live state with its row. Steps after the first NUMBERED_STEPS are *late*.
+
+The *executor* takes the live steps, and `lockstep` relates its steps and states to the graph's. An
+*action*, such as a delivery from a to b, is one step of the executor, whereas the graph has a step
+for each of its outcomes. A `Run` is a path in the graph, and its `node` is its last state.
 """
 
 from __future__ import annotations
@@ -52,6 +56,7 @@ class StepFollower:
         on_step: Callable[[int], None] = lambda _: None,
         chosen: ChosenOutcomes | None = None,
     ) -> None:
+        """`property_indices` numbers the properties to evaluate on the way; it may be empty."""
         self.lockstep = lockstep
         self.graph = graph
         self.property_indices = property_indices
@@ -70,12 +75,14 @@ class StepFollower:
         lockstep = self.lockstep
         number = 0
         try:
+            # Starting the programs may have several outcomes too.
             row = self.matching(None, live.start, lockstep.initial_rows)
             run = Run(self.graph, self.property_indices, lockstep.initial_rows.index(row))
             position = Position(live.start, row)
             for number, (index, state) in enumerate(live.taken[:max_steps], 1):
                 self.on_step(number)
                 outcomes = {} if run.is_over else self.outcomes_towards(run, position, index, state)
+                # The action has raised, or the run has already violated a property or a bound.
                 if outcomes is None or run.is_over:
                     return run
                 if not outcomes:
@@ -88,6 +95,7 @@ class StepFollower:
                 is_checked = not NUMBERED_STEPS < number < checked_from
                 run.take(outcomes[position.row], self.graph.node(position.row), is_checked)
         except Disagrees as disagrees:
+            # The matching outcome may be one that an exception has hidden, so this shows nothing.
             if self.has_raised:
                 return run
             subject, mine, searched = disagrees.args[0]
@@ -97,6 +105,8 @@ class StepFollower:
             ) from None
         except Unrepeatable:
             raise Diverges("a program raises when it gets the same inputs again") from None
+        # A step that raised has no next state, so `taken` lacks it. Let it raise here too, which
+        # records the exception in `run`.
         if live.raising_step is not None and number == len(live.taken) and not run.is_over:
             self.outcomes(run, live.raising_step)
         return run
@@ -110,17 +120,26 @@ class StepFollower:
         """
         if self.chosen is None or len(run.steps) < NUMBERED_STEPS:
             return self.outcomes(run, index)
+        # The first slots are the nodes. Their new inputs tell `chosen` which options to take.
         count = len(self.lockstep.names)
         self.chosen.expect(position.state[:count], state[:count])
         try:
             return self.outcomes(run, index)
         finally:
+            # They apply to this step only. An equal call may choose otherwise later.
             self.chosen.scripts.clear()
 
     def outcomes(self, run: Run, index: int) -> dict[Row, int] | None:
-        """Return the steps by their targets, for a step of the executor; None if all raise."""
+        """Return the rows to which the executor's step `index` can lead from the end of `run`.
+
+        Each row maps to the first step of the graph that reaches it. There are none if the action
+        is disabled. An exception is passed to `run`, and hides the later outcomes; the result is
+        None if there was no earlier one.
+        """
         outcomes: dict[Row, int] = {}
         try:
+            # The graph lists each action under the step of its first outcome. `counterparts`
+            # translates that number into the executor's.
             for first, action in self.graph.actions(run.node).items():
                 if self.lockstep.counterparts[first] == index:
                     for step, row in self.graph.outcomes(run.node, action):
@@ -136,14 +155,18 @@ class StepFollower:
 
         Each slot narrows the rows down. Where they differ in a node, its latest input usually
         decides. Only if that fails are the values compared.
+
+        `before` is the position before the step, or None at the start.
         """
         lockstep = self.lockstep
         values = lockstep.tables.values
         for slot, live in enumerate(state):
             options = [*dict.fromkeys(row[slot] for row in rows)]
+            # A slot that has changed on neither side needs no new comparison.
             is_known = before and live is before.state[slot] and options == [before.row[slot]]
             if len(options) == 1 and (is_known or not self.compares_all):
                 continue
+            # The first slots are the nodes.
             if slot < len(lockstep.names) and not self.compares_all:
                 earlier = before and values[before.row[slot]]
                 options = [n for n in options if has_input(values[n], earlier, live)] or options
@@ -160,6 +183,10 @@ def has_input(searched: Any, earlier: Any, live: Any) -> bool:
     """Return whether the graph first reached a node's state by the live node's latest call.
 
     That also tells apart two states that differ only inside an object that cannot be read.
+
+    `searched` and `earlier` are the node in the graph after and before the step. Their `variants`
+    differ only in the order of dicts. A `derivation` is the state, call and choices that first led
+    to one, and `history` has the live node's latest call and choices. A frozen node has neither.
     """
     history = getattr(live.node, "history", None)
     if not is_snapshot(live.node) or history is None:

@@ -6,6 +6,10 @@ two states of a program costs many steps, so this one never does.
 Each program has its own values of the globals. A *proper* evaluation shows a property those values,
 which is slow. So most states are only *screened*, by plain calls. That may miss a failure, but
 cannot invent one: whatever it suspects is evaluated properly.
+
+The *executor* takes the steps, and its `is_flagged` is the proper evaluation: true for a violation
+or a goal that is met. A state has a *slot* for each node, whose `restore` gives the real object. Of
+the inherited members, `slots` has those indices, and `of_states` names the invariants and goals.
 """
 
 from __future__ import annotations
@@ -29,11 +33,17 @@ class ProgramObserver(Observer):
     seeks_errors = True  # whether an exception is news, since `no_exception` has no trace yet
 
     def __init__(self, executor: DirectExecutor, properties: Sequence[Property]) -> None:
+        """Sort out which of the `properties` can be screened.
+
+        `awaits_rest` has the run call `suspects_at_rest` wherever the nodes may have stopped.
+        `of_steps` names the properties that compare two consecutive states.
+        """
         super().__init__(executor, properties)
         self.awaits_rest = True  # a task's exception that nobody has retrieved counts only then
         nodes = [node for nodes in executor.layout.initial_nodes for node in nodes.values()]
         self.of_steps = [prop.name for prop in properties if prop.name in executor.of_steps]
         self.has_groups = all(map(is_snapshot, nodes))  # frozen nodes cannot be screened
+        # What shows each program's globals and clock to a property, in a proper evaluation.
         shown = executor.objects.classes.references.property_globals
         assert isinstance(shown, PropertyGlobals)
         # The addresses of the property functions that have been seen to read a global or clock.
@@ -50,12 +60,16 @@ class ProgramObserver(Observer):
 
         A goal that is met counts too. A suspect that passes is noted in `asserting`, so that
         screening no longer takes its result of None for a failure.
+
+        `is_node_step` serves only the base class, which uses it to notice nodes that idle.
         """
         executor = self.executor
         before = self.state
         self.state = state
+        # Track the triggers that still lack a response. They are judged when the run ends.
         for name in self.leads_to:
             self.update_awaiting(name, state)
+        # Evaluate all properly now and then, to catch what the screening misses.
         is_full = not self.has_groups or not self.visits % STATES_PER_FULL_EVALUATION
         self.visits += 1
         suspects = self.of_states if is_full else self.screen(before, state)
@@ -73,6 +87,7 @@ class ProgramObserver(Observer):
         of properties that read the same nodes, and is skipped unless one of those has changed. The
         `general` properties are in no group, and are always suspects.
         """
+        # Which properties apply depends on the nodes' classes. `begin` forms the groups anew.
         if self.kinds != tuple([state[slot].node.kind for slot in self.slots]):
             self.begin(state)
         suspects = {*self.general}
@@ -80,6 +95,7 @@ class ProgramObserver(Observer):
             for group in self.groups[slot] if state[slot] is not before[slot] else ():
                 plain = []
                 for each in group.instances:
+                    # With a single node, it is clear whose globals apply.
                     if len(group.slots) == 1 or id(each.function) in self.readers:
                         suspects.add(each.name)
                     else:
@@ -89,7 +105,12 @@ class ProgramObserver(Observer):
         return [name for name in self.of_states if name in suspects]
 
     def plain_suspects(self, state: Any, group: Group, plain: list[Instance]) -> list[str]:
-        """Call properties as they are. They are refused any clock, which makes them suspects."""
+        """Call properties as they are. They are refused any clock, which makes them suspects.
+
+        `plain` are calls of properties on the nodes of `group`. The inherited `suspects` makes
+        them, and names those that raise or give an unusual result. `seen` intercepts the clocks
+        meanwhile. Its `refusal` does not tell who read one, so all are then returned.
+        """
         for slot in group.slots:  # this may run steps, at whose end the real clocks return
             state[slot].node.restore()
         seen = self.clocks.observation(programs=())
@@ -98,7 +119,11 @@ class ProgramObserver(Observer):
         return [each.name for each in plain] if seen.refusal else suspects
 
     def suspects_at_rest(self, state: Any) -> list[str]:
-        """Return what fails if the run rests here, such as a task whose error nobody retrieved."""
+        """Return what fails if the run rests here, such as a task whose error nobody retrieved.
+
+        The base class evaluates `when_quiescent`. A task's error counts only now, since another
+        task might still have awaited it. Crashed nodes and frozen ones have no tasks.
+        """
         nodes = (state[slot].node for slot in self.slots if state[slot].up)
         has_error = any(is_snapshot(n) and n.restore()._unretrieved_error() for n in nodes)
         return super().suspects_at_rest(state) + [NO_EXCEPTION] * (has_error and self.seeks_errors)

@@ -42,7 +42,11 @@ Attempt = tuple[int, Sequence[Turn] | None]
 
 @dataclass
 class LiveRun:
-    """A run on live objects that can go on, for as long as `observer` sees no other."""
+    """A run on live objects that can go on, for as long as `observer` sees no other.
+
+    `taken` has each step with the state after it. `failures` names the properties that fail at its
+    end. The observer's `visit` evaluates them, and must see every state in order.
+    """
 
     observer: ProgramObserver
     origin: Any  # the state of the executor's random numbers before the start
@@ -58,15 +62,19 @@ class LiveRun:
     ) -> LiveRun:
         """Take those of the turns that are enabled, until the property `name` fails."""
         observer.reset()
+        # The choices made while the nodes start are in no turn; the random numbers repeat them.
         observer.executor.rng.setstate(origin)
         run = cls(observer, origin, observer.executor.start())
         run.failures = observer.visit(run.start)
+        # A turn that raises has no entry in `taken`. Unless that is the failure sought, it is
+        # deleted, and the run goes on as if it had been disabled.
         for step, script in turns:
             if name in run.failures:
                 break
             del run.turns[len(run.taken) :]
             if step in observer.executor.candidates(run.state):
                 run.take(step, (*script, *FIRST_OPTIONS))
+        # A skipped turn must not keep the run from being continued.
         run.is_cut_off = False
         if name not in run.failures:
             del run.turns[len(run.taken) :]
@@ -83,12 +91,17 @@ class LiveRun:
         return self.turns[-1].step if len(self.turns) > len(self.taken) else None
 
     def take(self, step: int, script: tuple[int, ...] = ()) -> bool:
-        """Take a step if it is enabled. The choices beyond `script` are random."""
+        """Take a step if it is enabled. The choices beyond `script` are random.
+
+        Returns whether the run has a new state. It has none if the step raises or leaves the
+        model's bounds. The turn records `scripts.taken`, all the choices that were really made.
+        """
         executor = self.observer.executor
         try:
             after = next(executor.successors(self.state, step, script), None)
         except HandlerError:
             self.is_cut_off = True
+            # An exception is a finding only until the search has a trace for one.
             if self.observer.seeks_errors:
                 self.turns.append(Turn(step, (*executor.scripts.taken,)))
                 self.failures = [NO_EXCEPTION]
@@ -119,11 +132,13 @@ class LiveShrinker:
         attempt: Callable[[Sequence[Turn]], Attempt],
         nodes_of: Callable[[int], set[str]],
     ) -> None:
+        """`attempt` executes turns, and returns the steps spent and any turns that fail."""
         self.best = turns
         self.attempt = attempt
         self.nodes_of = nodes_of
         self.tried: set[int] = set()  # hashes; similar steps make many deletions equal
         self.budget = self.patience()  # the steps that are left until the next success
+        # The steps that are left in all. Unlike `budget`, a success does not renew them.
         self.total = TOTAL_FACTOR * self.budget
 
     def patience(self) -> int:
@@ -142,6 +157,7 @@ class LiveShrinker:
         while self.budget > 0:
             length = len(self.best)
             self.delete_chunks()
+            # Small edits are quadratic in number, so they wait until no chunk can go.
             if len(self.best) == length and not any(map(self.adopts, self.small_edits())):
                 return
 
@@ -156,11 +172,15 @@ class LiveShrinker:
         if failing is None or len(failing) >= len(self.best):
             return False
         self.best = failing
+        # A success renews the budget, as far as the total allows.
         self.budget = min(self.patience(), self.total)
         return True
 
     def delete_chunks(self) -> None:
-        """Try deleting each half, then each quarter, down to each step."""
+        """Try deleting each half, then each quarter, down to each step.
+
+        After a deletion, the next chunk has moved to `start`, which therefore stays.
+        """
         size = len(self.best) // 2
         while size:
             start = 0
@@ -170,7 +190,11 @@ class LiveShrinker:
             size = min(size, len(self.best)) // 2
 
     def small_edits(self) -> Iterator[list[Turn]]:
-        """Yield the run without one step's choices, and then without each pair of steps."""
+        """Yield the run without one step's choices, and then without each pair of steps.
+
+        An empty script takes the usual option at each choice, which may make later steps needless.
+        Only pairs with a node in common are tried, since one of those may need the other.
+        """
         best = self.best
         for position, turn in enumerate(best):
             if any(turn.script):

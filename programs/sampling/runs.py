@@ -7,6 +7,11 @@ A run is recorded as its *origin*, the state of the random numbers before the no
 *turns*, each a step with the options that it chose. Those two repeat it. A *lead* is a failing run
 that the graph has yet to confirm. To confirm one often rebuilds the model, and the search then
 begins again with the same seeds. So leads are kept by seed, and outlive a `ProgramRuns`.
+
+The *executor* takes steps, which are indices into the model's, and the *observer* evaluates the
+properties. The *sampler* has the search's budget, counts and traces; its `pending` numbers the
+properties without a trace. A `Walk` is a run being drawn: its `start`, the steps `taken` with their
+states, and its `failures`. `weigh` draws how likely each step is in one run.
 """
 
 from __future__ import annotations
@@ -81,6 +86,7 @@ class ProgramRuns(LiveRuns):
     def __init__(
         self, builder: NetworkBuilder, sampler: Sampler, memory: Memory, leads: Leads
     ) -> None:
+        """The base class makes the executor and observer. `memory` and `leads` outlive a build."""
         super().__init__(builder, sampler, memory)
         self.findings = ProgramFindings(builder, sampler, self.executor, leads)
 
@@ -91,6 +97,8 @@ class ProgramRuns(LiveRuns):
     def make_observer(self) -> ProgramObserver:
         """Return what evaluates the properties that have no trace yet."""
         observer = ProgramObserver(self.executor, self.pending_properties())
+        # EXCEPTION numbers the built-in `no_exception`. Once that has a trace, runs avoid the steps
+        # that raise, instead of ending there.
         observer.seeks_errors = EXCEPTION in self.sampler.pending
         return observer
 
@@ -101,6 +109,7 @@ class ProgramRuns(LiveRuns):
     def judge(self, seed: int, weigh: Weigh) -> bool:
         """Count the run with this seed, confirm its leads, and return whether it has any."""
         findings = self.findings
+        # A Ctrl-C was put off so that an earlier lead could still be confirmed.
         if findings.leads.is_interrupted:
             raise KeyboardInterrupt
         if leads := findings.leads.by_seed.get(seed):  # from before a rebuild
@@ -108,16 +117,23 @@ class ProgramRuns(LiveRuns):
         elif not self.gives_lead(seed, weigh):
             return False
         findings.confirm_leads(seed, self.observer)
+        # The properties that now have a trace need no more evaluation.
         self.observer = self.make_observer()
         return True
 
     def gives_lead(self, seed: int, weigh: Weigh) -> bool:
-        """Execute and count a new run. Raises NeedsGraph if the graph must take over the search."""
+        """Execute and count a new run. Raises NeedsGraph if the graph must take over the search.
+
+        Returns whether it has left a lead in `findings`. A *spot check* repeats steps on the graph,
+        whose guards notice impure code; SPOT_CHECKS has the numbers of the runs that get one.
+        """
+        # This calls `extend`, which sets `origin` and `turns`.
         walk = self.walk(seed, weigh)
         if walk.start is None:  # a node has raised while starting
             raise NeedsGraph
         run = LiveRun(self.observer, self.origin, walk.start, walk.taken, self.turns, walk.failures)
         length = len(walk.taken)
+        # Something other than a handler has raised, such as a property.
         if walk.is_doubtful:  # the graph gives the usual report of a mistake in the model
             self.findings.spot_check(run, length)
             raise NeedsGraph
@@ -131,7 +147,12 @@ class ProgramRuns(LiveRuns):
         return False
 
     def finish(self) -> Ending:
-        """Confirm the leads that are left when the sampling stops."""
+        """Confirm the leads that are left when the sampling stops.
+
+        The result tells the search of a Ctrl-C, of the traces that it need not shrink, and of the
+        leads without a trace. `example` is the number of the run that found a trace, and
+        `graph_from` that of the last run before the graph took over.
+        """
         self.findings.confirm_remaining(self.make_observer())
         found = self.sampler.counterexamples
         # Until the graph took over, each run was shrunk on live objects, or before it was stored.
@@ -139,22 +160,36 @@ class ProgramRuns(LiveRuns):
         return Ending(self.findings.leads.is_interrupted, shrunk, self.findings.unconfirmed)
 
     def extend(self, walk: Walk, periods: Periods) -> None:
-        """Fill the empty `walk` with a run, and record what repeats it."""
+        """Fill the empty `walk` with a run, and record what repeats it.
+
+        `periods` yields the parts of the run: the length at which each ends, and how likely each
+        step is in it. The base class draws the steps by those, and calls `advance` for them.
+        """
+        # How often a choice within a step, such as whether to split a write, is random in this run,
+        # instead of taking its usual option.
         self.executor.rates = choice_rates(self.rng, self.sampler.max_steps)
         self.origin = self.rng.getstate()
         self.turns: list[Turn] = []
         self.raising: set[int] = set()  # the steps that raise, once an exception is no news
+        # Inputs given again to restore nodes, over all runs. `advance` limits this run's share.
         self.earlier_repeats = self.executor.objects.repeated_inputs
+        # Hold back garbage collection, whose finalizers would change a live program. Also redirect
+        # the file and random functions once, rather than in every step.
         with self.findings.runtime.stepping():
             super().extend(walk, periods)
 
     def advance(self, walk: Walk, untried: list[int], index: int | None, weights: Weights) -> bool:
-        """Take step `index`, or else another of `untried`. Return whether the run goes on."""
+        """Take step `index`, or else another of `untried`. Return whether the run goes on.
+
+        `untried` has the steps that may be enabled, among which the base class draws by `weights`.
+        A run ends when none is, when a property fails, or when it has repeated too many inputs.
+        """
         if not super().advance(walk, untried, index, weights) or walk.failures:
             return False
         try:
             check_interrupt()  # one run may take a minute
         except KeyboardInterrupt:
+            # The result should include the steps of this unfinished run.
             self.count(len(walk.taken))
             raise
         # To go back from a step that raises or leaves the bounds takes all earlier inputs.
@@ -168,12 +203,14 @@ class ProgramRuns(LiveRuns):
         it raises when `no_exception` has its trace already. Any other exception ends the run.
         """
         executor = self.executor
+        # It would probably raise again, and to undo that repeats all inputs of its node.
         if index in self.raising:
             cut_off.append(index)
             return None
         try:
             after = super().take(state, index, cut_off)
         except Exception as error:
+            # A replay needs the turn that raised too. `scripts.taken` has the step's choices.
             if self.observer.seeks_errors or not isinstance(error, HandlerError):
                 self.turns.append(Turn(index, (*executor.scripts.taken,)))
                 raise

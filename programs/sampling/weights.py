@@ -10,6 +10,9 @@ node has stalled meanwhile. So runs mix these with the weights of swarm testing.
 A run draws each step among the enabled ones, in proportion to its *weight*. A *period* is a part of
 a run: the length at which it ends, and its weights by step. A *plan* is the list of digits that
 Hypothesis has drawn for a run.
+
+*Swarm testing* gives each run its own random weights, so that some runs nearly lack a kind of step.
+A *node step* is the nodes' own work, such as a delivery or a timeout, unlike a fault or a move.
 """
 
 from __future__ import annotations
@@ -33,6 +36,7 @@ class ProgramPlanner(Planner):
     """Turns plans into the weights of runs of at most `length` steps."""
 
     def __init__(self, model: Model, length: int) -> None:
+        """Count the steps of each kind for `paced`, and find the node of each step for `stalls`."""
         super().__init__(model)
         self.steps = model.steps
         self.length = length
@@ -41,7 +45,11 @@ class ProgramPlanner(Planner):
         self.nodes = [each.get("to", each.get("node")) for each in arguments]  # whose input it is
 
     def periods(self, plan: Sequence[int], rng: Random) -> Periods:
-        """Yield the periods of the run that has this plan."""
+        """Yield the periods of the run that has this plan.
+
+        Only its first digit counts. Without stalls there is one period, in which the node steps
+        weigh the same ("uniform") or each get a random factor ("swarm").
+        """
         strategy = STRATEGIES[plan[0]]
         if strategy == "stalls":
             return self.stalls(rng)
@@ -66,7 +74,9 @@ class ProgramPlanner(Planner):
                 continue
             if step.action not in rates:
                 longest = LONGEST_STALL if step.kind.is_fair else self.length
+                # Beside USUAL_CHOICES steps of weight 1, this is drawn about once in so many steps.
                 rates[step.action] = USUAL_CHOICES / log_uniform(rng, 1, longest)
+            # A fair step keeps the whole weight, since few of its kind are enabled at once.
             paced[index] = rates[step.action] / (
                 1 if step.kind.is_fair else self.sizes[step.action]
             )
@@ -74,6 +84,7 @@ class ProgramPlanner(Planner):
 
     def stalls(self, rng: Random) -> Periods:
         """Let messages outrun timers, and now and then hold back one node or some links."""
+        # The weight of a timeout, where a delivery has 1.
         patience = log_uniform(rng, 1 / 64, 1 / 2)
         usual = self.paced([patience if s.action == "timeout" else 1.0 for s in self.steps], rng)
         # Few steps are enabled when timers wait, so the faults would come sooner than was drawn.
@@ -86,6 +97,8 @@ class ProgramPlanner(Planner):
         while True:
             end += round(log_uniform(rng, 2, LONGEST_STALL))
             name = rng.choice(names)
+            # One period in three stalls a random third of all steps. The others stall the inputs of
+            # `name`, or nothing if that is None.
             share = rng.choice((0, 0, 1 / 3))
             weights = dict(enumerate(usual))
             for index, node in enumerate(self.nodes):
@@ -100,6 +113,9 @@ def choice_rates(rng: Random, length: int) -> tuple[float, float]:
 
     The others take the usual option. A run in which every dial or write meets its rare case would
     not get far.
+
+    The runtime is the virtual loop and kernel. Its rate lies between every choice and one in
+    `length`, the most steps of a run. The user's choices are all random in half of the runs.
     """
     return 1 / log_uniform(rng, 1, length), rng.choice((1, 1, 1 / 4, 1 / 16))
 

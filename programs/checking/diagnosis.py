@@ -3,6 +3,15 @@
 Paths from the node would lead through the insides of asyncio, and change from round to round. So
 each number and length is added to a total for its place in the code: an attribute of a class, or a
 variable of a function.
+
+A `LongRun` is one execution without faults, which favours the timers of one program, its *leader*.
+If it is *hasty*, they even fire before messages arrive. A *round* ends when a timer fires, or after
+some steps without one. A *sample* has a program's totals at one moment. Since the previous sample,
+the run's `fired` has the timers by program and source line, and `active` the programs that changed.
+
+The advice names settings of a program. `clock_limit` ends its clock, whose `bounds.end` is
+otherwise infinite. `dormant_timers` names functions whose timers never fire. `patient` makes timers
+wait for messages in flight, and `ignore` names attributes that states leave out.
 """
 
 from __future__ import annotations
@@ -73,7 +82,10 @@ CLOCK_ADVICE = (
 
 
 class Place(NamedTuple):
-    """Where a program keeps a value. One that sorts earlier explains growth better."""
+    """Where a program keeps a value. One that sorts earlier explains growth better.
+
+    "{}" in `name` stands for the node. `attribute` is set if `ignore` could name the place.
+    """
 
     is_inner: bool  # in asyncio or the virtual kernel, where growth is an effect, not a cause
     name: str
@@ -96,6 +108,7 @@ class ProgramDiagnosis(RuntimeDiagnosis):
         Between two of the `values`, a cycle of steps was taken `rounds` times.
         """
         snapshots = [value.node for value in values]
+        # `restore` gives a real program. Variants differ only in dict order, so any will do.
         samples = [totals(snapshot.restore()) for snapshot in snapshots]
         cause = cause_in(snapshots[-1].variants[0], samples, rounds)
         if cause is None:
@@ -104,7 +117,10 @@ class ProgramDiagnosis(RuntimeDiagnosis):
         return [GrownPart(cause.part, cause.adds, advice=f"{cause.reason} {advice}".lstrip())]
 
     def message_kind(self, message: Any) -> str:
-        """Name what a socket sends by its purpose, as in "each round adds 1 write"."""
+        """Name what a socket sends by its purpose, as in "each round adds 1 write".
+
+        Sockets send only `Segment`s, so the class name, which the base gives, would say nothing.
+        """
         if isinstance(message, Segment):
             return "write" if message.kind in DATA else message.kind
         return super().message_kind(message)
@@ -116,11 +132,18 @@ class ProgramDiagnosis(RuntimeDiagnosis):
 
         With `counts_queues`, a channel that fills counts as growth, unless a capacity bounds it.
         """
+        # A model of its own, since the search may be running. A single run gains nothing from
+        # merging the states that differ only in dict order.
         builder = replace(system, merges_dicts=False).builder()
         counts_queues &= system.network.capacity == ALL
         nodes = [*next(iter(system.network.initial_nodes()))]
 
         def try_runs(model: Model) -> GrowingCycle | None:
+            """Let each program lead a run, and then a hasty one. Return the first growth found.
+
+            `run.slots` has only programs, so plain nodes are skipped. Garbage collection is held
+            back, since its finalizers would change the programs that are being measured.
+            """
             # The search tests that steps are repeatable. Each test runs the whole history again.
             assert builder.class_nodes is not None
             builder.class_nodes.table.should_repeat = lambda: False
@@ -134,6 +157,7 @@ class ProgramDiagnosis(RuntimeDiagnosis):
                         return found
             return None
 
+        # This builds the model, and calls again if a step asks for a more detailed one.
         return builder.with_model(try_runs)
 
     def size_advice(self, model: Model) -> tuple[str, ...]:
@@ -160,8 +184,13 @@ class Cause(NamedTuple):
 
 
 def growing_cycle(run: LongRun, deadline: Deadline, counts_queues: bool) -> GrowingCycle | None:
-    """Return what grows throughout a run, and the lines that would bound it."""
+    """Return what grows throughout a run, and the lines that would bound it.
+
+    The run is sampled after each of SAMPLED_ROUNDS. Returns None as soon as it ends or nothing
+    rises any more. With `counts_queues`, messages that pile up are a cause if no program has one.
+    """
     samples: dict[str, list[Counter[Place]]] = {name: [] for name in run.slots}
+    # The parts of a state that hold the messages in flight on open connections.
     queues = [slot for lane in LinkSlots.of(run.model).lanes for slot in lane]
     lengths = []
     cycle = None
@@ -181,6 +210,7 @@ def growing_cycle(run: LongRun, deadline: Deadline, counts_queues: bool) -> Grow
         if number < MIN_SAMPLES:
             continue
         spacing = rounds - SAMPLED_ROUNDS[number - 2]
+        # The leader is blamed first, since its timers drive the run.
         causes = {
             name: cause_in(run.local_state(name), samples[name], spacing)
             for name in sorted(run.active, key=lambda name: (name != run.leader, name))
@@ -191,12 +221,18 @@ def growing_cycle(run: LongRun, deadline: Deadline, counts_queues: bool) -> Grow
         if cause is None:
             return None
         if cycle is None:
+            # The first sign of growth earns time of its own, to see whether it lasts.
             deadline = Deadline(CONFIRMING_SECONDS)
         cycle = cycle_in_words(run, holder, cause, has_pile_up=is_rising(lengths))
     return cycle
 
 
 def cycle_in_words(run: LongRun, holder: str, cause: Cause, has_pile_up: bool) -> GrowingCycle:
+    """Return the report of a growing run: what repeats in it, and which settings would end that.
+
+    `cause` is what grows in the program `holder`. `has_pile_up` says that the messages in flight
+    grow too. Each fix is a program's name with a line for its class.
+    """
     steps = [
         f"{name}: the {timer.duration / SECOND:g} s timer from {place} fires"
         for (name, place), timer in run.fired.items()
@@ -204,8 +240,11 @@ def cycle_in_words(run: LongRun, holder: str, cause: Cause, has_pile_up: bool) -
     steps += [f"{receiver} receives from {sender}" for sender, receiver in run.deliveries]
     fixes = [*bounding_lines(run)]
     if cause.ignorable:
+        # The line replaces the class's `ignore`, so it must keep the present names.
         names = tuple_text([*type(run.program(holder)).ignore, *cause.ignorable])
         fixes.append((holder, f"ignore = {names}  # only if nothing depends on it"))
+    # The leader's timers went before deliveries, and so may have caused the pile-up. `patient`
+    # forbids that order, which makes it the first thing to try.
     if run.is_hasty and has_pile_up and not run.program(run.leader).patient:
         fixes.insert(0, (run.leader, "patient = True"))
     classes = [type(run.program(name)).__name__ for name, _ in fixes]
@@ -219,9 +258,11 @@ def cycle_in_words(run: LongRun, holder: str, cause: Cause, has_pile_up: bool) -
         advice = "Make the program end, or add a constraint=, which gives a bounded verdict."
     return GrowingCycle(
         part=cause.part,
+        # Without a timer, a round is an arbitrary number of steps, so an amount would mislead.
         adds=cause.adds if run.fired else None,
         steps=tuple(steps),
         rounds=run.rounds,
+        # True would claim a proof that the model is infinite. This growth was only observed.
         is_endless=False,
         advice=f"{cause.reason} {advice}".lstrip(),
         fixes=tuple(lines),
@@ -229,15 +270,21 @@ def cycle_in_words(run: LongRun, holder: str, cause: Cause, has_pile_up: bool) -
 
 
 def bounding_lines(run: LongRun) -> Iterator[tuple[str, str]]:
-    """Yield each setting that would stop the timers of a run, after the name of its program."""
+    """Yield each setting that would stop the timers of a run, after the name of its program.
+
+    Programs that have a `clock_limit` are skipped. The one proposed lets the slowest timer fire
+    ROUNDS_TO_ALLOW times.
+    """
     for name in dict.fromkeys(name for name, _ in run.fired if run.clock(name).bounds.end == inf):
         timers = [timer for (node, _), timer in run.fired.items() if node == name]
         functions = [run.looping_function(name, timer) for timer in timers]
+        # `dormant_timers` helps only if each timer has a function by which to name it.
         if all(functions):
             names = {*run.program(name).dormant_timers, *filter(None, functions)}
             yield name, f"dormant_timers = {tuple_text(sorted(names))}"
         seconds = ROUNDS_TO_ALLOW * max(timer.duration for timer in timers) / SECOND
         yield name, f"clock_limit = {ceil(seconds) if seconds > 0.1 else seconds:g}"
+    # No timer fires, but the setting `tick` advances the clock by so many seconds at a time.
     if not run.fired and run.program(run.leader).tick:
         yield run.leader, f"clock_limit = {ROUNDS_TO_ALLOW * run.program(run.leader).tick:g}"
 
@@ -248,7 +295,11 @@ def tuple_text(names: Sequence[str]) -> str:
 
 
 def cause_in(state: LocalState, samples: Sequence[Counter[Place]], spacing: int) -> Cause | None:
-    """Return what grew in a program. The last three samples are `spacing` rounds apart."""
+    """Return what grew in a program. The last three samples are `spacing` rounds apart.
+
+    The best explanation is a place in the program's or a library's code. Next is an object that
+    cannot be read, which keeps states from being equal, and last a place inside the event loop.
+    """
     node = state.definition.name
     histories = {place: [sample[place] for sample in samples] for place in samples[-1]}
     rising = [place for place, history in histories.items() if keeps_rising(history)]
@@ -256,11 +307,14 @@ def cause_in(state: LocalState, samples: Sequence[Counter[Place]], spacing: int)
     own = [place for place in rising if not place.is_inner]
     if not rising or (unreadable and not own):
         return unreadable
+    # The clock rises along with any counter, so a counter says more.
     place = min(rising, key=lambda place: (place.is_inner, place is CLOCK, place))
+    # None unless each round adds the same. The clock's nanoseconds are not worth showing.
     step = per_round(histories[place][-3:], spacing)
     adds = None if step is None or place is CLOCK else f"{step:,g}"
     reason = CLOCK_ADVICE if CLOCK in rising else ""
     attributes = dict.fromkeys(place.attribute for place in own)
+    # `ignore` makes the states repeat only if it can remove every cause.
     may_ignore = all(attributes) and not unreadable
     return Cause(
         place.name.replace("{}", node), adds, reason, tuple(attributes) if may_ignore else ()
@@ -273,11 +327,18 @@ def keeps_rising(history: Sequence[float]) -> bool:
 
 
 def unreadable_cause(state: LocalState) -> Cause | None:
+    """Blame an object whose state cannot be read, such as a C parser, if the program holds one.
+
+    Such a program is compared by all its inputs so far, so no state repeats. `state.unreadable`
+    names only the first such class, as "module:name". So the loop ignores the attributes that hold
+    it, and looks for the next. They are proposed for `ignore` only if no such class is `left`.
+    """
     if not (kind := state.unreadable):
         return None
     program = state.peek()
 
     def first_unreadable(*more: str) -> str:
+        """Return the class that is still unreadable with `more` attributes ignored, or ""."""
         ignore = (*type(program).ignore, *more)
         return freeze(program, state.definition.references, ignore=ignore, lenient=True).unreadable
 
@@ -290,6 +351,7 @@ def unreadable_cause(state: LocalState) -> Cause | None:
         holders = (p for p, value in placed_values(program) if type(value).__qualname__ == name)
         found = [*dict.fromkeys(place for place in holders if place not in places)]
         places += found
+        # The user cannot ignore a variable, or a part of the event loop.
         if not found or not all(place.attribute and not place.is_inner for place in found):
             break
         attributes += [place.attribute for place in found]
@@ -301,7 +363,11 @@ def unreadable_cause(state: LocalState) -> Cause | None:
 
 
 def totals(program: Any) -> Counter[Place]:
-    """Return the sum of the numbers and lengths at each place."""
+    """Return the sum of the numbers and lengths at each place.
+
+    Unfinished tasks have one total, wherever they are held. A number counts without its sign, so
+    that one which keeps falling is growth too.
+    """
     sums: Counter[Place] = Counter()
     for place, value in placed_values(program):
         if type(value) in (int, float):
@@ -311,6 +377,7 @@ def totals(program: Any) -> Counter[Place]:
         elif isinstance(value, asyncio.Task):
             sums[TASKS] += not value.done()
         elif isinstance(value, Clock):
+            # Below the level ABSOLUTE, states omit the time itself, so its rise is harmless.
             sums[CLOCK] += value.time.now if value.readings.level >= ABSOLUTE else 0
         elif items := items_of(value):
             sums[place] += len(items)
@@ -318,7 +385,12 @@ def totals(program: Any) -> Counter[Place]:
 
 
 def placed_values(program: Any) -> Iterator[tuple[Place, Any]]:
-    """Yield each number and string of a program, and each object once."""
+    """Yield each number and string of a program, and each object once.
+
+    Each comes with its place; the items of a container share the container's. The walk is breadth
+    first, so a shared object gets the place nearest to the program. Numbers and strings are not
+    tracked by address, since unrelated places may share one.
+    """
     queue = [(TASKS, program)]  # the root's place gets nothing
     seen: set[int] = set()
     for place, value in queue:  # the queue grows during the loop
@@ -332,11 +404,13 @@ def placed_values(program: Any) -> Iterator[tuple[Place, Any]]:
 
 
 def is_leaf(value: object) -> bool:
+    """Classes, modules, enums, loggers and clock readings lead away from a program's own data."""
     return value is None or isinstance(value, (*SINGLETONS, Logger, ClockReading))
 
 
 def items_of(value: Any) -> list[Any]:
     """Return the items of a container; of a dict, only the values, since keys are only names."""
+    # The built-in class that holds the items. Its methods run none of a subclass's code.
     base = program_shape(type(value)).container
     if base is None:
         return []
@@ -344,7 +418,12 @@ def items_of(value: Any) -> list[Any]:
 
 
 def placed_parts(value: Any, outer: Place, program: Any) -> Iterator[tuple[Place, Any]]:
-    """Yield an object's attributes or variables. `outer` is the place of the object itself."""
+    """Yield an object's attributes or variables. `outer` is the place of the object itself.
+
+    Each comes with a place in the user's terms, such as "variable n of main() in {}". `parts_of`
+    names the parts, including hidden ones. The loop's `draws` counts the random identifiers handed
+    out, and its `globals` has the program's own values of the globals that it has changed.
+    """
     parts = parts_of(value, program_shape(type(value)))
     noun = "attribute"
     owner = f"{type(value).__name__} in {{}}"

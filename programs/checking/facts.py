@@ -1,4 +1,10 @@
-"""What the verdicts on programs depend on: settings, assumptions, and the releases that ran."""
+"""What the verdicts on programs depend on: settings, assumptions, and the releases that ran.
+
+A *blueprint* is a node's class with its arguments. A check may *build* its model several times, and
+the steps of each build note in a `Precision` what they have relied on. An assumption is a pair of a
+text and a node, for which "{}" in the text stands. A program is *exposed* if its own code has got a
+*stand-in*: a clock reading that acts as a float, but reports how it is used. ALL means no limit.
+"""
 
 from __future__ import annotations
 
@@ -41,6 +47,7 @@ class ProgramFacts(RuntimeFacts):
     """The facts about one network. Raises ModelError if its programs cannot be built."""
 
     def __init__(self, network: Network) -> None:
+        """Collect what the builds have left in BUILT_PROGRAMS about the network's programs."""
         blueprints = [
             (name, node)
             for nodes in network.initial_nodes()
@@ -50,6 +57,7 @@ class ProgramFacts(RuntimeFacts):
         self.is_timed = network.latency is not None
         # `__init__` may set the settings, so only a program that has been built can tell.
         if any(name not in BUILT_PROGRAMS.get(node, ()) for name, node in blueprints):
+            # Reading this property constructs the programs, which registers them.
             ProgramNodes(network, merges_dicts=False).initial_states  # noqa: B018
         built = [(name, BUILT_PROGRAMS[node][name]) for name, node in blueprints]
         self.settings: list[tuple[str, Settings]] = [(name, each.settings) for name, each in built]
@@ -63,9 +71,11 @@ class ProgramFacts(RuntimeFacts):
         }
         exposed = (name for name, each in built for names in each.exposed if name in names)
         self.exposed = [*dict.fromkeys(exposed)]
+        # Networks may share a blueprint. Only the builds with the same crashes apply here.
         builds = [(name, each.precisions.get(repr(network.crashes), [])) for name, each in built]
         assumed = [*self.clock_assumptions(builds), *observed_assumptions(builds)]
         may_crash = bool(network.crashes or network.moves or network.may)  # a move may crash
+        # These two say what a crash does to the disk, which is noise if nothing can crash.
         idle = () if may_crash else (NEVER_LOST, WHOLE_INIT)
         assumed += crash_moments(network, [name for name, _ in built])
         self.assumed = merged(each for each in assumed if each[0] not in idle)
@@ -73,6 +83,11 @@ class ProgramFacts(RuntimeFacts):
         self.libraries = library_versions({p for _, each in built for p in each.packages})
 
     def clock_assumptions(self, builds: Builds) -> Iterator[tuple[str, str]]:
+        """Yield what is assumed of each program that has read its clock or set a timer.
+
+        A clock jumps from timer to timer, unless the program's `tick` or the network's `latency`
+        moves it in between. And code that tells a stand-in from a float may go unnoticed.
+        """
         for (name, settings), (_, precisions) in zip(self.settings, builds, strict=True):
             has_read = any(name in each.exposed for each in precisions)
             has_timer = any(name in each.timer_functions for each in precisions)
@@ -83,12 +98,15 @@ class ProgramFacts(RuntimeFacts):
 
     def heading(self, system: NetworkSystem) -> list[str]:
         """Return the settings, and then a list of assumptions: too many for one sentence."""
+        # The phrases rely on valid options, and the model may not have been compiled yet.
         validate_keywords(system.network)
+        # The network's own come first. `learned` is what the builds have found out about it.
         phrases = *network_assumptions(system.network, system.learned), *self.assumed
         return [*self.lines(), "assumes:", *(ITEM + each for each in phrases)]
 
     def lines(self) -> Iterator[str]:
         """Yield each setting once, beside the programs that have it, and then the releases."""
+        # The programs by phrase. The inner dicts serve as ordered sets.
         owners: dict[str, dict[str, None]] = {}
         for (name, settings), bounds in zip(self.settings, self.bounds, strict=True):
             phrases = *setting_phrases(settings), *bound_phrases(bounds)
@@ -98,6 +116,7 @@ class ProgramFacts(RuntimeFacts):
                 phrases += (BY_HISTORY.format(self.by_history[name]),)
             for phrase in phrases:
                 owners.setdefault(phrase, {})[name] = None
+        # Phrases that apply to the same programs share a line.
         groups: dict[tuple[str, ...], list[str]] = {}
         for phrase, names in owners.items():
             groups.setdefault((*names,), []).append(phrase)
@@ -105,10 +124,16 @@ class ProgramFacts(RuntimeFacts):
             yield f"program{'s' * (len(group) > 1)} {', '.join(group)}: {'; '.join(shared)}"
         releases = (f"{name} {version}" for name, version in self.libraries.items())
         yield f"on {', '.join([f'Python {platform.python_version()}', *releases])}"
+        # Only one order of each set was tried, and without a fixed seed it is not reproducible.
         if ONE_ORDER in self.assumed and self.hash_seed == RANDOM:
             yield UNSEEDED
 
     def to_json(self) -> dict[str, Any]:
+        """Return the same facts as fields of the JSON result.
+
+        A program's bounds, TCP sizes and `exits_with_main` appear only if it has set them.
+        `by_history` has the programs that hold an unreadable object, with that object's class.
+        """
         return {
             "programs": {
                 name: settings._asdict()
@@ -127,7 +152,11 @@ class ProgramFacts(RuntimeFacts):
 
 
 def crash_moments(network: Network, programs: list[str]) -> Iterator[tuple[str, str]]:
-    """Yield where a crash can fall, with each program that may crash."""
+    """Yield where a crash can fall, with each program that may crash.
+
+    To fall within a step, it needs both a budget in `crashes` and `atomic_handlers=False`. `uncut`
+    has the programs that may crash, but lack one of those.
+    """
     uncut = dict(missing_options(network, programs))
     option = " (atomic_handlers=True)" if network.atomic_handlers else ""
     for name in programs:
@@ -138,7 +167,12 @@ def crash_moments(network: Network, programs: list[str]) -> Iterator[tuple[str, 
 
 
 def observed_assumptions(builds: Builds) -> list[tuple[str, str]]:
-    """Return each assumption that a step has relied on, with its node; see `Precision.assume`."""
+    """Return each assumption that a step has relied on, with its node, sorted by text.
+
+    Steps record most of them in `assumed`. Two show only over all executions: if a program's first
+    dial was never refused, or its first datagram never came before the peer's socket, then the
+    verdict assumes that the peer starts first.
+    """
     observed = []
     for name, precisions in builds:
         for precision in precisions:
@@ -151,6 +185,7 @@ def observed_assumptions(builds: Builds) -> list[tuple[str, str]]:
 
 def merged(assumptions: Iterable[tuple[str, str]]) -> list[str]:
     """Return one line for each assumption, which names all the nodes that rely on it."""
+    # The inner dicts serve as ordered sets.
     nodes: dict[str, dict[str, None]] = {}
     for text, name in assumptions:
         nodes.setdefault(text, {})[name] = None
@@ -158,6 +193,11 @@ def merged(assumptions: Iterable[tuple[str, str]]) -> list[str]:
 
 
 def setting_phrases(settings: Settings) -> Iterator[str]:
+    """Word the settings that are in effect, for the heading of the verdicts.
+
+    `overlaps`, how often an input may reach a busy loop, is always stated, since even its default
+    is a limit. `tick` advances the clock between timers, and `hosts` maps host names to nodes.
+    """
     yield f"overlaps={'ALL' if settings.overlaps == ALL else settings.overlaps}"
     if settings.patient:
         yield "patient (timers wait for messages in flight)"
@@ -170,11 +210,13 @@ def setting_phrases(settings: Settings) -> Iterator[str]:
 
 
 def changed_sizes(sizes: Sizes) -> dict[str, float | str]:
+    """Return the TCP segment and window sizes that differ from the defaults, by setting."""
     pairs = zip(Sizes._fields, sizes, REAL_SIZES, strict=True)
     return {name: "ALL" if size == ALL else size for name, size, real in pairs if size != real}
 
 
 def bound_phrases(bounds: Bounds) -> Iterator[str]:
+    """Word the settings that keep timers from firing, since the verdict holds only within them."""
     if bounds.clock_limit not in (None, ALL):
         yield f"clock_limit={format_seconds(bounds.clock_limit or 0)} (later timers never fire)"
     if bounds.dormant_timers:
@@ -182,13 +224,17 @@ def bound_phrases(bounds: Bounds) -> Iterator[str]:
 
 
 def library_versions(packages: Iterable[str]) -> dict[str, str]:
-    """Return the version of each of these top-level packages that is an imported library."""
+    """Return the version of each of these top-level packages that is an imported library.
+
+    The user's own modules and the standard library have no release of their own to state.
+    """
     imported = sorted(sys.modules.keys() & packages)
     libraries = [name for name in imported if module_origin(name) is Origin.LIBRARY]
     return {name: version_of(name) for name in libraries}
 
 
 def version_of(package: str) -> str:
+    """Return the release of an imported package. `vars` avoids a module's `__getattr__`."""
     # The module knows best: another release may be installed behind it on the path.
     if isinstance(version := vars(sys.modules[package]).get("__version__"), str):
         return version
@@ -197,6 +243,7 @@ def version_of(package: str) -> str:
 
 @cache
 def installed_version(package: str) -> str:
+    """Return the release that the installer has recorded. It is cached, since this reads files."""
     try:
         return metadata.version(package)
     except metadata.PackageNotFoundError:  # its distribution may have another name

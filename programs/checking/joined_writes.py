@@ -6,6 +6,10 @@ segment. It is an alternative to the delivery of the first alone, and uses no ov
 It adds no intermediate state, so a reader that frames its messages ends up in states that it has
 anyway. A separate step that joined writes in flight would multiply the states, and would let an
 endless writer evade the bound on its channel.
+
+A *segment* is a message between two programs' sockets, and a *channel* is a (sender, receiver)
+pair. A *slot* is one part of a state, and a step's *footprint* lists the slots that it accesses.
+`Disabled` names the condition that a step lacks.
 """
 
 from __future__ import annotations
@@ -35,26 +39,36 @@ class Stream(NamedTuple):
 
     @property
     def slot(self) -> SlotName:
+        """The name of the slot that holds this stream's segments in flight."""
         if self.ended is None:
             return lane_slot(self.channel, self.lane)
         return "ended", *self.channel
 
     @property
     def arguments(self) -> Arguments:
-        """Those of the step that delivers a single segment."""
+        """Those of the step that delivers a single segment.
+
+        They identify the stream in traces. Lane 0 is the default, and goes unnamed.
+        """
         ends = ("from", self.channel[0]), ("to", self.channel[1])
         if self.ended is not None:
             return *ends, ("connection", str(self.ended))
         return (*ends, ("lane", str(self.lane))) if self.lane else ends
 
     def in_flight(self, value: tuple[Any, ...]) -> Sequence[object]:
-        """Return its segments, given the value of its slot."""
+        """Return its segments, given the value of its slot.
+
+        An open stream's slot is its queue. The shared slot has a record for each ended connection.
+        """
         if self.ended is None:
             return value
         return next((each.messages for each in value if each.number == self.ended), ())
 
     def without_first(self, count: int, value: tuple[Any, ...]) -> tuple[Any, ...]:
-        """Return the value of its slot once so many segments have arrived."""
+        """Return the value of its slot once so many segments have arrived.
+
+        In the slot that ended connections share, the records of the others stay as they are.
+        """
         if self.ended is None:
             return value[count:]
         return tuple(
@@ -64,7 +78,11 @@ class Stream(NamedTuple):
 
 
 def leading_writes(in_flight: Sequence[object]) -> list[Segment]:
-    """Return the data before any other segment, as far as its minimum latency has passed."""
+    """Return the data before any other segment, as far as its minimum latency has passed.
+
+    With a `latency`, each segment is wrapped in a `Timed`, whose `earliest` counts the ticks until
+    it may arrive. "last data" is a write after which the sender waits for room in the TCP window.
+    """
     writes = []
     for item in in_flight:
         segment = payload(item)
@@ -77,28 +95,40 @@ def leading_writes(in_flight: Sequence[object]) -> list[Segment]:
 
 
 def joined(writes: Sequence[Segment]) -> Segment:
+    """Return the writes as one segment, of the kind of the last.
+
+    A `Burst` tells the receiver that some smaller counts were not tried, which the verdict states.
+    """
     has_skipped_counts = len(writes) > MAX_JOINED + 1
     segment_class = Burst if has_skipped_counts else Segment
     return segment_class(writes[-1].kind, b"".join(each.data for each in writes))
 
 
 def joining_steps(factory: StepFactory, stream: Stream) -> Iterator[Step]:
-    """Yield the steps that deliver several of a stream's writes at once."""
+    """Yield the steps that deliver several of a stream's writes at once.
+
+    There is one for each outcome of `deliver`. They are PROTOCOL steps, the nodes' own work rather
+    than faults, and they *serve* the stream's slot: they work off what waits there.
+    """
     layout = factory.layout
     channel = stream.channel
     slot = stream.slot
 
     def deliver(slots: SlotValues, _: object) -> Iterator[Outcome | Disabled]:
+        """Yield the outcomes of receiving 2 to MAX_JOINED writes at once, and of receiving all."""
         in_flight = stream.in_flight(slots[slot])
         writes = leading_writes(in_flight)
         if len(writes) < 2:
             yield TOO_FEW
             return
+        # What holds back the first write, such as a partition, holds back all. Otherwise this says
+        # on which connection they arrive.
         first = factory.arrive(slots, channel, in_flight[0], stream.ended, stream.lane)
         if isinstance(first, Disabled):
             yield first
             return
         counts = [*range(2, min(len(writes), MAX_JOINED + 1)), len(writes)]
+        # A search tries every count, and a run on live objects picks one.
         for count in layout.tried(counts):
             execution = layout.begin_step(slots)
             execution.values[slot] = stream.without_first(count, slots[slot])
@@ -107,17 +137,20 @@ def joining_steps(factory: StepFactory, stream: Stream) -> Iterator[Step]:
 
     def fairness_class(step: Step, context: StepContext) -> Hashable:
         """Share the obligation of the single delivery: data must arrive, but in no certain way."""
+        # A class begins with the name of its action. Steps with equal classes share an obligation.
         own: Any = step.fairness_class and step.fairness_class(context)
         return ExactTuple(("deliver" if stream.ended is None else "deliver ended", *own[1:]))
 
     def footprint_for(value: tuple[Any, ...]) -> Footprint | Disabled:
         return footprint if len(leading_writes(stream.in_flight(value)[:2])) == 2 else TOO_FEW
 
+    # Beside the stream: what the receiver may touch, and the faults that can stop a delivery.
     reads, appends = layout.handler_accesses(channel[1])
     accesses = [slot, *reads, *layout.fault_reads("deliver", channel)], appends
     footprint = factory.footprint(accesses)
     steps = factory.make_steps(
         DELIVER_TOGETHER, stream.arguments, StepKind.PROTOCOL, deliver, accesses, serves=slot
     )
+    # `footprint_for` lets an engine rule the step out from the stream's slot alone.
     for step in factory.with_dynamic_footprint(steps, slot, footprint_for):
         yield replace(step, fairness_class=partial(fairness_class, step))

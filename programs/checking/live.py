@@ -37,6 +37,7 @@ class ProgramState(LiveState):
         A plain node must be asked, because its `timers` method may list more than it has set.
         """
         super().__init__(objects, live)
+        # The base class answers from `running_timers` if that is set.
         if is_program(self):
             self.running_timers = live.timers
 
@@ -68,6 +69,7 @@ class ProgramCompiler(LiveCompiler):
         A program never defers. So a probe leaves it as it is, and it need not be brought back.
         """
         if self.is_probing and is_program(state.node):
+            # One outcome, with no sends. As after a real call, the timers' countdowns are left off.
             return ((state.with_clocks(), ()),)
         return super().respond(state, call)
 
@@ -95,6 +97,7 @@ class ProgramExecutor(NetworkExecutor):
     @contextmanager
     def probing(self) -> Iterator[None]:
         """Enclose steps that are taken only to see whether they are enabled. No program runs."""
+        # `layout` is the `ProgramCompiler`, whose `respond` reads the flag. Probes may nest.
         was_probing = self.layout.is_probing
         self.layout.is_probing = True
         try:

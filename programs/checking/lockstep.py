@@ -5,6 +5,10 @@ has a random history. So comparing the two tests the claim that both histories l
 
 A *history* is the list of a program's inputs, and a *snapshot* is one of its states in the search.
 No garbage collection may happen during an execution, since it could finalize a suspended task.
+
+`COPIES.uncollected` holds collections back. The *executor* takes the live steps. A node's
+*definition* has its class and arguments, and its `precision`: the record of how much of their
+clocks the states keep, and of what more they turn out to need.
 """
 
 from __future__ import annotations
@@ -34,13 +38,18 @@ class ProgramLockstep(NetworkLockstep):
     base_steps = 60  # each costs about ten times as much as that of a class node
 
     def __init__(self, *arguments: Any) -> None:
+        """Add a memo of comparisons, and the histories that `repeat_with_floats` has yet to run."""
         super().__init__(*arguments)
         # A program has thousands of parts, and the executions repeat its few histories.
         self.compared: dict[Hashable, Difference | None] = {}  # by snapshot and history
         self.unrepeated: dict[Hashable, tuple[Any, InputLog]] = {}  # with floats; by their inputs
 
     def run(self, budget: int, max_length: int) -> Disagreement | None:
-        """Audit `budget` steps, in batches between which the discarded programs can be freed."""
+        """Audit `budget` steps, in batches between which the discarded programs can be freed.
+
+        Each execution has at most `max_length` steps. Returns the first disagreement with the
+        search, if any. After each batch, its histories are also tried with floats for the clock.
+        """
         for spent in range(0, budget, STEPS_PER_COLLECTION):
             found = self.run_confirmed(min(STEPS_PER_COLLECTION, budget - spent), max_length)
             if found is not None:
@@ -65,6 +74,8 @@ class ProgramLockstep(NetworkLockstep):
             names.add(definition.name)
             left -= history.length
             if tells_readings_apart(definition, history):
+                # This clock only serves to record that the node needs readings more like floats.
+                # `verify` then raises the request for a rebuild.
                 Clock(definition.name, definition.precision).readings.need_plainer()
                 definition.precision.verify()
         pending.clear()
@@ -75,6 +86,8 @@ class ProgramLockstep(NetworkLockstep):
         A thread that samples stacks, such as the watchdog, may hold a frame for a moment, and so
         move a finalizer out of its step. A fault of the search is repeatable.
         """
+        # The executions depend on the random numbers and on `taken`, since they prefer new
+        # transitions. `agreed` is the reported count of steps, which must not include both tries.
         rng_state = self.executor.rng.getstate()
         taken = {*self.taken}
         agreed = self.agreed
@@ -83,11 +96,16 @@ class ProgramLockstep(NetworkLockstep):
         self.executor.rng.setstate(rng_state)
         self.taken = taken
         self.agreed = agreed
+        # Otherwise the memo would just repeat the difference.
         self.compared.clear()
         return self.run_uncollected(budget, max_length)
 
     def run_uncollected(self, budget: int, max_length: int) -> Disagreement | None:
-        """Audit a batch without garbage collection, and without the objects of earlier ones."""
+        """Audit a batch without garbage collection, and without the objects of earlier ones.
+
+        The base class caches objects in three places: `thawed` has the programs restored from
+        snapshots, `current` the latest live states, and `disabled_on` those that disabled a step.
+        """
         self.thawed.clear()  # a collection may change them
         self.current = {}
         self.disabled_on.clear()
@@ -105,10 +123,12 @@ class ProgramLockstep(NetworkLockstep):
         """
         if not is_program(live):
             return super().compare_object(name, live, snapshot)
+        # `live` is one state of a node, and `live.live` the wrapper of its real object.
         definition = live.live.definition
         inputs = inputs_of(live.history)
         key = snapshot, definition.arguments, inputs
         if key not in self.compared:
+            # `exposed` has the programs whose own code has got a stand-in for a clock reading.
             if name in definition.precision.exposed:
                 self.unrepeated.pop((name, inputs[1:]), None)  # this history continues that one
                 self.unrepeated[name, inputs] = definition, live.history

@@ -7,6 +7,10 @@ program's timers.
 
 Live objects would be faster. But only a guarded step gives a program its own globals, so a live run
 would change those from which the search starts.
+
+To the model, a "timeout" step is whatever a program does without a message: it advances its clock
+to the next timer, resumes a paused loop, or runs an executor's job. The first has the timer name
+CLOCK or PATIENT_CLOCK. A *tick* only lets time pass. `fire` returns the state after a step.
 """
 
 from __future__ import annotations
@@ -41,10 +45,12 @@ class LongRun:
     """
 
     def __init__(self, model: Model, leader: str, is_hasty: bool) -> None:
+        """Begin at the first initial state, with all steps but faults and optional moves."""
         self.model = model
         self.leader = leader
         self.is_hasty = is_hasty
         self.state: Any = model.initial_states[0]
+        # Where each program is in a state. Plain nodes and channels are left out.
         self.slots = {
             spec.name: slot
             for slot, spec in enumerate(model.layout.slots)
@@ -53,6 +59,7 @@ class LongRun:
         self.steps = [step for step in model.steps if not fault_of(step)]
         self.visited = {self.state}
         self.rounds = 0
+        # Numbers the steps taken, so that the one that has waited longest can go first.
         self.turns = count(1)
         self.last_turn: dict[int, int] = {}  # by the address of a step
         # What has happened since `advance` last began.
@@ -85,6 +92,7 @@ class LongRun:
         steps = waits = 0
         while self.rounds < rounds:
             deadline.check()
+            # Those before the step, which still have the timers that it fires.
             states = {name: self.local_state(name) for name in self.slots}
             if (step := self.take_step()) is None or waits > MAX_WAIT:
                 return False
@@ -100,13 +108,18 @@ class LongRun:
                 self.deliveries[arguments["from"], arguments["to"]] = None
             waits = 0
             steps += 1
+            # An endless exchange of messages has rounds too, although no timer fires.
             if fired or steps == STEPS_PER_ROUND:
                 self.rounds += 1
                 steps = 0
         return True
 
     def take_step(self) -> Step | None:
-        """Take the first enabled step by `rank`. Return None if there is none, or at a cycle."""
+        """Take the first enabled step by `rank`. Return None if there is none, or at a cycle.
+
+        A step that leaves the model's bounds is skipped. A state that repeats shows that nothing
+        grows, so there is no point in going on.
+        """
         for step in sorted(self.steps, key=lambda s: (self.rank(s), self.last_turn.get(id(s), 0))):
             after = fire(self.model, step, self.state)
             if isinstance(after, Disabled) or not self.model.satisfies_constraints(after):
@@ -120,7 +133,12 @@ class LongRun:
         return None
 
     def rank(self, step: Step) -> tuple[int, bool]:
-        """The lowest goes first. Steps of one rank take turns."""
+        """The lowest goes first. Steps of one rank take turns.
+
+        The order is: a hasty leader's timers, all that takes no time (deliveries, jobs, resuming),
+        the leader's timers otherwise, the timers of other nodes, and ticks. Only the further
+        outcomes of an action have the argument "way", such as one in which a busy loop pauses.
+        """
         arguments = dict(step.arguments)
         node = arguments.get("node", "")
         if is_tick(step):
@@ -134,7 +152,12 @@ class LongRun:
         return rank, "way" in arguments  # a step's first outcome is the one without an overlap
 
     def looping_function(self, name: str, timer: Timer) -> str | None:
-        """Return the function that keeps setting a timer, rather than a helper that it calls."""
+        """Return the function that keeps setting a timer, rather than a helper that it calls.
+
+        `timer.functions` were on the stack when it was set, the innermost first. The first in which
+        a task now waits inside a loop is chosen, or else the innermost. The advice names it.
+        """
+        # COPIES keeps the tasks of each real program.
         tasks = COPIES.hold(self.program(name)).tasks.values()
         frames = (frame for task in tasks for frame in suspended_frames(task.get_coro()))
         looping = {function_name(frame) for frame in frames if is_in_loop(frame)}
@@ -148,19 +171,26 @@ def is_busy(state: LocalState) -> bool:
 
 
 def next_timers(state: LocalState) -> list[Timer] | None:
-    """Return the timers that a timeout fires, or None if it is a tick on the way to them."""
+    """Return the timers that a timeout fires, or None if it is a tick on the way to them.
+
+    The list is empty if the loop has other work, or no timer. Equal deadlines fire together.
+    """
     if is_busy(state):
         return []
     clock: Clock = cast(Any, state.peek())._loop.clock
     if (first := clock.timers.next_timer()) is None:
         return []
+    # Without a `latency`, the program's own `tick` limits how far one timeout moves its clock.
     if not clock.is_timed and first.deadline - clock.time.now > (clock.tick or inf):
         return None
     return [timer for timer in clock.timers.pending if timer.deadline == first.deadline]
 
 
 def is_in_loop(frame: FrameType) -> bool:
-    """Return whether a frame waits in a `for` or `while`: a later jump leads back over it."""
+    """Return whether a frame waits in a `for` or `while`: a later jump leads back over it.
+
+    `argval` is a jump's target, `offset` its own position, and `f_lasti` where the frame waits.
+    """
     # Each `await` is a small loop too, whose jump is not interrupted.
     return any(
         each.argval <= frame.f_lasti < each.offset

@@ -1,4 +1,13 @@
-"""The class nodes of a network with programs: their guards, and what building them reveals."""
+"""The class nodes of a network with programs: their guards, and what building them reveals.
+
+A *class node* is a mutable object, such as a program, and a *blueprint* is its class with its
+arguments. *Guards* notice impure code, and *stubs* replace functions during a step. The *table* has
+the nodes' *local states* and memoizes their handlers.
+
+A check *builds* its model again whenever a step finds that states must record more. `Learned` has
+those findings. A `Precision` says how much of their clocks the states of a build keep, and collects
+what its steps assume and need.
+"""
 
 from __future__ import annotations
 
@@ -65,7 +74,12 @@ BUILT_PROGRAMS: WeakKeyDictionary[Blueprint, dict[str, BuiltProgram]] = WeakKeyD
 
 class LibraryStubs(Stubs):
     def search_new_modules(self) -> None:
-        """Before a program's step, also stub the threads of libraries that it has imported."""
+        """Before a program's step, also stub the threads of libraries that it has imported.
+
+        `kind` is the node's class, and `paths` names the functions that are stubbed already. A
+        library with any of those is left alone. The base class then finds the names under which new
+        modules have imported stubbed functions.
+        """
         for library, stubs in LIBRARY_STUBS.items() if is_program_class(self.kind) else ():
             if library in sys.modules and self.paths.isdisjoint(stubs):
                 with suppress(ModelError):  # another release, whose calls are then refused
@@ -85,6 +99,9 @@ class ProgramArguments(ArgumentGuard):
         """Search a program for its arguments only after `__init__`, when there is no `previous`.
 
         A search after each step takes too long, and its tasks hold what it was given anyway.
+
+        `copies` are the node's own copies of them. The result has the paths at which it holds
+        those, where the guard then watches for changes.
         """
         return super().locate(node, copies, None) if previous is None else previous
 
@@ -98,14 +115,17 @@ class ProgramNodes(ClassNodes):
     precision: Precision
 
     def __init__(self, network: Network, merges_dicts: bool) -> None:
+        """With `merges_dicts`, states that differ only in the order of dicts count as one."""
         super().__init__(network, merges_dicts)
         programs = {name for name, kind in node_classes(network) if is_program_class(kind)}
+        # What each program's virtual kernel needs to know of the network.
         self.surroundings = Surroundings(
             programs=(*sorted(programs, key=str),),
             is_tcp=network.transport == "tcp",
             missing_options=dict(missing_options(network, programs)),
         )
         self.precision = Precision(self.surroundings)
+        # For properties that read a clock: note which result of each would decide a verdict.
         self.guards.properties.clocks.declare(network)
 
     def begin_build(self, learned: Learned) -> None:
@@ -116,18 +136,26 @@ class ProgramNodes(ClassNodes):
         has_new_clocks = learned.clocks != self.precision.limits
         if has_new_clocks:
             self.precision = Precision(self.surroundings, learned.clocks, self.precision.reasons)
+        # `is_outdated` says that an import has changed the globals from which programs start.
         if has_new_clocks or self.guards.shared.is_outdated:
             self.guards.shared.is_outdated = False
             self.table = cast(ProgramTable, self.new_table(self.table.may_merge))
+            # A cached property, whose states belong to the old table.
             vars(self).pop("initial_states", None)
+        # This build meets the last one's request, which would otherwise be raised again.
         self.precision.needed = None
         if self.network.latency is not None:
             from roamcheck.model.compiler.faults.ticks import exact_scale
 
+            # Clocks advance by the model's tick, which divides the latency and all known durations.
             self.precision.tick = exact_scale(self.network, learned).tick
 
     def order_scope(self) -> Scope:
-        """Warn of the sets in libraries only if some node, even a frozen one, is no program."""
+        """Warn of the sets in libraries only if some node, even a frozen one, is no program.
+
+        A scope says which iterations over sets get the warning that only one order is checked. For
+        programs, the verdict states that as an assumption.
+        """
         from roamcheck.programs.runtime.holes import MixedScope, ProgramScope  # slow to import
 
         kinds = (kind for _, kind in node_classes(self.network))
@@ -139,14 +167,23 @@ class ProgramNodes(ClassNodes):
         return self.shared_arguments.of_node(blueprint, guard_class)
 
     def define(self, name: str, blueprint: Blueprint) -> NodeDefinition:
-        """Let a program hold unreadable objects, such as a C parser. Its inputs stand for them."""
+        """Let a program hold unreadable objects, such as a C parser. Its inputs stand for them.
+
+        `freeze` turns a node into a comparable value. If `lenient`, it notes such an object instead
+        of refusing it.
+        """
         definition = super().define(name, blueprint)
         if is_program_class(blueprint.kind):
             return definition._replace(freeze=partial(freeze, lenient=True))
         return definition
 
     def initial_state(self, name: str, blueprint: Blueprint) -> LocalState:
-        """Run a node's `__init__`. Keep the settings that a program then has, for the verdict."""
+        """Run a node's `__init__`. Keep the settings that a program then has, for the verdict.
+
+        The record also refers to collections that the search has yet to fill, beside those of
+        earlier builds. `by_history` gets the programs that hold an unreadable object, and `exposed`
+        those whose code gets stand-ins for floats from the clock.
+        """
         state = super().initial_state(name, blueprint)
         if not is_program_class(blueprint.kind):
             return state
@@ -163,6 +200,7 @@ class ProgramNodes(ClassNodes):
             by_history=ChainMap(
                 *(earlier.by_history.maps if earlier else ()), self.table.by_history
             ),
+            # Once the clock gives real floats, the stand-ins of earlier builds no longer matter.
             exposed=[
                 *(
                     earlier.exposed
@@ -177,7 +215,11 @@ class ProgramNodes(ClassNodes):
         return state
 
     def idle_settings(self) -> Iterator[str]:
-        """Warn of each name in `dormant_timers` that matched nothing: it is probably misspelt."""
+        """Warn of each name in `dormant_timers` that matched nothing: it is probably misspelt.
+
+        That setting names functions whose timers never fire. `seen` has, for each name, the
+        functions that did set a timer in any program that lists it.
+        """
         # Programs may share a class, of whose functions each runs only some.
         seen: dict[str, set[str]] = {}
         for nodes in self.network.initial_nodes():
@@ -192,7 +234,11 @@ class ProgramNodes(ClassNodes):
 
 
 def missing_options(network: Network, programs: Collection[str]) -> Iterator[tuple[str, str]]:
-    """Yield each program that may crash, but not within a step, with the options that it lacks."""
+    """Yield each program that may crash, but not within a step, with the options that it lacks.
+
+    A crash comes from the budget `crashes=`, or from a `Crash` move that the user has listed. Only
+    the former can cut a step short, and only with `atomic_handlers=False`.
+    """
     moved = {move.who for move in network.all_moves() if isinstance(move, Crash)}
     for name in programs:
         has_budget = FaultBudget(network, "crashes").limit(name)
@@ -213,5 +259,6 @@ def unmatched_warning(name: str, functions: Collection[str]) -> str:
     start = f"{name!r} in dormant_timers had no effect, as"
     if not functions:
         return f"{start} the program set no timer"
+    # Sorted, so that a tie has the same winner in every process.
     closest = max(sorted(functions), key=likeness)
     return f"{start} no function of that name set a timer; the closest that did is {closest!r}"

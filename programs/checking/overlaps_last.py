@@ -6,6 +6,10 @@ only once they have been. It never contributes a `holds`.
 
 It may be endless, while a shallow bug needs an overlap. So it takes turns with the full search, and
 each turn is longer than the last. The handlers' results are memoized, so a turn repeats little.
+
+An *overlap* is an input that reaches a program while its loop is still busy. *Calm* here means
+without overlaps. An *action*, such as a delivery, has one step for each outcome, and `fire` returns
+the state after a step. A *builder* compiles the model, and does so again when a step asks for that.
 """
 
 from __future__ import annotations
@@ -74,6 +78,7 @@ class OverlapsLast(Check):
         in_words = diagnostician(builder, self.options).note_text
 
         def callback(reached: Progress) -> None:
+            """Pass the progress on to `following`. Once, after `due`, also look for growth."""
             nonlocal due, following
             if monotonic() > due:
                 from roamcheck.checker.core.diagnosis.explain import quick_cycle
@@ -82,8 +87,10 @@ class OverlapsLast(Check):
                 assert isinstance(builder.system, NetworkSystem)
                 assert builder.class_nodes is not None
                 if cycle := quick_cycle(builder.system, NOTE_CPU_SECONDS, counts_queues=True):
+                    # Add any misspelt name in `dormant_timers`, which may be why it grows.
                     note = in_words(Diagnosis(cycle), *builder.class_nodes.idle_settings())
                     log_note(note)
+                    # From now on, bypass the base class's callback and its note.
                     following = progress
             if following is not None:
                 following(reached)
@@ -93,11 +100,18 @@ class OverlapsLast(Check):
     def explore(
         self, model: Model, progress: Observer | None, context: SearchContext
     ) -> Exploration:
+        """Search `model`. With `--first` and overlaps, alternate a calm search and the full one.
+
+        The turns end with a result that decides the check. If instead the calm search can get no
+        further, or its paths do not replay, the full search runs alone up to the user's limits.
+        """
         has_started = len(model.steps) > 1  # else the only step repeats the exception of a start
         if not (self.options.first and has_started and overlapping_nodes(model)):
             return super().explore(model, progress, context)
         while self.turn is not None:
             calm_model, calm = self.search_calmly(self.turn, progress)
+            # A result in which all is unknown, since a calm search proves nothing. Violations reach
+            # the report through `findings`, where `record_paths` puts them.
             outcome = replace(aborted_search(self.findings, model), counts=calm.counts)
             if calm.interrupted or calm.stopped is not None:
                 return replace(outcome, interrupted=calm.interrupted, stopped=calm.stopped)
@@ -107,6 +121,7 @@ class OverlapsLast(Check):
                 break
             if not self.was_cut_short(calm, self.turn):
                 break
+            # Deep states cost more, so the full search gets more states after a deeper turn.
             share = 1 + calm.counts.states * calm.counts.depth // EVEN_DEPTH
             limit = min(share, self.options.max_states or share)
             options = replace(self.options, max_states=limit)
@@ -121,38 +136,52 @@ class OverlapsLast(Check):
         return super().explore(model, progress, context)
 
     def search_calmly(self, turn: int, progress: Observer | None) -> tuple[Model, Exploration]:
-        """Return the model without overlaps, and its search in this turn. Raises RebuildModel."""
+        """Return the model without overlaps, and its search in this turn. Raises RebuildModel.
+
+        `turn` is its budget of states. The result is kept, so that a rebuild which only adds steps
+        to the full model does not repeat it. A new compiler means other states, and voids it.
+        """
         if self.calm is None or self.calm_for is not self.builder.compiler:
             self.calm = copy(self.builder)  # it shares the local states and the guards
             self.calm.model = self.searched = None
             self.calm_for = self.builder.compiler
         if self.searched is None:
             calm = self.calm
+            # The system includes what the rebuilds have learned so far.
             calm.system = self.builder.system
             model, _ = calm.build()
+            # A loop may pause for an overlap even while its program starts.
             starts = [each for each in model.initial_states if not paused_programs(model, each)]
             model = replace(model, initial_states=tuple(starts))
             assert calm.lowering is not None
             merger = calm.lowering.merger
             assert isinstance(merger.table, ProgramTable)
+            # This build gets all outcomes of handlers through its merger. Omit those that pause.
             merger.run_handler = merger.table.react_without_overlaps
             states, depth = self.limits(turn)
             options = replace(self.options, max_states=states, max_depth=depth)
             search = dispatch.explore(calm, model, self.engine, options, progress, calm.context)
             failure_of(model, search)  # raises all but a handler's exception
+            # Finish the deferred checks for impure code, before any path is trusted.
             calm.verify()
             self.searched = model, search
         return self.searched
 
     def limits(self, turn: int) -> tuple[int, int]:
-        """Return the most states and the greatest depth of a turn without overlaps."""
+        """Return the most states and the greatest depth of a turn without overlaps.
+
+        Both grow with `turn`, its budget of states, but never beyond the user's own limits.
+        """
         depth = DEPTH_FACTOR * isqrt(turn)
         if self.options.max_depth is not None:
             depth = min(depth, self.options.max_depth)
         return min(turn, self.options.max_states or turn), depth
 
     def was_cut_short(self, calm: Exploration, turn: int) -> bool:
-        """Return whether the next turn would get further."""
+        """Return whether the next turn would get further.
+
+        It would if the search `calm` has met a limit that then rises. The user's limits do not.
+        """
         states, depth = self.limits(turn)
         more_states, more_depth = self.limits(turn * GROWTH)
         if calm.complete:
@@ -162,7 +191,11 @@ class OverlapsLast(Check):
         return calm.counts.depth >= depth and more_depth > depth
 
     def record_paths(self, paths: dict[str, Counterexample], calm: Model, model: Model) -> bool:
-        """Record those that are also counterexamples in `model`. Return whether there are any."""
+        """Record those that are also counterexamples in `model`. Return whether there are any.
+
+        `paths` are those of `calm`, by property. `followed` renumbers their steps, and `confirm`
+        replays the result. None is known to be shortest, since an overlap may allow a shorter one.
+        """
         confirmed = {
             name: moved
             for name, path in paths.items()
@@ -174,7 +207,11 @@ class OverlapsLast(Check):
 
 
 def violations(model: Model, search: Exploration) -> dict[str, Counterexample]:
-    """Return a search's counterexamples, if they decide the check."""
+    """Return a search's counterexamples, if they decide the check.
+
+    They are keyed by property. A handler's exception always decides it, as does the violation of a
+    required property. Goals that are reached do only once no required property is left.
+    """
     paths = {n: v.counterexample for n, v in search.verdicts.items() if isinstance(v, Violated)}
     if (failure := failure_of(model, search)) is not None:
         return paths | {NO_EXCEPTION: failure}
@@ -182,7 +219,11 @@ def violations(model: Model, search: Exploration) -> dict[str, Counterexample]:
 
 
 def followed(path: Counterexample, calm: Model, model: Model) -> Counterexample | None:
-    """Return the path through the same states of `model`, which numbers the outcomes otherwise."""
+    """Return the path through the same states of `model`, which numbers the outcomes otherwise.
+
+    `theirs` is the state in `calm`, and `ours` that in `model`. For each step, the outcome that
+    keeps them equal is chosen. Returns None if there is none.
+    """
     ours = theirs = calm.initial_states[path.initial]
     if ours not in model.initial_states:
         return None
@@ -201,7 +242,10 @@ def followed(path: Counterexample, calm: Model, model: Model) -> Counterexample 
 
 
 def outcome_of(model: Model, step: Step, state: State) -> Any:
-    """Return what `fire` does, or the place of the exception with which a path ends."""
+    """Return what `fire` does, or the place of the exception with which a path ends.
+
+    Two exceptions are never equal, but their places in the code can be compared between models.
+    """
     try:
         return fire(model, step, state)
     except HandlerError as error:
@@ -209,7 +253,10 @@ def outcome_of(model: Model, step: Step, state: State) -> Any:
 
 
 def same_action(model: Model, step: Step) -> Iterator[int]:
-    """Yield the steps that are outcomes of the same action as `step`."""
+    """Yield the steps that are outcomes of the same action as `step`.
+
+    Those differ only in the argument "way", which numbers the outcomes after the first.
+    """
 
     def label(each: Step) -> object:
         return each.action, [pair for pair in each.arguments if pair[0] != "way"]

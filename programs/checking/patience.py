@@ -3,6 +3,8 @@
 Without time, any timeout may beat any answer, which is often not what the user wants to check. So
 such a program names its timer `PATIENT_CLOCK`, and that waits until nothing is underway anywhere.
 An *early* step, paid for by `early_timeouts`, fires it in the opposite case.
+
+A *slot* is one part of a state, such as a node or a channel. A step must declare all that it reads.
 """
 
 from __future__ import annotations
@@ -21,14 +23,22 @@ class PatientTimeouts(UntimedTimeouts):
     def __init__(
         self, factory: StepFactory, node: str, on_busy: Callable[[str, str], None], is_early: bool
     ) -> None:
+        """Prepare the timeouts of `node`. `on_busy` is told of each timer that meets traffic."""
         super().__init__(factory, node, on_busy, is_early)
         layout = self.layout
+        # By timer, the channels that the base class requires to be empty.
         self.channels[PATIENT_CLOCK] = [(u, v) for u, v in layout.channels if u != v]
+        # What a node sends to itself is tested apart, in `sees_traffic`.
         self.loopbacks = [(u, v) for u, v in layout.channels if u == v]
+        # Only programs have a handler for the passing of time.
         self.programs = [name for name in layout.nodes if layout.has_handler(name, ELAPSE)]
 
     def accesses(self, *timers: str) -> Accesses:
-        """Return the slots that a timeout reads and appends to, while these timers are active."""
+        """Return the slots that a timeout reads and appends to, while these timers are active.
+
+        The base class covers the channels between nodes. For a patient clock, `sees_traffic` also
+        reads every program, and what each node has sent to itself.
+        """
         reads, appends = super().accesses(*timers)
         underway: list[SlotName] = (
             [*self.programs, *self.loopbacks] if PATIENT_CLOCK in timers else []
@@ -36,7 +46,11 @@ class PatientTimeouts(UntimedTimeouts):
         return [*reads, *underway], appends
 
     def sees_traffic(self, slots: SlotValues, timer: str) -> bool:
-        """Return whether a message, a paused loop or an executor's job keeps the timer waiting."""
+        """Return whether a message, a paused loop or an executor's job keeps the timer waiting.
+
+        The base class tests the channels between nodes. A program shows its unfinished work to the
+        model as timers, whose names begin with PAUSED or JOB.
+        """
         if timer != PATIENT_CLOCK:
             return super().sees_traffic(slots, timer)
         timers = (name for node in self.programs for name in self.layout.timers(slots[node]))
@@ -47,7 +61,10 @@ class PatientTimeouts(UntimedTimeouts):
         )
 
     def unmet_condition(self, *timers: str) -> Disabled:
-        """Return what would have to be true for one of these active timers to fire."""
+        """Return what would have to be true for one of these active timers to fire.
+
+        A patient clock needs a quiet network, and its early step needs the opposite.
+        """
         if PATIENT_CLOCK in timers:
             return Disabled(f"{'a' if self.is_early else 'no'} message is in flight")
         return super().unmet_condition(*timers)

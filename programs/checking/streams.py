@@ -21,6 +21,11 @@ for its connections. These slots occur below:
     ("ends", node, peer)         the connections to the peer that the node believes to be open
     ("ended", sender, receiver)  those that have ended unnoticed, with what may still arrive on them
     ("blocked", sender, receiver)  whether a partition blocks this direction
+
+A *slot* is one part of a state, and the `layout` lists them. A *segment* is a message between two
+kernels. A *request* is a dial, datagram or close that a node has begun, and that a later step
+serves; `sends_of` unpacks it. With a `latency`, queued items also carry their remaining delay,
+which `payload` strips. An end's `peer_number` is None once its connection has ended.
 """
 
 from __future__ import annotations
@@ -75,13 +80,18 @@ class Sockets(Tcp):
     """The slots and steps of TCP in a network that has programs."""
 
     def __init__(self, layout: NetworkLayout) -> None:
+        """Have all steps of the network run as a `StreamExecution`."""
         super().__init__(layout)
         layout.execution_class = StreamExecution
         layout.lanes = max(layout.lanes, 2)  # only then can a node name its connections
 
     @staticmethod
     def plan_links(net: Network, plan: LinkPlan) -> LinkPlan:
-        """Give programs no links but those that they dial, which lead only to other programs."""
+        """Give programs no links but those that they dial, which lead only to other programs.
+
+        `plan` has the links that exist at the start, and those that may ever exist. A `Walk` is a
+        move that changes a node's links from outside, which no socket could follow.
+        """
         nodes = net.initial_nodes()[0]
         programs = frozenset(name for name in nodes if is_program_class(node_class(nodes[name])))
         for move in net.all_moves():
@@ -100,7 +110,11 @@ class Sockets(Tcp):
         return f"a TCP connection for each socket ({count} between two programs)"
 
     def add_bounds(self, bounds: StateConstraints) -> None:
-        """Bound the connections between two programs, whose dials are never dropped."""
+        """Bound the connections between two programs, whose dials are never dropped.
+
+        Instead, the search goes no further where one has more ends open than `connections=` allows.
+        The two texts name that bound and the pair in the verdict. ALL means no limit.
+        """
         limit = program_limit(self.net)
 
         def check(values: tuple[Any, ...]) -> Violation | None:
@@ -112,7 +126,11 @@ class Sockets(Tcp):
                 bounds.add(f"connections={limit}", [predicate], f"{min(u, v)}–{max(u, v)}")
 
     def steps(self, factory: StepFactory) -> Iterator[Step]:
-        """Yield the steps of TCP, and those in which a program gets several writes at once."""
+        """Yield the steps of TCP, and those in which a program gets several writes at once.
+
+        The latter exist for each direction between two programs: for each open connection, and for
+        each ended one, whose data may still arrive. `limit` bounds the numbers of those.
+        """
         yield from super().steps(factory)
         for channel in self.directions:
             if channel[0] in self.layout.diallers and channel[1] in self.layout.diallers:
@@ -133,13 +151,19 @@ class Sockets(Tcp):
         if u in self.layout.diallers and purpose == "handle":
             for peer in self.layout.possible_peers[u]:
                 # A write into a partition decides how the program learns of an end.
+                # The model has these slots only if a partition can separate the two.
                 if blocked := self.layout.slot.keys() & blocking_slots(u, peer):
                     names += [*sorted(blocked), ("ended", peer, u)]
         return names
 
 
 class StreamExecution(TcpExecution):
-    """A step over `transport="tcp"`, in a network that has programs."""
+    """A step over `transport="tcp"`, in a network that has programs.
+
+    `values` has the slots as the step has changed them so far. Where it has several outcomes,
+    `fork` copies it, and methods yield one such *branch* for each. `call_branching` runs a node's
+    handler, and returns a branch for each result. `release` frees a node's number for a connection.
+    """
 
     layout: NetworkLayout
     unanswered: list[Connection]  # of the sides that a partition is ending, those that time out
@@ -147,7 +171,11 @@ class StreamExecution(TcpExecution):
     # ---- requests --------------------------------------------------------------------------------
 
     def request_links(self, node: str, dials: Sequence[Open | Close]) -> None:
-        """Queue a step's dials and closes. A program's are served singly, never as a hand-over."""
+        """Queue a step's dials and closes. A program's are served singly, never as a hand-over.
+
+        A plain node's become one request, so that it can swap one link for another in a single
+        step. It cannot dial a program, whose kernel understands only segments.
+        """
         if node in self.layout.diallers:
             self.append(("wish", node, ""), *(make_request([dial]) for dial in dials))
             return
@@ -173,12 +201,15 @@ class StreamExecution(TcpExecution):
         queue = self.requests(node)
         outcomes: list[Outcome | Disabled] = []
         closes = (n for n, each in enumerate(queue) if isinstance(sends_of(each)[0], Close))
+        # A search tries each of them, and a run on live objects picks one.
         for index in self.layout.tried(range(next(closes, len(queue) - 1) + 1)):
             request = queue[index]
             branch = self.fork()
             branch.values["wish", node, ""] = queue[:index] + queue[index + 1 :]
             (send,) = sends_of(request)
+            # Traces word the step from this event.
             branch.events.append((node, "served", (send,)))
+            # Once its maximum latency is over, time may not pass until the request is served.
             is_urgent = is_overdue(request)
             branches: Iterable[StepExecution] = ()
             if isinstance(send, Close):
@@ -188,6 +219,7 @@ class StreamExecution(TcpExecution):
                 branches = branch.post(node, send)
                 # It may wait for a partition to heal.
                 is_urgent &= send.segment.kind not in RETRIED or not self.is_cut(node, send.other)
+            # With `send` as the key, fairness is owed to each request, so none waits for ever.
             outcomes += [after.outcome(send, is_urgent) for after in branches]
         yield from outcomes or [Disabled(f"the minimum latency of {node}'s segment has passed")]
 
@@ -201,6 +233,7 @@ class StreamExecution(TcpExecution):
         if not isinstance(timed, Timed):
             return segment
         layout: Any = self.layout  # the compiler, which has `slot_specs`
+        # Appending to an empty channel shows which delays a fresh segment gets.
         (new,) = layout.slot_specs[layout.slot[channel]].append((), (segment,))
         age = new.latest - timed.latest
         return Timed(segment, max(0, new.earliest - age), timed.latest)
@@ -214,7 +247,10 @@ class StreamExecution(TcpExecution):
         return bool(self.values.get(("blocked", u, v)) or self.values.get(("blocked", v, u)))
 
     def has_traffic(self, channel: Channel) -> bool:
-        """Return whether anything is in flight, counting a program's requests as segments."""
+        """Return whether anything is in flight, counting a program's requests as segments.
+
+        Timers that wait for a quiet network ask this. A request behind a partition does not count.
+        """
         sender, receiver = channel
         requests = self.requests(sender) if sender in self.layout.diallers else ()
         is_pending = any(send.other == receiver for each in requests for send in sends_of(each))
@@ -241,9 +277,11 @@ class StreamExecution(TcpExecution):
                 yield self
         elif not self.can_reach(node, peer):
             kind: Kind = "no answer" if self.is_cut(node, peer) else "refuse"
+            # Without a partition, the peer is down. The port tells the kernel which dial failed.
             answer = Segment(kind, target=segment.source)
             yield from self.call_branching(node, "receive", peer, answer)
         else:
+            # Free the numbers of abandoned connections first, so that they are used again.
             self.drop_closed(node, peer)
             number = self.free_number(node, peer)
             peer_number = self.free_number(peer, node)
@@ -254,16 +292,26 @@ class StreamExecution(TcpExecution):
     # ---- closing ---------------------------------------------------------------------------------
 
     def hang_up(self, node: str, close: Close, request: Request) -> Iterator[StepExecution]:
-        """Serve a `Close`. The closer is not told: its kernel has forgotten the connection."""
+        """Serve a `Close`. The closer is not told: its kernel has forgotten the connection.
+
+        The connection ends at once, and the peer finds "close" behind what it has yet to read.
+        There is a branch for each part of that data which may survive a reset.
+        """
         peer = close.other
         assert close.connection is not None
+        # Empty if the connection has ended already.
         live = [each for each in self.connections(node, peer) if each.number == close.connection]
+        # If a partition holds back the peer's writes, the peer will time out.
         is_awaited = any(self.is_cut(node, peer) and self.is_unanswered(c.reversed()) for c in live)
+        # This moves what is in flight to the "ended" slot. It loses nothing, so it has one branch.
         (after,) = self.leave(node, [(peer, close.connection)], is_graceful=True)
         last = self.in_flight((node, peer), CLOSE, request)
 
         def variants(ended: Ended) -> list[Ended]:
-            """Return what the peer may still read: some of what was in flight, then "close"."""
+            """Return what the peer may still read: some of what was in flight, then "close".
+
+            Any connection but the one being closed stays as it is.
+            """
             if not live or ended.number != live[0].peer_number:
                 return [ended]
             if is_awaited:
@@ -281,6 +329,7 @@ class StreamExecution(TcpExecution):
 
         Otherwise none that the step has sent before its cut could ever arrive.
         """
+        # "dying" marks a node whose handler this crash has interrupted.
         is_cut_short = ("dying", name, "") in self.values
         datagrams = tuple(filter(is_datagram, self.requests(name))) if is_cut_short else ()
         for branch in super().crash(name):
@@ -296,9 +345,12 @@ class StreamExecution(TcpExecution):
         No program can observe this. Without it, the connections of a client that keeps
         reconnecting could pile up for ever.
         """
+        # Both sides wait to close it: discard what is in flight, and mark it as ended. The first
+        # three fields of a side are its node, its peer and its number.
         for connection in self.connections(a, b):
             if self.is_closing(*connection[:3]) and self.is_closing(*connection.reversed()[:3]):
                 self.vacate_lanes(connection)
+        # An ended connection needs no close. Releasing its number also removes that request.
         for node, peer in (a, b), (b, a):
             for end in self.ends(node, peer):
                 if end.peer_number is None and self.is_closing(node, peer, end.number):
@@ -309,7 +361,10 @@ class StreamExecution(TcpExecution):
         return make_request([Close(peer, number)]) in map(payload, self.requests(node))
 
     def take_message(self, channel: Channel, connection: Ended) -> None:
-        """Consume the next segment of an ended connection. After "close", its number is free."""
+        """Consume the next segment of an ended connection. After "close", its number is free.
+
+        A plain node learns of the end in a separate "notice" step. For a program, "close" says it.
+        """
         super().take_message(channel, connection)
         sender, receiver = channel
         if receiver in self.layout.diallers and payload(connection.messages[0]) == CLOSE:
@@ -327,14 +382,22 @@ class StreamExecution(TcpExecution):
         return () if lane is None else self.values[lane_slot((side.node, side.other), lane)]
 
     def sends_probes(self, side: Connection) -> bool:
-        """Return whether this side's socket sends even while idle, as with TCP keepalive."""
+        """Return whether this side's socket sends even while idle, as with TCP keepalive.
+
+        Only the real program knows its socket options, so it is restored. Garbage collection is
+        held back meanwhile, since finalizers could change it.
+        """
         with COPIES.uncollected():
             streams = self.values[side.node].node.restore()._loop.kernel.streams
             sock = streams.get((side.other, side.number))
             return sock is not None and sock.sends_probes()
 
     def expiring(self, a: str, b: str) -> list[Connection]:
-        """Return the connections that a partition can time out. An idle one outlasts it."""
+        """Return the connections that a partition can time out. An idle one outlasts it.
+
+        TCP notices a partition only if a side has segments in flight or sends keepalive probes.
+        Between plain nodes, any connection may time out.
+        """
         connections = super().expiring(a, b)
         if a not in self.layout.diallers:
             return connections
@@ -349,7 +412,11 @@ class StreamExecution(TcpExecution):
     def end_connections(
         self, ending: Sequence[Connection], has_left: bool, is_graceful: bool = False
     ) -> Iterator[Self]:
-        """Before the lanes are emptied, note for `remnants` which sides await an answer."""
+        """Before the lanes are emptied, note for `remnants` which sides await an answer.
+
+        Only those behind a partition count: they will get "timeout". The base class then ends the
+        connections, and yields a branch for each combination of what `remnants` lets arrive.
+        """
         sides = [side for each in ending for side in (each, each.reversed())]
         self.unanswered = [
             side
@@ -360,14 +427,22 @@ class StreamExecution(TcpExecution):
         return super().end_connections(ending, has_left, is_graceful)
 
     def put_on_channel(self, channel: Channel, message: Any, connection: int | None) -> None:
-        """A write that vanishes is never acknowledged, so its connection does not end silently."""
+        """A write that vanishes is never acknowledged, so its connection does not end silently.
+
+        The base class queues the message, or discards it if `connection` has ended. In that case
+        the connection is in the writer's "ended" slot, with the cause that it has yet to be told.
+        """
         super().put_on_channel(channel, message, connection)
         node, peer = channel
         if node not in self.layout.diallers or message.kind in ACKNOWLEDGEMENTS:
             return
 
         def noticed(ended: Ended) -> Ended:
-            """Return the connection with the cause that its end has, given this write."""
+            """Return the connection with the cause that its end has, given this write.
+
+            During a partition, the write times out. After one, it reaches a peer that has given the
+            connection up, and so resets it.
+            """
             if ended.number == connection and self.is_cut(node, peer):
                 return Broken(ended.number, ended.messages, "timeout")
             if ended.number == connection and getattr(ended, "cause", None) == "silence":
@@ -385,10 +460,12 @@ class StreamExecution(TcpExecution):
         `messages` were in flight. Unless it was closed (`is_graceful`), each gets the cause that
         the reader will be told. `has_left` then means a crash.
         """
+        # All the messages after a close, and otherwise each prefix of them.
         remnants = super().remnants(side, messages, has_left, is_graceful)
         if is_graceful or side.node not in self.layout.diallers:
             return remnants
         cause: Kind = "crash" if has_left else "disconnect"
+        # No news crosses a partition. The reader notices only if its own data goes unanswered.
         if self.is_cut(side.node, side.other):
             cause = "timeout" if side.reversed() in self.unanswered else "silence"
         # A dialler knows its connection only from the answer, so that survives.
@@ -396,7 +473,12 @@ class StreamExecution(TcpExecution):
         return [Broken(each.number, each.messages, cause) for each in kept]
 
     def notice(self, node: str, other: str, connection: Ended) -> Iterator[StepExecution]:
-        """Tell a program, by one last segment, how a connection has ended, and free its number."""
+        """Tell a program, by one last segment, how a connection has ended, and free its number.
+
+        "silence" means that its socket sees nothing yet. If the answer to its dial is held back,
+        the dial fails. A fault's cause is told once all data has been read, but a timeout at once,
+        since that needs nothing to arrive.
+        """
         if node not in self.layout.diallers:
             yield from super().notice(node, other, connection)
             return
@@ -423,13 +505,18 @@ def survivors(messages: tuple[Any, ...]) -> Iterator[tuple[Any, ...]]:
     """Yield what may arrive of the segments that a closed socket has in flight, first all of them.
 
     A socket that sends a reset discards what it has yet to send, which a large write may be.
+
+    So each write that exceeds one TCP segment may be cut after the first, or be lost, along with
+    all that follows. "unwanted" is the reset for data that has reached a closed socket.
     """
     yield messages
     segments = [*map(payload, messages)]
     reset = next((each for each in segments if each.kind in ("reset", "unwanted")), None)
     if reset is None:
         return
+    # A reset carries the sender's segment size, if that is not the default.
     size = float(reset.data or REAL_SIZES.tcp_segment)
+    # `with_payload` replaces a segment, but keeps its remaining delay.
     last = with_payload(messages[segments.index(reset)], Segment("reset"))
     for index, segment in enumerate(segments):
         if segment.kind in DATA and len(segment.data) > size:

@@ -33,7 +33,10 @@ HELPERS = ("TaskStepMethWrapper", "FutureIter", "coroutine_wrapper", "async_gene
 
 
 def read_frame(frame: FrameType | None, awaited: object) -> dict[str, Any]:
-    """Return where a coroutine is suspended, and its variables. A finished one has no frame."""
+    """Return where a coroutine is suspended, and its variables. A finished one has no frame.
+
+    `awaited` is what it waits on. Names in parentheses cannot clash with those of variables.
+    """
     if frame is None:
         return {}
     position = {"(code)": frame.f_code, "(line)": frame.f_lineno, "(instruction)": frame.f_lasti}
@@ -45,12 +48,17 @@ def read_future(future: Any) -> dict[str, Any]:
     parts = {name: getattr(future, name) for name in FUTURE_FIELDS}
     # A C future has no `__dict__`, yet it takes attributes.
     state = object.__getstate__(future)
+    # With `__slots__`, the state is a pair, whose first item has the ordinary attributes.
     attributes: Any = state[0] if isinstance(state, tuple) else state
     return {**parts, "_callbacks": future._callbacks or [], **(attributes or {})}
 
 
 def read_task(task: Any) -> dict[str, Any]:
-    """Return what a task has beyond a future. In Python 3.11, only `gc` shows its context."""
+    """Return what a task has beyond a future. In Python 3.11, only `gc` shows its context.
+
+    That is its coroutine, the future that it waits on, whether a cancellation is yet to be thrown
+    in, how many were requested, and its context variables. Each affects what it does next.
+    """
     contexts = [part for part in gc.get_referents(task) if type(part) is Context]
     return {
         "_coro": task._coro,
@@ -91,8 +99,13 @@ def are_redefined(*values: Any) -> bool:
 
 @class_cache
 def program_shape(kind: Any) -> Shape:
-    """Return `shape_of(kind)`, extended by what a program's objects hide from it."""
+    """Return `shape_of(kind)`, extended by what a program's objects hide from it.
+
+    In a shape, `is_mutable` says that it matters which references share an instance, as it does for
+    a future. `is_value` lets `==` decide, which would bypass the readers.
+    """
     shape = shape_of(kind)
+    # A reader that `is_whole` defines all of the state, so items and attributes are left out.
     for base in kind.__mro__:
         if (reader := FREEZER_READERS.get(base) or DISK_READERS.get(base)) and reader.is_whole:
             return Shape(

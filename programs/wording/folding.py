@@ -2,6 +2,11 @@
 
 A printed trace gives each run of such steps one line. A step qualifies only if every change that it
 would show is known to belong to a handshake or an orderly close. Faults and refusals never do.
+
+A *segment* is a message between sockets. A *request* is what a program has asked of the network,
+and a later step *serves*: a `Close`, or a `Post` of a segment without a connection, such as a dial.
+A step's `events` are (node, event, arguments). "served" has the request as its argument, and
+"receive" the sender and the message. A `SlotChange` is one line below a step's headline.
 """
 
 from __future__ import annotations
@@ -28,7 +33,10 @@ VERBS = {"connect": "open", "accept": "open", "confirm": "open", "eof": "close",
 
 
 def kind_of(message: object) -> str:
-    """Return the kind of a segment, or of the one that a request stands for."""
+    """Return the kind of a segment, or of the one that a request stands for.
+
+    Anything else, such as a plain node's message, gives "", and is thus never folded.
+    """
     if isinstance(message, Post):
         return message.segment.kind
     if isinstance(message, Segment):
@@ -46,7 +54,11 @@ def inputs_of(step: TraceStep) -> list[object]:
 
 
 def traffic(step: TraceStep) -> Iterator[object]:
-    """Yield the messages that a step sends or cuts off."""
+    """Yield the messages that a step sends or cuts off.
+
+    Those are what it adds to a queue, what it removes other than its own input, and what it sends
+    on a dead connection, which reaches no queue. `slots` says where a state has its queues.
+    """
     slots = LinkSlots.of(step.model)
     for _, removed, added in queue_changes(slots, step):
         yield from (*removed, *added)
@@ -54,17 +66,23 @@ def traffic(step: TraceStep) -> Iterator[object]:
 
 
 def routine_changes(step: TraceStep) -> Iterator[SlotChange]:
-    """Yield the changes of a step that may go unmentioned, provided that its traffic is orderly."""
+    """Yield the changes of a step that may go unmentioned, provided that its traffic is orderly.
+
+    They are the lines about connections, messages in flight, tasks that move on, and orderly
+    requests. A changed attribute or file is not among them, and so keeps its step visible.
+    """
     presenter = step.presenter
     assert isinstance(presenter, NodePresenter)
     yield from step.presenter.connection_changes(step)
     yield from message_changes(step)
+    # A life is a program's inputs so far, and is new if it ran. Its scene says where tasks wait.
     before, after = lives_around(step)
     for name, life in after.items():
         if life is not before[name]:
             moves = task_moves(before[name].scene, life.scene)
             yield from (SlotChange(name, text) for text in moves)
     for slot, spec in enumerate(step.model.layout.slots):
+        # This part of the state is a node's queue of requests.
         if spec.name.startswith("(links of "):
             queue: Any = step.after[slot]
             dials = (dial for request in queue for dial in sends_of(request))
@@ -73,7 +91,11 @@ def routine_changes(step: TraceStep) -> Iterator[SlotChange]:
 
 
 def only_connects(step: TraceStep) -> bool:
-    """Return whether a step does nothing but open or close connections."""
+    """Return whether a step does nothing but open or close connections.
+
+    It must serve a request, deliver a segment, or tell a node that a connection has ended
+    ("notice"). All that it receives and sends must be orderly, and all its lines routine.
+    """
     if served_request(step) is None and step.action not in (*DELIVERIES, "notice"):
         return False
     inputs = inputs_of(step)
@@ -83,10 +105,14 @@ def only_connects(step: TraceStep) -> bool:
 
 
 def summary(run: Sequence[TraceStep]) -> str:
-    """Return the line for consecutive steps. Like one for several ticks, it has the last number."""
+    """Return the line for consecutive steps. Like one for several ticks, it has the last number.
+
+    For example: "a and b open and close connections (steps 3–8)". A single step keeps its headline.
+    """
     last = run[-1]
     if len(run) == 1:
         return f"{last.label:>4}  {last}"
+    # Each node with its peer: the target of its request, or the sender of its input.
     ends = (
         (name, arguments[0].other if event == "served" else arguments[0])
         for step in run
@@ -103,6 +129,9 @@ def folded(trace: Trace, lines: Sequence[Iterable[str]]) -> Iterator[Iterable[st
     """Yield the `lines` of each of `trace.merged_steps`; none for a step that another includes.
 
     The last step and those of a cycle are the violation, so they keep theirs.
+
+    The merged steps are those displayed, with consecutive ticks as one. The result still has one
+    entry for each, so a folded run gives empty ones and then its summary.
     """
     end = trace.length - 1 if trace.loop_start is None else trace.loop_start
     rows = zip(trace.merged_steps, lines, strict=True)

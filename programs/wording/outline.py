@@ -2,6 +2,8 @@
 
 Nearly every object of asyncio leads to the loop, and from there to all else. In the copy each is
 replaced by a few words, so that the usual printers and comparisons of class nodes apply.
+
+A `Verbatim` holds such words, and prints as them.
 """
 
 from __future__ import annotations
@@ -31,6 +33,12 @@ class Outline:
 
 
 def outline(program: Any) -> Outline:
+    """Return what a trace shows of a program: its public attributes, and the user's globals.
+
+    The loop's `globals` has those that this program has changed, labelled "module.name". The
+    model's own file has a module name in angle brackets, and a function's cache ends in "()". RULES
+    names the settings of `Program`, such as `overlaps`.
+    """
     copier = Copier(program)
     result = Outline()
     vars(result).update(copier.public_attributes(program))
@@ -48,6 +56,8 @@ def outline(program: Any) -> Outline:
 
 
 class Copier:
+    """Copies each object once, so that sharing and cycles survive. The program becomes "<self>"."""
+
     def __init__(self, program: object) -> None:
         self.program = program
         self.copies: dict[int, Any] = {id(program): Verbatim("<self>")}  # by address
@@ -58,6 +68,11 @@ class Copier:
         return {name: self.copy(part) for name, part in named if not name.startswith("_")}
 
     def copy(self, value: Any) -> Any:
+        """Return a value with all that leads to the event loop replaced by summaries.
+
+        A value that does not lead there is returned itself. Containers and the user's own objects
+        are copied part by part, without running their constructors. Any other keeps its summary.
+        """
         if id(value) in self.copies:
             return self.copies[id(value)]
         if type(value) in SCALARS or not self.leads_to_loop(value):
@@ -71,19 +86,25 @@ class Copier:
         elif isinstance(value, list | deque):
             self.copies[id(value)] = [*map(self.copy, value)]
         elif isinstance(value, tuple):
+            # A named tuple keeps its class, so that its fields are shown by name.
             base = kind if hasattr(kind, "_fields") else tuple
             self.copies[id(value)] = tuple.__new__(base, map(self.copy, value))
         elif isinstance(value, asyncio.Queue):
             queue: Any = value
             self.copies[id(value)] = Queue(map(self.copy, queue._queue))
         elif (empty := empty_instance(kind)) is not None:
+            # Register it first, since its attributes may refer back to it.
             self.copies[id(value)] = empty
             for name, part in self.public_attributes(value).items():
                 object.__setattr__(empty, name, part)
         return self.copies[id(value)]
 
     def key(self, value: Any) -> Any:
-        """Return a copy that can be hashed without the program's code."""
+        """Return a copy that can be hashed without the program's code.
+
+        It serves as a dict's key or a set's member. The serial number keeps apart those whose
+        summaries are equal, such as two pending tasks.
+        """
         if type(value) is tuple:
             return tuple(map(self.key, value))
         if not self.leads_to_loop(value):
@@ -91,6 +112,11 @@ class Copier:
         return Verbatim(summary(value).text, next(self.serials))
 
     def leads_to_loop(self, value: object) -> bool:
+        """Return whether a value refers, however indirectly, to something that must be cut off.
+
+        That is the program, running code, or an object of asyncio or of the virtual loop. A value
+        too large to search counts too. Classes and modules are skipped: they lead everywhere.
+        """
         queue = [value]
         seen = set()
         for part in queue:  # it grows during the loop
@@ -115,7 +141,10 @@ class Queue(list[Any]):
 
 
 def empty_instance(kind: type) -> object | None:
-    """Return an instance to fill, if the class is the user's and such a copy is harmless."""
+    """Return an instance to fill, if the class is the user's and such a copy is harmless.
+
+    A finalizer would run on the incomplete copy. `object.__new__` runs none of the user's code.
+    """
     if module_origin(kind.__module__) is not Origin.USER or hasattr(kind, "__del__"):
         return None
     try:
@@ -125,6 +154,12 @@ def empty_instance(kind: type) -> object | None:
 
 
 def summary(value: Any) -> Verbatim:
+    """Return the words that replace an object, such as "<Lock locked>".
+
+    Its `repr` could show addresses, or run the program's code. An `Instant` is what the virtual
+    clock returns. An `Elapsed` is the time since an old reading, of which the state keeps only a
+    bound, such as "more than 5".
+    """
     if isinstance(value, Instant):
         return Verbatim("<clock reading>")  # its value depends on the way to a state
     if isinstance(value, Elapsed):
@@ -140,7 +175,10 @@ def summary(value: Any) -> Verbatim:
 
 
 def condition(value: Any) -> str:
-    """Return the state of an object of asyncio, as its own public methods report it."""
+    """Return the state of an object of asyncio, as its own public methods report it.
+
+    An open stream, transport or protocol names the node at its other end. Anything else gives "".
+    """
     match value:
         case asyncio.Lock() | asyncio.Condition():
             return "locked" if value.locked() else "unlocked"
@@ -152,6 +190,7 @@ def condition(value: Any) -> str:
             return "pending"
         case asyncio.Future() if value.cancelled():
             return "cancelled"
+        # Calling `exception()` would mark the error as retrieved, and so change the program.
         case asyncio.Future():
             return (
                 "done" if value._exception is None else f"raised {type(value._exception).__name__}"

@@ -3,6 +3,16 @@
 The model sees a program as a node with handlers and links, which its author has never heard of. A
 state does not say where the tasks wait either, so the program's inputs are run again to find out.
 That happens within `rerunning`, which hides what it prints. Plain nodes keep their usual wording.
+
+A *segment* is a message between sockets. A *request* is a `Close`, or a `Post` of a segment without
+a connection, such as a dial or datagram. It waits in the *slot*, or part of the state, "links of
+NODE", until a "relink" step *serves* it. `sends_of` unpacks an entry of that queue. A "notice" step
+tells a node that a connection has ended, and "deliver ended" delivers what was left on one.
+
+A step is shown as a *headline*, with a `SlotChange` for each line below. Its `consumed` is its
+message or timer, and its `events` are (node, event, arguments), mostly handler calls. An *end* is
+(node, peer, the node's number for a connection). Nodes reuse those numbers, so `names_before` and
+`names_after` translate an end into the name that its connection has throughout the trace.
 """
 
 from __future__ import annotations
@@ -73,7 +83,11 @@ class ProgramPresenter(NodePresenter):
         return output_of(trace)
 
     def start_lines(self, trace: Trace) -> list[str]:
-        """List where each task first waits. Several initial states have a heading already."""
+        """List where each task first waits. Several initial states have a heading already.
+
+        Programs start before step 1, so this is shown as step 0. It also says which have paused
+        with their loop still busy, and which have crashed while starting.
+        """
         tasks = [f"{INDENT}{t['node']}: {t['task']} {t['text']}" for t in trace.tasks(0)]
         paused = paused_programs(trace.model, trace.vectors[0])
         tasks += [f"{INDENT}{name}: {OVERLAP}" for name in paused]
@@ -86,9 +100,11 @@ class ProgramPresenter(NodePresenter):
         """Word the steps that only sockets have, such as "client dials server:80"."""
         match step.action, step.arguments:
             case "relink", {"node": node} if request := served_request(step):
+                # `dial_phrases` adds any link of the node that comes up or goes down in this step.
                 phrases = served_phrase(step, node, request), *dial_phrases(step, node)
                 return f"{node} {' and '.join(phrases)}"
             case "notice", {"node": node, "of": peer, "connection": number}:
+                # "silence": a partition has ended the connection, but no error tells the program.
                 if any(arguments[-1:] == (Segment("silence"),) for _, _, arguments in step.events):
                     connection = step.names_before.text(node, peer, int(number))
                     return f"{node} hears no more from {peer} on {connection}"
@@ -106,14 +122,22 @@ class ProgramPresenter(NodePresenter):
         return super().describes_messages(state) or any(map(holds_program, state))
 
     def headline(self, step: TraceStep) -> str:
-        """Return the step as a sentence. For a loop's timer, only a rerun tells what it wakes."""
+        """Return the step as a sentence. For a loop's timer, only a rerun tells what it wakes.
+
+        `cut_phrases` adds an ending such as "; a crashes …" if a crash interrupts the step.
+        """
         if not is_loop_timeout(step):
             return super().headline(step)
         with self.rerunning():
             return timeout_headline(step) + "".join(cut_phrases(step))
 
     def failed_headline(self, step: TraceStep) -> str | None:
-        """A program's author has never seen its handlers, so their calls would say nothing."""
+        """A program's author has never seen its handlers, so their calls would say nothing.
+
+        So this words a step that raises, and the caller adds "and raises …". It is asked only if
+        the step has no `consumed`, so what receives nothing is a start or restart. None keeps the
+        usual wording, for a plain node or an error outside a handler.
+        """
         call = step.error.source if isinstance(step.error, HandlerError) else None
         if not isinstance(call, HandlerCall):
             return None
@@ -127,25 +151,37 @@ class ProgramPresenter(NodePresenter):
         return f"{call.name} {'restarts' if step.action == 'restart' else 'starts'}"
 
     def timer_label(self, step: TraceStep) -> str:
-        """Return a few words for the chart if a timer of a loop fires, and otherwise ""."""
+        """Return a few words for the chart if a timer of a loop fires, and otherwise "".
+
+        The model has one timer for a whole loop, so only a rerun tells which of its own fires.
+        """
         if not is_loop_timeout(step):
             return ""
         with self.rerunning():
             return timeout_badge(step)
 
     def task_changes(self, step: TraceStep) -> list[SlotChange]:
+        """Return the lines on what a step does to the programs' tasks, timers and files."""
         if not any(map(holds_program, step.before)):
             return []
         with self.rerunning():
             return [*task_changes(step)]
 
     def join(self, trace: Trace, steps: Sequence[Iterable[str]]) -> str:
+        """Join the lines of all steps, with one line for each run that only opens or closes.
+
+        To tell those apart runs the programs again, so garbage collection is held back.
+        """
         # After a collection, a step must repeat all inputs of its node.
         with self.rerunning(), gc_disabled(may_collect=False):
             return super().join(trace, [*folded(trace, steps)])
 
     def tasks(self, trace: Trace, position: int) -> Sequence[Mapping[str, Any]]:
-        """Return where each task waits after `position` steps, and for what, as JSON."""
+        """Return where each task waits after `position` steps, and for what, as JSON.
+
+        An entry has the "node", the "task", a "text" for its wait, and the library call that it is
+        "inside". There are none if this trace's initial state has only plain nodes.
+        """
         if not any(map(holds_program, trace.model.initial_states[trace.initial_index])):
             return ()
         with self.rerunning():
@@ -157,13 +193,19 @@ class ProgramPresenter(NodePresenter):
         return [line for task in tasks for line in task_lines(task, "task ")]
 
     def add_task_rows(self, trace: Trace, position: int, tables: Mapping[str, list[Any]]) -> None:
-        """Extend a page's tables, by node, with where each task waits after `position` steps."""
+        """Extend a page's tables, by node, with where each task waits after `position` steps.
+
+        A row is a label with its lines. "inside" is the library call in which the task waits.
+        """
         for task in self.tasks(trace, position):
             inside = [f"in {task['inside']}"] if task["inside"] else []
             tables[task["node"]].append((f"task {task['task']}", [task["text"], *inside]))
 
     def waiting_lines(self, trace: Trace) -> list[str]:
-        """List the tasks at the end of a trace that hangs, since one of them is stuck."""
+        """List the tasks at the end of a trace that hangs, since one of them is stuck.
+
+        Other traces have no `waiting_tasks`. One with a `loop_start` ends where its cycle begins.
+        """
         lines = [
             line for task in trace.waiting_tasks for line in task_lines(task, f"{task['node']}: ")
         ]
@@ -183,7 +225,11 @@ class ProgramPresenter(NodePresenter):
         return super().is_late(step) and not isinstance(step.consumed, Segment)
 
     def link_line(self, step: TraceStep) -> LinkLine | None:
-        """Draw a program's dial or close in a chart, as in "connect #2". A datagram has no line."""
+        """Draw a program's dial or close in a chart, as in "connect #2". A datagram has no line.
+
+        Nor has a dial that reaches nobody. A new connection has a name only after the step, and a
+        closed one is looked up before it.
+        """
         if step.action != "relink" or not (request := served_request(step)):
             return super().link_line(step)
         pair = step.arguments["node"], request.other
@@ -194,13 +240,20 @@ class ProgramPresenter(NodePresenter):
         return None
 
     def verbatim_brief(self, step: TraceStep, headline: str) -> str | None:
-        """Remove only the last "from a to b", since a socket's bytes may contain any words."""
+        """Remove only the last "from a to b", since a socket's bytes may contain any words.
+
+        A page shortens headlines where its chart shows both nodes. None leaves that to the page.
+        """
         if not isinstance(step.consumed, Segment):
             return None
         before, _, after = headline.rpartition(f" from {step.arguments.get('from')}")
         return before + after.removeprefix(f" to {step.arguments.get('to')}")
 
     def silenced_timers(self, trace: Trace) -> Sequence[str]:
+        """Return warnings if the trace relies on a timer that a setting keeps from firing.
+
+        The settings are `clock_limit` and `dormant_timers`, which only programs have.
+        """
         if not any(map(holds_program, trace.model.initial_states[trace.initial_index])):
             return ()
         with self.rerunning():
@@ -209,6 +262,10 @@ class ProgramPresenter(NodePresenter):
     def request_changes(
         self, step: TraceStep, slot: str, old: Any, new: Any
     ) -> Iterator[SlotChange]:
+        """Word the change of a node's queue of requests from `old` to `new`.
+
+        A program's read as "begins to dial b:80", and a plain node's as its `Open` and `Close`.
+        """
         node = slot.removeprefix("links of ")
         if node in programs_in(step.model, step.before):
             return program_requests(step, node, old, new)
@@ -223,13 +280,22 @@ class ProgramPresenter(NodePresenter):
     def labelled_slot_lines(
         self, label: str, value: Value, connection_text: Callable[[int], str] = str
     ) -> list[str]:
+        """Show the value of the slot `label`; for a queue of requests, one line for each.
+
+        The test of the type rules out a node with such a name. The base class shows all other
+        slots, and names their connections by `connection_text`.
+        """
         if label.startswith("(links of ") and not isinstance(value, NodeState):
             return [*pending_requests(value, self.format_message)]
         return super().labelled_slot_lines(label, value, connection_text)
 
 
 def dialled_ends(step: TraceStep) -> list[End]:
-    """Return the dialler's end and the other, if the step opens a connection for a program."""
+    """Return the dialler's end and the other, if the step opens a connection for a program.
+
+    No event has the dialler's number. So the peer's end is looked up among those open after the
+    step, where its `peer_number` is the dialler's. A dial that reaches nobody gives no ends.
+    """
     request = served_request(step)
     if not isinstance(request, Post) or request.segment.kind != "connect":
         return []
@@ -256,10 +322,12 @@ def served_phrase(step: TraceStep, node: str, request: Post | Close) -> str:
         assert request.connection is not None
         name = step.names_before.name(node, peer, request.connection)
         return f"closes connection {name} to {peer}"
+    # A dial or datagram has arrived only if the peer has received something in this step.
     receivers = [name for name, event, _ in step.events if event == "receive"]
     address = f"{peer}:{request.segment.target}"
     if request.segment.kind == "connect":
         return f"dials {address}{'' if peer in receivers else ', which is unreachable'}"
+    # A write on a connection that a partition has ended unnoticed. The network answers it.
     if request.segment.kind == "probe":
         answers = (arguments[-1] for _, event, arguments in step.events if event == "receive")
         return f"retransmits to {peer}, and gets {step.presenter.format_message(next(answers))}"
@@ -268,7 +336,11 @@ def served_phrase(step: TraceStep, node: str, request: Post | Close) -> str:
 
 
 def handshake_headline(step: TraceStep) -> str | None:
-    """Return the sentence for a step that tells a program of a new connection."""
+    """Return the sentence for a step that tells a program of a new connection.
+
+    The dialler gets "accept" or "refuse". The listener then gets "confirm", the third segment of
+    the handshake, and only then can accept. `end` is the receiver's. Any other step gives None.
+    """
     if not isinstance(step.consumed, Segment) or (end := step_end(step)) is None:
         return None
     node, peer, _ = end
@@ -281,12 +353,17 @@ def handshake_headline(step: TraceStep) -> str | None:
 
 
 def program_requests(step: TraceStep, node: str, old: Any, new: Any) -> Iterator[SlotChange]:
-    """Yield the dials, datagrams and closes that a program begins. Later steps complete them."""
+    """Yield the dials, datagrams and closes that a program begins. Later steps complete them.
+
+    They are the requests in its queue `new` that were not in `old`.
+    """
     was, now = ([dial for request in queue for dial in sends_of(request)] for queue in (old, new))
+    # The served request has left the queue, so an equal one in `new` has just been made.
     if (served := served_request(step)) in was:
         was.remove(served)
 
     def change(dial: Any, names: ConnectionNames) -> SlotChange:
+        """Word one request. A datagram or probe is shown as a message that enters the channel."""
         if isinstance(dial, Close):
             name = names.name(node, dial.other, dial.connection or 0)
             return SlotChange(node, f"begins to close connection {name} to {dial.other}")
@@ -305,7 +382,10 @@ def program_requests(step: TraceStep, node: str, old: Any, new: Any) -> Iterator
 
 
 def pending_requests(queue: Any, show: Callable[[Any], str]) -> Iterator[str]:
-    """Yield what a node has asked of a network with programs, and is yet to happen."""
+    """Yield what a node has asked of a network with programs, and is yet to happen.
+
+    `show` words a segment. A request that is neither `Post` nor `Close` is a plain node's dial.
+    """
     for dial in (dial for request in queue for dial in sends_of(request)):
         if isinstance(dial, Post):
             yield f"for {dial.other}: {show(dial.segment)}"

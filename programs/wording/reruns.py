@@ -2,6 +2,10 @@
 
 A local state remembers one way to reach it, which need not be the trace's. The two can differ in
 what a state omits, such as the line that set a timer. So a `Life` has the trace's own calls.
+
+A *local state* is one exact state of a program. A *derivation* is a state, a handler call in it,
+and the call's *script*: the options that it chose. A `MergedSnapshot` is the program in a state of
+the network; its `variants` are local states that differ only in the order of dicts.
 """
 
 from __future__ import annotations
@@ -31,6 +35,11 @@ class Rerun(NamedTuple):
     collections: int
 
     def can_continue(self, history: Sequence[Derivation]) -> bool:
+        """Return whether this program needs only the remaining calls of `history`.
+
+        Its own calls must begin that history. And no garbage collection may have happened since,
+        because finalizers could have changed it.
+        """
         last = len(self.history) - 1
         is_prefix = last < len(history) and history[last] is self.history[last]
         return is_prefix and self.collections == count_collections()
@@ -42,6 +51,7 @@ class Life:
     def __init__(
         self, state: LocalState, history: Sequence[Derivation], reruns: list[Rerun] | None = None
     ) -> None:
+        """`reruns` holds at most one real program, left by an earlier `scene` to continue."""
         # Shared with the later lives, so that a long trace does not start afresh for each scene.
         self.reruns = [] if reruns is None else reruns
         self.state = state
@@ -49,7 +59,10 @@ class Life:
 
     @staticmethod
     def of(node: MergedSnapshot) -> Life:
-        """Return the life by which the search first reached a state."""
+        """Return the life by which the search first reached a state.
+
+        Each state keeps the derivation that first led to it, so those lead back to `__init__`.
+        """
         history = []
         state: LocalState | None = node.variants[0]
         while state is not None and state.derivation is not None:
@@ -58,12 +71,18 @@ class Life:
         return Life(node.variants[0], history[::-1])
 
     def leads_to(self, node: MergedSnapshot) -> bool:
+        """Return whether this life ends in `node`. A final "!" marks one that has raised."""
         return node.digest.removesuffix("!") in (self.state.digest, self.state.unordered_digest)
 
     def after(
         self, calls: Sequence[HandlerCall], end: MergedSnapshot, sent: Sequence[tuple[str, Any]]
     ) -> Life:
-        """Return the life after a step, in which the program is seen to send `sent`."""
+        """Return the life after a step, in which the program is seen to send `sent`.
+
+        A trace has the step's `calls`, but not their choices. `runs_between` finds those that lead
+        to `end`, and uses `sent` to tell them apart. The first will do. If there is none, the
+        search's own way to `end` takes the place of the trace's.
+        """
         for runs, result in runs_between(self.state, calls, end, sent):
             return Life(
                 result.state, [*self.history, *(run.derivation for run in runs)], self.reruns
@@ -76,18 +95,27 @@ class Life:
 
     @cached_property
     def scene(self) -> Scene:
+        """What the program is doing after its last call: its waiting tasks, fired timers and files.
+
+        States do not record that, so a real program gets the calls again while a `Witness` watches.
+        Garbage collection is held back, since finalizers would change the program.
+        """
         definition = self.state.definition
         with COPIES.uncollected():
             if self.reruns and self.reruns[0].can_continue(self.history):
                 program, witness, done, _ = self.reruns.pop()
             else:
+                # An empty instance: `__init__` is the first call of the history.
                 program = allocate(definition.kind)
                 witness = Witness(program)
                 done = ()
             for previous, call, script in self.history[len(done) :]:
                 timers = () if previous is None else previous.timers
+                # A trace may end in a call that raises. `is_new` marks `__init__` or a restart, at
+                # which the witness forgets the earlier timers.
                 with suppress(NodeFailure), witness.watching(is_new=call.event in CONSTRUCTION):
                     ScriptedCall(definition, program, timers, script).run(call)
+            # Keep the program for the next scene, once starting afresh has become costly.
             if len(self.history) > MANY_INPUTS:
                 self.reruns[:] = [Rerun(program, witness, self.history, count_collections())]
             return witness.scene()

@@ -1,4 +1,17 @@
-"""The wording in traces of programs: their timers, their tasks, and who waits for what."""
+"""The wording in traces of programs: their timers, their tasks, and who waits for what.
+
+A state does not say what a program is doing. So its *life*, the list of its inputs along the trace,
+is run again. That gives a *scene*: where each task waits after the last input, which timers that
+input `fired`, by how many `seconds` it moved the clock, and the pending jobs and written files.
+
+The model knows only messages and timers as a program's inputs. So all that a program does by itself
+is a "timeout" step, and `step.consumed`, the name of the model's timer, tells three cases apart: a
+*job* runs (a call given to an executor, as by `to_thread`), a paused loop resumes, or the clock
+advances. A loop pauses for an *overlap*, an input while it is busy, or because it never gets idle.
+
+A trace's `vectors` are its states, from the initial one on. A `SlotChange` is one line below a
+step's headline.
+"""
 
 from __future__ import annotations
 
@@ -31,6 +44,10 @@ def holds_program(value: Value) -> bool:
 
 
 def programs_in(model: Model, state: State, only_up: bool = False) -> dict[str, MergedSnapshot]:
+    """Return the state of each program by its name; with `only_up`, not of crashed ones.
+
+    A state has a value for each of the model's slots, which also hold channels and plain nodes.
+    """
     return {
         spec.name: value.node
         for spec, value in zip(model.layout.slots, state, strict=True)
@@ -42,11 +59,17 @@ def programs_in(model: Model, state: State, only_up: bool = False) -> dict[str, 
 def paused_programs(model: Model, state: State) -> list[str]:
     """Return the programs whose loop has paused so that an input can overlap."""
     programs = programs_in(model, state, only_up=True)
+    # Such a loop has the timer that resumes it. Variants differ only in dict order, so any will do.
     return [name for name, node in programs.items() if PAUSED in dict(node.variants[0].timers)]
 
 
 def lives_around(step: TraceStep) -> tuple[Lives, Lives]:
-    """Return the lives of the programs before and after a step."""
+    """Return the lives of the programs before and after a step.
+
+    Each life extends that of the previous step, and `lives` caches the pair on the step. So this
+    goes back to the last step that has one, and fills in the rest. A program that did not run keeps
+    the same object, which callers test with `is`.
+    """
     missing = []  # a loop, since a trace may be longer than the stack is deep
     each: TraceStep | None = step
     while each is not None and not each.lives:
@@ -54,12 +77,14 @@ def lives_around(step: TraceStep) -> tuple[Lives, Lives]:
         each = each.previous
     for each in reversed(missing):
         known = {} if each.previous is None else each.previous.lives[1]
+        # Where no known life ends in this state, as at the start, use the search's own way to it.
         before = {
             name: known[name] if name in known and known[name].leads_to(node) else Life.of(node)
             for name, node in programs_in(each.model, each.before).items()
         }
         after = dict(before)
         for name, node in programs_in(each.model, each.after).items():
+            # A call that raised has no next state to which a life could lead.
             if each.error is None and not node.has_failed and (calls := handler_calls(each, node)):
                 after[name] = before[name].after(calls, node, sent_by(each, name))
         each.lives.extend((before, after))
@@ -72,6 +97,10 @@ def scenes(lives: Lives, model: Model, state: State) -> dict[str, Scene]:
 
 
 def scenes_at(trace: Trace, position: int) -> dict[str, Scene]:
+    """Return the scene of each running program after `position` steps.
+
+    At 0 there is no step to ask, so each life is the way in which the search started the program.
+    """
     state = trace.vectors[position]
     if position:
         lives = lives_around(trace.steps[position - 1])[1]
@@ -81,30 +110,44 @@ def scenes_at(trace: Trace, position: int) -> dict[str, Scene]:
 
 
 def firing_text(timer: Timer, early: str = "") -> str:
+    """Say "the 5 s timer from a.py:7 fires and wakes main". `early` is a remark after "fires"."""
     place = f" from {timer.place.line}" if timer.place else ""
     wakes = f"{',' * bool(early)} and wakes {timer.wakes}" if timer.wakes else ""
     return f"the {timer.seconds:g} s timer{place} fires{early}{wakes}"
 
 
 def is_loop_timeout(step: TraceStep) -> bool:
+    """Return whether a step is a timeout of a program, rather than of a plain node.
+
+    EVENTS gives the handler that an action calls. `serves` is the index in the state of the node
+    whose timer fires, or None if the step is a fault or a move.
+    """
     if EVENTS.get(step.action) != "timeout" or step.step.serves is None:
         return False
     return holds_program(step.before[step.step.serves])
 
 
 def timeout_scene(step: TraceStep) -> Scene | None:
-    """Return the scene after a step that advances a program's clock; None for any other step."""
+    """Return the scene after a step that advances a program's clock; None for any other step.
+
+    `step` must be a timeout. RESUMING has the timers that only continue a paused loop. A job gets a
+    scene too, so callers that word it differently ask `job_run_by` first.
+    """
     name = step.arguments["node"]
     if name not in programs_in(step.model, step.before) or step.consumed in (None, *RESUMING):
         return None
     before, after = lives_around(step)
     if step.error is None:
         return after[name].scene
+    # A step that raises extends no life. Run its call anyway, to see which timers fired.
     return before[name].failing(HandlerCall(name, "timeout", (step.consumed,))).scene
 
 
 def job_run_by(step: TraceStep) -> str | None:
-    """Return the function of the executor's job that a timeout runs, if it runs one."""
+    """Return the function of the executor's job that a timeout runs, if it runs one.
+
+    The timer's name has the job's position among those that were pending before the step.
+    """
     if not str(step.consumed).startswith(JOB):
         return None
     scene = lives_around(step)[0][step.arguments["node"]].scene
@@ -112,12 +155,20 @@ def job_run_by(step: TraceStep) -> str | None:
 
 
 def timeout_headline(step: TraceStep) -> str:
+    """Return the sentence for a step that a program takes without a message.
+
+    The model calls each a timeout, but the user sees a job run, the loop resume, or the clock
+    advance. The scene after the step tells which of the program's own timers that made due. One is
+    described here; several are only counted, and `task_changes` lists them.
+    """
     name = step.arguments["node"]
     if job := job_run_by(step):
         return f"{name}: the job {job} runs"
     if (scene := timeout_scene(step)) is None:
         return f"{name} resumes"
+    # That action is the fault `early_timeouts`: a timer that should wait for messages does not.
     early = " early, while a message is in flight" * (step.action == "timeout too early")
+    # With the setting `tick`, the clock also stops between timers.
     if not scene.fired:
         return f"{name}: its clock advances by {scene.seconds:g} s{early}"
     first, *others = scene.fired
@@ -129,6 +180,11 @@ def timeout_headline(step: TraceStep) -> str:
 
 
 def timeout_badge(step: TraceStep) -> str:
+    """Return a chart's short label for a step that a program takes without a message.
+
+    It names the job that runs, or says that the paused loop resumes. If the clock advances, it has
+    the duration of the first timer that fires, or else the time that has passed.
+    """
     if job := job_run_by(step):
         return f"job {job}"
     if (scene := timeout_scene(step)) is None:
@@ -139,14 +195,24 @@ def timeout_badge(step: TraceStep) -> str:
 
 
 def task_moves(before: Scene, after: Scene) -> Iterator[str]:
-    """Yield the tasks that have ended, and those that wait for something else."""
+    """Yield the tasks that have ended, and those that wait for something else.
+
+    New tasks are among the latter. A wait's text is like "waits for the lock self.lock at a.py:7".
+    """
     old, new = ({wait.task: str(wait) for wait in scene.waits} for scene in (before, after))
     yield from (f"{task} ends" for task in old if task not in new)
     yield from (f"{task} {text}" for task, text in new.items() if old.get(task) != text)
 
 
 def file_changes(before: Scene, after: Scene) -> Iterator[str]:
+    """Yield a phrase for each file that was written, renamed or deleted between two scenes.
+
+    A scene has the files that differ from the real disk, with None for a deleted one. It has no
+    operations, so a file that gets the data of a deleted one is taken to be renamed. A database's
+    bytes would tell the reader nothing, so its change is called a commit.
+    """
     old, new = dict(before.files), dict(after.files)
+    # The default `...` differs from None, so that the deletion of an untouched real file counts.
     changed = {path: new.get(path) for path in old | new if old.get(path, ...) != new.get(path)}
     deleted = [path for path, data in changed.items() if data is None]
     for path, data in changed.items():
@@ -168,25 +234,34 @@ def task_changes(step: TraceStep) -> Iterator[SlotChange]:
     were_up = programs_in(step.model, step.before, only_up=True)
     are_up = programs_in(step.model, step.after, only_up=True)
     for name in programs_in(step.model, step.after):
+        # The program has not run in this step.
         if after[name] is before[name]:
             continue
         scene = after[name].scene
         if name not in are_up:  # it has crashed within the step
             yield from (SlotChange(name, text) for text in file_changes(before[name].scene, scene))
             continue
+        # A timeout's headline describes a single timer, but only counts several.
         is_in_headline = step.action.startswith("timeout") and len(scene.fired) == 1
         texts = [] if is_in_headline else [*map(firing_text, scene.fired)]
         texts += file_changes(before[name].scene, scene)
+        # After a restart, compare with an empty scene: all tasks are new.
         texts += task_moves(before[name].scene if name in were_up else Scene(), scene)
         if scene.has_exited and not (name in were_up and before[name].scene.has_exited):
             texts.append("exits")
+        # The timer PAUSED marks a pause for an overlap. Without it, the loop just never gets idle.
         if scene.is_paused:
             texts.append(OVERLAP if PAUSED in dict(after[name].state.timers) else PAUSE)
         yield from (SlotChange(name, text) for text in texts)
 
 
 def cut_starts(trace: Trace) -> Iterator[str]:
-    """Yield where each program has crashed within its first step, and the files that it left."""
+    """Yield where each program has crashed within its first step, and the files that it left.
+
+    Programs start before the trace's step 1, so no step would show this. A call's `cut` is set if a
+    crash interrupts it. The call is then run again, without the checks for impure code, since only
+    its last send tells the `moment` of the crash in words.
+    """
     for name, node in programs_in(trace.model, trace.vectors[0]).items():
         life = Life.of(node)
         way = life.history[-1]
@@ -197,7 +272,11 @@ def cut_starts(trace: Trace) -> Iterator[str]:
 
 
 def wait_records(trace: Trace, position: int) -> Iterator[dict[str, Any]]:
-    """Yield each task's entry for JSON, after `position` steps."""
+    """Yield each task's entry for JSON, after `position` steps.
+
+    "at" is the innermost line of the user's code, and "inside" the library function that it has
+    called, if any. "waits_for" is None for a task that is ready to run.
+    """
     for name, scene in scenes_at(trace, position).items():
         for wait in scene.waits:
             inside = wait.place.inside

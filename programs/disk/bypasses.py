@@ -2,6 +2,11 @@
 
 It would find no such descriptor, no such path, or an outdated real file. The program would then
 fail, or pass, for a reason that no real run has.
+
+The *barrier* is the guard that intercepts such C functions, to keep real files from changing. In a
+program's step, it passes the calling frame and the arguments to the entry in `FILE_RULES`. One of
+its own rules `applies` if the call may change a real file. `acts_for_program` leaves out the calls
+of imports and of the checker, and `refuse` ends the check with an error.
 """
 
 from __future__ import annotations
@@ -31,6 +36,7 @@ USE_MEMORY = f"{UNSEEN}; give it an io.BytesIO, and copy that to or from the fil
 
 
 def is_own(path: Any) -> bool:
+    """Return whether the program's disk differs from the real one at this path."""
     disk = running_disk()
     return disk is not None and disk.differs_at(path)
 
@@ -38,7 +44,10 @@ def is_own(path: Any) -> bool:
 def refuse_array_file(
     name: str, position: int, frame: FrameType | None, arguments: tuple[Any, ...]
 ) -> None:
-    """NumPy opens a path with `open`, and hands the descriptor to C. Only a real one would do."""
+    """NumPy opens a path with `open`, and hands the descriptor to C. Only a real one would do.
+
+    `position` says which argument is the file. A path is refused too, since `open` gives ours.
+    """
     file = arguments[position] if position < len(arguments) else None
     is_real_file = hasattr(file, "fileno") and is_real(arguments[position].fileno())
     if not is_real_file and acts_for_program(frame):
@@ -52,16 +61,21 @@ def refuse_arrow_write(rule: Rule, frame: FrameType | None, arguments: tuple[Any
 
 
 def refuse_arrow_open(frame: FrameType | None, arguments: tuple[Any, ...]) -> None:
+    """Let pyarrow open a path only to read a real file that the program has not changed."""
     rule = LIBRARY_FUNCTIONS[OPEN_PATH]
     if (is_own(arguments[0]) or applies(rule, arguments)) and acts_for_program(frame):
         refuse(rule.name, USE_MEMORY)
 
 
 def refuse_arrow_look_up(name: str, frame: FrameType | None, arguments: tuple[Any, ...]) -> None:
-    """The argument is a path, a list of them, or a selector. A keyword may be any path."""
+    """Refuse a read through pyarrow's local file system of a path that the program has changed.
+
+    After the file system comes a path, a list of them, or a selector of a folder. One that is
+    passed by keyword cannot be seen, and counts as "/", which covers every path.
+    """
     system, target, *_ = (*arguments, "/")
     base = ""
-    while system.type_name == "subtree":
+    while system.type_name == "subtree":  # a wrapper that prefixes each path
         base = system.base_path + base
         system = system.base_fs
     if system.type_name != "local" or not acts_for_program(frame):
@@ -77,6 +91,12 @@ def refuse_own_descriptor(name: str, _frame: object, arguments: tuple[Any, ...])
 
 
 def register_file_rules() -> None:
+    """Give each intercepted function its rule, with the name that users know it by.
+
+    The keys are paths such as "pyarrow._fs:FileSystem.move". pyarrow's functions count as writes,
+    except the one through which it opens a path, and the look-ups. `DESCRIPTOR_USES` are the
+    functions of `os` that the disk does not serve, such as `dup2`.
+    """
     for path, rule in LIBRARY_FUNCTIONS.items():
         if path.startswith("pyarrow"):
             FILE_RULES[path] = partial(refuse_arrow_write, rule)

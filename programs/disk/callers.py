@@ -60,7 +60,7 @@ def module_role(namespace: dict[str, Any]) -> Role:
         return Role.PROGRAM
     if name == STEP_MODULE:
         return Role.STEP
-    if name == INTERCEPTOR:
+    if name == INTERCEPTOR:  # it only passes a call on
         return Role.HELPER
     if name.startswith(IMPORTERS):
         return Role.IMPORTER
@@ -103,7 +103,10 @@ def acts_for_program(frame: FrameType | None) -> bool:
 
 
 def user_of_file(frame: FrameType | None) -> str | None:
-    """Return the module that has called a file's method, or None in a thread that C has started."""
+    """Return the module that has called a file's method, or None in a thread that C has started.
+
+    The file's own layers, such as its buffer, are skipped. In such a thread, no frame lies beyond.
+    """
     while frame is not None and frame.f_globals.get("__name__") in FILE_LAYERS:
         frame = frame.f_back
     return None if frame is None else str(frame.f_globals.get("__name__"))

@@ -16,6 +16,8 @@ or symbolic link on it. Its methods are:
 Invariant: a function that changes an inode's content or mode sets its `modified`. States leave out
 a real file that is still in its place and has no such time. And each change is enclosed in
 `lasting`, as those of `store` and `create` are, so that a crash can come before or after it.
+
+`precision.assume` has the verdict list a way in which a real disk may differ.
 """
 
 from __future__ import annotations
@@ -219,6 +221,7 @@ def link(
     place = disk.locate(dst, dst_dir_fd, follow=False)
     if isinstance(inode, Folder) and place.inode is None:
         fail(errno.EPERM, src, dst)
+    # Two real folders may be on different file systems, where this would fail.
     if disk.locate(src, src_dir_fd, follow=follow_symlinks).folder is not place.folder:
         disk.clock.precision.assume(disk.clock.name, ONE_FILE_SYSTEM)
     with lasting("disk write"):
@@ -227,6 +230,7 @@ def link(
 
 @replaces("remove", "unlink")
 def unlink(path: Any, *, dir_fd: int | None = None) -> None:
+    """Remove a name that is no folder's. A symbolic link goes itself, and its target stays."""
     place = own_disk().locate(path, dir_fd, follow=False)
     if place.inode is None or isinstance(place.inode, Folder):
         fail(errno.EISDIR if place.inode else errno.ENOENT, path)
@@ -235,6 +239,7 @@ def unlink(path: Any, *, dir_fd: int | None = None) -> None:
 
 @replaces("rmdir")
 def rmdir(path: Any, *, dir_fd: int | None = None) -> None:
+    """Remove an empty folder. Linux rejects a path that ends in ".", and a link to a folder."""
     place = own_disk().locate(path, dir_fd, follow=False)
     if not isinstance(place.inode, Folder):
         fail(errno.ENOTDIR if place.inode else errno.ENOENT, path)
@@ -256,7 +261,7 @@ def rename(src: Any, dst: Any, *, src_dir_fd: Any = None, dst_dir_fd: Any = None
     moved = source.inode or fail(errno.ENOENT, src, dst)
     if moved is target.inode:
         return
-    if source.folder is not target.folder:
+    if source.folder is not target.folder:  # real ones may be on different file systems
         disk.clock.precision.assume(disk.clock.name, ONE_FILE_SYSTEM)
     if is_within(target.folder, moved):
         fail(errno.EINVAL, src, dst)
@@ -290,6 +295,7 @@ def chmod(path: Any, mode: int, *, dir_fd: Any = None, follow_symlinks: bool = T
     inode = disk.find(path, dir_fd, follow_symlinks)
     with lasting("disk write"):
         inode.mode = S_IFMT(inode.mode) | S_IMODE(mode)
+        # A `Detail` is a number that states leave out until the program reads one.
         inode.modified = inode.modified or Detail(disk.clock, Status(inode).st_mtime_ns)
 
 
@@ -311,7 +317,7 @@ def utime(path: Any, times: Any = None, *, ns: Any = None, **options: Any) -> No
         disk.touch(inode)
         if times or ns:
             time = revealed(ns[1]) if ns else round(revealed(times[1]) * SECOND)
-            inode.modified = Detail(disk.clock, time)
+            inode.modified = Detail(disk.clock, time)  # states omit the number until it is read
 
 
 @replaces("listxattr")
@@ -340,7 +346,7 @@ def open_descriptor(path: Any, flags: int, mode: int = 0o777, *, dir_fd: Any = N
         inode = disk.create(place, Inode(S_IFREG | mode & ~UMASK), path)
     elif inode is None:
         fail(errno.ENOENT, path)
-    elif S_ISLNK(inode.mode):
+    elif S_ISLNK(inode.mode):  # only O_NOFOLLOW leaves a link unresolved here
         fail(errno.ELOOP, path)
     elif isinstance(inode, Folder):
         if flags & (ACCESS_MODE | os.O_CREAT):
@@ -351,6 +357,7 @@ def open_descriptor(path: Any, flags: int, mode: int = 0o777, *, dir_fd: Any = N
         refuse_real(os.fsdecode(path))
     elif flags & os.O_TRUNC:
         disk.store(inode, b"")
+    # The other flags have had their effect, and would only tell states apart.
     return disk.add_descriptor(OpenFile(inode, flags & (ACCESS_MODE | os.O_APPEND)))
 
 
@@ -420,6 +427,7 @@ def writev(fd: int, buffers: Iterable[Any]) -> int:
 
 @replaces("lseek", by_descriptor=True)
 def lseek(fd: int, position: int, whence: int) -> int:
+    """Move relative to the start, the position or the end. A position beyond the end is valid."""
     opened = own_disk().opened(fd)
     if whence != os.SEEK_SET:
         position += opened.position if whence == os.SEEK_CUR else opened.inode.size()

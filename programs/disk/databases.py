@@ -4,8 +4,21 @@ SQLite is written in C, and would open a real file. So each connection works on 
 in memory. It loads that from the program's file whenever the file has changed, and stores it there
 when a transaction commits. A crash therefore rolls back, and the file can be copied or deleted.
 
-`sql_files.py` has the files and locks, `sql_statements.py` applies them to a statement, and
-`sql_pragmas.py` answers questions about them. `sql_owners.py` binds a connection to its thread.
+* A connection's `_session` has its file, and the `lock` of its transaction: UNLOCKED < READING <
+  WRITING < EXCLUSIVE. `held_lock()` also counts its `unfinished()` statements, which have rows
+  left, and `is_writing` says that one of those is a write with RETURNING. Another connection's read
+  lock blocks a commit, unless the file has a write-ahead log (is `LOGGED`).
+* `prepare` loads the latest commit, and returns a statement's `Plan`: its first `word` and its
+  lock. `perform` takes that lock, calls an action that runs the statement, and records it. At the
+  end of a transaction, `release` unlocks, and stores the *image*, the database's bytes.
+* `run` and `muted` execute our own statements, unseen by the program's callbacks.
+* SQLite hides much of its state. So states are compared by what has led to it: the session's
+  `settings`, the statements of its `transaction`, the `results` of SQL functions, and the
+  `Progress` of each cursor. A `Detail` is a counter that they omit until the program reads it.
+* `RUNNING.effects` is None outside a program's steps, as in a property. `session.is_running()` is
+  False then, and also after a crash. No file or lock may change in those cases.
+* `raise_error` gives the program an error of SQLite. If `can_wait()`, the caller is aiosqlite,
+  which is tried again after "BUSY". `refuse_sql` and `refuse_real` end the check.
 """
 
 from __future__ import annotations
@@ -102,7 +115,7 @@ class Shortcuts:
     def backup(self, target: Any, **options: Any) -> None:
         """Copy the database to `target`. Either may have a file on the disk."""
         require_usable(self)
-        is_logged = False
+        is_logged = False  # a copy inherits WAL mode, which a database in memory cannot show
         if isinstance(self, Connection):
             acquire_for_backup(self, READING)
             is_logged = self._session.format() == LOGGED
@@ -113,6 +126,7 @@ class Shortcuts:
             raise_error("ERROR", "destination database is in use")
         acquire_for_backup(target, EXCLUSIVE)
         Base.backup(self, target, **options)
+        # The copy has only reached the target's memory, so commit it to its file.
         image = image_of(target)
         target._session.store(with_header(image, LOGGED) if is_logged else image)
 
@@ -131,21 +145,30 @@ class Connection(Shortcuts, Mirror, sqlite3.Connection):
         options["cached_statements"] = 0  # a cached EXPLAIN would miss a change of the schema
         super().__init__(":memory:", **options)
         run(self, "PRAGMA secure_delete = ON")  # deleted rows would tell equal databases apart
+        # SQL's time and randomness must come from the program, so that a step can be repeated.
         add_functions(self, partial(noting_results, session))
+        # No attribute shows these two, yet states must differ by them.
         session.settings["detect_types"] = options.get("detect_types", 0)
         session.settings["timeout"] = options.get("timeout")
         release(self, must_commit=False)  # notes the transaction that autocommit=False begins
 
     def __call__(self, sql: str, /) -> Any:
-        """Compile a statement. Every cursor asks for that, even one that bypasses the file."""
-        if sql == BARRIER_QUERY:
+        """Compile a statement. Every cursor asks for that, even one that bypasses the file.
+
+        So this is where to refuse a statement that has come through neither `perform` nor `muted`.
+        """
+        if sql == BARRIER_QUERY:  # the guard against real writes asks which files are open
             return muted(self, partial(super().__call__, sql))
         if not (self._session.is_performing or self._session.is_muted):
             refuse_sql("calls a base class of sqlite3 directly", "use cursor() or super()")
         return super().__call__(sql)
 
     def __setattr__(self, name: str, value: Any) -> None:
-        """Two attributes of a connection commit or begin a transaction when they are set."""
+        """Two attributes of a connection commit or begin a transaction when they are set.
+
+        C code would do so without the file. `isolation_level = None` commits. From Python 3.12,
+        `autocommit = True` commits if a transaction is open, and False begins one if none is.
+        """
         assign = partial(super().__setattr__, name, value)
         if name == "isolation_level" and value is None:
             Connection.commit(self)
@@ -167,7 +190,7 @@ class Connection(Shortcuts, Mirror, sqlite3.Connection):
             return
         try:
             (Connection.commit if kind is None else Connection.rollback)(self)
-        except sqlite3.Error:
+        except sqlite3.Error:  # as in `sqlite3`, a failed commit must not keep its lock
             Connection.rollback(self)
             raise
 
@@ -175,6 +198,7 @@ class Connection(Shortcuts, Mirror, sqlite3.Connection):
         """SQLite puts the closing off, with all locks, while a cursor has rows left."""
         require_thread(self)
         session = self._session
+        # Such a write commits when its cursor ends, but a closed database can no longer be stored.
         is_writing_alone = not session.is_closed and is_writing(session) and not self.in_transaction
         if is_writing_alone and session.is_running():
             refuse_sql("closes a connection amid a RETURNING", "fetch all its rows first")
@@ -182,7 +206,7 @@ class Connection(Shortcuts, Mirror, sqlite3.Connection):
             session.lock = UNLOCKED  # Python rolls back first
         super().close()
         session.is_closed = True
-        after_statement(self)
+        after_statement(self)  # gives up the locks and the log, unless a cursor has rows left
 
     def _busy_timeout(self) -> float:
         """Return how long SQLite would wait for a lock. A reader never waits: it could deadlock."""
@@ -194,6 +218,7 @@ class Connection(Shortcuts, Mirror, sqlite3.Connection):
         """Count as a query, so that the latest commits of other connections are loaded first."""
         require_usable(self)
         image = perform(self, Plan("SELECT", READING), (), partial(super().serialize, name=name))
+        # The header must show the file's journal format, not that of the database in memory.
         return with_header(image, self._session.format()) if name == "main" else bytes(image)
 
     def blobopen(self, *arguments: Any, **options: Any) -> NoReturn:
@@ -219,12 +244,14 @@ class MemoryConnection(Shortcuts, sqlite3.Connection):
         options = with_owner(self, arguments, options)
         if match := SHARED_MEMORY.match(name := os.fsdecode(database)):
             # The whole process would share it: all programs, and all copies of each.
-            self._life = own_disk().life  # which keeps its hash from being used again
+            # So the name gets the address of `life`, a token for this copy until it crashes.
+            # Holding the token keeps that address from being used again.
+            self._life = own_disk().life
             database = name.replace("?", f"-{object.__hash__(self._life)}?", 1)
-            if match[1] == ":memory:":
+            if match[1] == ":memory:":  # with the suffix, that name would mean a file
                 database += "&mode=memory"
         super().__init__(database, **options)
-        add_functions(self, lambda function: function)
+        add_functions(self, lambda function: function)  # the program's time and randomness
 
 
 class MemoryCursor(sqlite3.Cursor):
@@ -240,10 +267,12 @@ class Cursor(sqlite3.Cursor):
     _total: int | None = None  # the rows that `executemany` has changed
 
     def execute(self, sql: str, parameters: Any = (), /) -> Any:
+        """Run one statement under the file's locks, after any BEGIN that Python would insert."""
         connection: Any = self.connection
         reset(self)
         plan = Plan(sql)
         if plan.word == "PRAGMA":
+            # One about files is carried out by us, and becomes a query for its result.
             sql = answer_pragma(connection, plan.sql)
         elif plan.word in ("ATTACH", "VACUUM") and re.match(NAMES_ANOTHER_FILE, plan.sql):
             refuse_sql(f"names another file in {plan.word}", "connect to it, or use backup()")
@@ -251,6 +280,7 @@ class Cursor(sqlite3.Cursor):
         begin_implicitly(connection, plan)
 
         def start() -> None:
+            """Run it in memory. If rows are left, list the cursor, so that others see its lock."""
             BaseCursor.execute(self, sql, parameters)
             if has_rows_left(self) and connection._session.is_running():
                 self._progress = Progress(connection, plan, parameters)
@@ -269,8 +299,9 @@ class Cursor(sqlite3.Cursor):
         for row in rows:
             plan = plan or prepare(connection, sql, row)
             begin_implicitly(connection, plan)
+            # Once a transaction has the write lock, all remaining rows can go in one call.
             is_locked = connection.in_transaction and connection._session.lock >= WRITING
-            taken: list[object] = []
+            taken: list[object] = []  # filled as SQLite reads the rows, for the record
             batch = noting_rows(chain([row], rows if is_locked else ()), taken)
             perform(connection, plan, taken, partial(super().executemany, sql, batch))
             total += super().rowcount
@@ -278,7 +309,7 @@ class Cursor(sqlite3.Cursor):
             prepare(connection, "", ())
             begin_implicitly(connection, Plan(sql))
             perform(connection, Plan(""), (), partial(super().executemany, sql, []))
-        self._total = max(total, -1)
+        self._total = max(total, -1)  # each call counts -1 if the statement has no row count
         return self
 
     def executescript(self, script: str, /) -> Any:
@@ -309,10 +340,12 @@ class Cursor(sqlite3.Cursor):
         return next(rows_of(self), None)
 
     def fetchmany(self, size: int | None = None) -> list[Any]:
+        """Take the rows one at a time, so that the cursor's progress counts each."""
         size = self.arraysize if size is None else size
         if size > 0:
             return [*islice(rows_of(self), size)]
-        return list(fetch(self, partial(super().fetchmany, size)))  # all or none, by release
+        # Whether such a size means all rows or none depends on the release of Python.
+        return list(fetch(self, partial(super().fetchmany, size)))
 
     def fetchall(self) -> list[Any]:
         return list(fetch(self, super().fetchall))
@@ -321,10 +354,11 @@ class Cursor(sqlite3.Cursor):
         return fetch(self, super().__next__)
 
     def close(self) -> None:
+        """End any unfinished statement, which gives up its lock and may commit."""
         require_thread(self.connection)
         wait_to_commit(self)
         super().close()
-        self._is_closed = True
+        self._is_closed = True  # for `require_open`, since `sqlite3` does not show it
         abandon(self)
 
     def __del__(self) -> None:
@@ -351,6 +385,7 @@ def rows_of(cursor: Cursor) -> Iterator[Any]:
 
 
 def noting_rows(rows: Iterable[Any], taken: list[object]) -> Iterator[Any]:
+    """Yield the rows, and copy each into `taken`, since an iterator can be read only once."""
     for row in rows:
         taken.append(copied(row))
         yield row
@@ -369,10 +404,10 @@ def fetch(cursor: Cursor, action: Callable[[], Any]) -> Any:
     """Call `action`, which takes one row or all, and note how far the statement has got."""
     connection: Any = cursor.connection
     require_usable(connection)
-    if (progress := cursor._progress) is None:
+    if (progress := cursor._progress) is None:  # no rows are left, so there is no lock to follow
         return action()
     wait_to_commit(cursor)
-    connection._session.results = []
+    connection._session.results = []  # collects what SQL functions return for this row
     try:
         return action()
     finally:
@@ -383,7 +418,7 @@ def fetch(cursor: Cursor, action: Callable[[], Any]) -> Any:
 
 
 def finish(cursor: Cursor) -> None:
-    """Note that a cursor's statement has ended."""
+    """Unlist a cursor whose statement has ended, which frees its lock and may commit."""
     connection: Any = cursor.connection
     if vars(cursor).pop("_progress", None) is not None:
         connection._session.cursors.discard(cursor)
@@ -400,9 +435,10 @@ def reset(cursor: Cursor) -> None:
     """End a cursor's statement before its next one."""
     connection: Any = cursor.connection
     require_open(cursor)
-    vars(cursor).pop("_total", None)
+    vars(cursor).pop("_total", None)  # the row count of an earlier `executemany`
     if cursor._progress is not None:
         wait_to_commit(cursor)
+        # An empty statement makes `sqlite3` drop the old one, without closing the cursor.
         muted(connection, partial(BaseCursor.execute, cursor, ""))
         abandon(cursor)
 
@@ -413,18 +449,23 @@ def after_statement(connection: Connection) -> None:
     if not session.is_running():
         return
     if not session.is_closed:
+        # A recorded statement outside any transaction is a write that has yet to be stored.
         if session.transaction and not connection.in_transaction and not is_writing(session):
             release(connection, must_commit=True)
     elif session.unfinished():
-        set_lock(connection, session.lock)
+        set_lock(connection, session.lock)  # closed, but other connections still meet its lock
     else:
-        session.kept_lock = UNLOCKED
+        session.kept_lock = UNLOCKED  # that of `locking_mode = EXCLUSIVE`
         set_lock(connection, UNLOCKED)
-        session.leave_log()
+        session.leave_log()  # the last user copies the write-ahead log into the main file
 
 
 def end_transaction(connection: Connection, sql: str, action: Callable[[], None]) -> None:
-    """Run `commit()` or `rollback()`, which do nothing with autocommit=True."""
+    """Run `commit()` or `rollback()`, which do nothing with autocommit=True.
+
+    With autocommit=False, Python begins the next transaction at once. The plan says so, or else
+    `perform` would take the old one for still open, and store nothing.
+    """
     require_usable(connection)
     autocommit = getattr(connection, "autocommit", None)
     if autocommit is False or (connection.in_transaction and autocommit is not True):
@@ -434,11 +475,14 @@ def end_transaction(connection: Connection, sql: str, action: Callable[[], None]
 
 
 def acquire_for_backup(connection: Connection, lock: int) -> None:
-    """`backup` never fails on a lock, but waits for ever, even for its own connection's write."""
+    """`backup` never fails on a lock, but waits for ever, even for its own connection's write.
+
+    Nothing could free the lock during that wait, so the check ends, unless the call can be retried.
+    """
     try:
         if connection._session.lock >= WRITING:
             raise_error("BUSY")
-        acquire(connection, Plan("", lock))
+        acquire(connection, Plan("", lock))  # loads the latest commit, or raises "BUSY"
     except sqlite3.OperationalError as error:
         if error.sqlite_errorcode != sqlite3.SQLITE_BUSY or can_wait():
             raise
@@ -469,7 +513,10 @@ def require_open(cursor: Cursor) -> None:
 
 
 def in_own_thread(base: type, name: str) -> Callable[..., Any]:
-    """Return a version of a connection's or a cursor's method that checks the thread first."""
+    """Return a version of a connection's or a cursor's method that checks the thread first.
+
+    Executor jobs get no real thread here, so the check in `sqlite3` itself would never fail.
+    """
 
     def method(self: Any, /, *arguments: Any, **options: Any) -> Any:
         require_thread(self if base is Base else self.connection)
@@ -491,6 +538,7 @@ def recording(name: str) -> Callable[..., Any]:
         session = connection._session
         key = name, *(each for each in arguments if isinstance(each, str | int))
         session.settings[key] = arguments, options
+        # Hide our own statements from observers, and note what the program's functions return.
         if name in (*OBSERVERS, "create_function"):
             wrap = partial(unless_muted if name in OBSERVERS else noting_results, session)
             arguments = tuple(wrap(each) if callable(each) else each for each in arguments)
@@ -535,7 +583,8 @@ for checked in (*EXECUTORS, "fetchone", "fetchmany", "fetchall", "__next__", "cl
 
 @calls.replaces("connect", module=sqlite3)
 def connect(database: Any, *arguments: Any, **options: Any) -> Any:
-    if arguments and sys.version_info >= (3, 15):
+    """Stand for `sqlite3.connect`: use our class for a file or for memory, under any `factory`."""
+    if arguments and sys.version_info >= (3, 15):  # as the real function does from then on
         raise TypeError("connect() takes at most 1 positional argument")
     options = dict(zip(PARAMETERS, arguments, strict=False)) | options
     own = Connection if names_a_file(database) else MemoryConnection
@@ -545,7 +594,11 @@ def connect(database: Any, *arguments: Any, **options: Any) -> Any:
 def with_owner(
     connection: Shortcuts, arguments: tuple[object, ...], options: dict[str, Any]
 ) -> dict[str, Any]:
-    """Take over `check_same_thread`, and return all of a constructor's options by name."""
+    """Take over `check_same_thread`, and return all of a constructor's options by name.
+
+    Executor jobs get no real thread here. An `Owner` remembers the simulated one, and raises in
+    others.
+    """
     options = dict(zip(PARAMETERS, arguments, strict=False)) | options
     if options.get("check_same_thread", True):
         connection._owner = Owner()
@@ -574,17 +627,21 @@ def read_connection(connection: Connection) -> Iterable[object]:
     checker that the connection cannot be read.
     """
     session = connection._session
+    # The attributes of a program's subclass, and then what can block others even after `close`.
     yield {name: part for name, part in vars(connection).items() if part is not session}
     yield from (session.lock, session.kept_lock, session.log)
     if session.is_closed:
         return
     if session.is_unreadable:
         raise ValueError("an attached database is not compared")
+    # `life` tells a connection from before a crash. The path omits the checker's working folder.
     yield from (session.life, session.inode, portable(session.path))
     yield from (session.options, session.settings, tuple(session.transaction))
-    if session.held_lock() or "data_version" in session.settings:  # else it loads before it reads
+    # Which commit it sees matters only under a lock, or if the program asks about changes.
+    # Otherwise it loads the latest one before it reads.
+    if session.held_lock() or "data_version" in session.settings:
         yield session.loaded, session.is_outdated(), session.blocks_checkpoint(), session.needs_log
-    yield session.has_temporaries and image_of(connection, "temp")
+    yield session.has_temporaries and image_of(connection, "temp")  # no file holds temporary tables
     yield defers_foreign_keys(connection)
     yield from run(connection, "SELECT last_insert_rowid(), changes()")
     yield Detail(session.clock, Base.total_changes.__get__(connection))

@@ -8,6 +8,10 @@ As in `io`, a text file wraps a buffer, which wraps a `FileIO`. Only the last to
 
 A file object may outlive its program's crash, or be finalized when the checker discards a copy of
 the program. Invariant: it then changes no disk. `RUNNING.effects` is None outside a program's step.
+
+A *step* is the program's handling of one input. `calls` has the disk's versions of `os.read` and
+the like. The inherited `_checkClosed`, `_checkReadable` and `_checkWritable` raise the errors of
+`io`.
 """
 
 from __future__ import annotations
@@ -59,8 +63,9 @@ class FileIO(Stream, pyio.RawIOBase):  # type: ignore[misc]
     def __init__(self, name: Any, mode: str, descriptor: int, closefd: bool) -> None:
         self.name = name
         self.mode = mode
-        self.closefd = closefd
+        self.closefd = closefd  # whether `close` also frees the descriptor
         self._descriptor = descriptor
+        # The open file itself, with its position. It shows if the number is later given to another.
         self._opened = own_disk().opened(descriptor)
 
     def _is_current(self) -> bool:
@@ -74,7 +79,7 @@ class FileIO(Stream, pyio.RawIOBase):  # type: ignore[misc]
     def _usable(self) -> int:
         """Return the descriptor. Raises if it is closed, lost in a crash, or outside a step."""
         self._checkClosed()
-        if RUNNING.effects is None:
+        if RUNNING.effects is None:  # the caller is a property, which may not read the disk
             raise ModelError(UNSEEN_DISK)
         return self._descriptor if self._is_current() else fail(errno.EBADF)
 
@@ -83,6 +88,10 @@ class FileIO(Stream, pyio.RawIOBase):  # type: ignore[misc]
         return RUNNING.effects is None and not self.closed and user_of_file(sys._getframe()) is None
 
     def fileno(self) -> int:
+        """Hide the descriptor from NumPy and PIL, whose C code could not use it.
+
+        They then fall back on the file's methods.
+        """
         self._checkClosed()
         if user_of_file(sys._getframe()) in DESCRIPTOR_PROBES:
             raise io.UnsupportedOperation("fileno")
@@ -101,9 +110,10 @@ class FileIO(Stream, pyio.RawIOBase):  # type: ignore[misc]
         return True
 
     def read(self, size: int | None = -1) -> bytes:
+        """Read from the position; with a size that is None or negative, all the rest."""
         self._checkReadable()
         is_all = size is None or size < 0
-        if self._is_lent():
+        if self._is_lent():  # that thread runs no step, so `calls` would find no disk
             data = self._opened.inode.read(self.tell(), None if is_all else size)
             self._opened.position += len(data)
             return data
@@ -128,11 +138,13 @@ class FileIO(Stream, pyio.RawIOBase):  # type: ignore[misc]
         return self._opened.position
 
     def seek(self, position: int, whence: int = os.SEEK_SET) -> int:
-        if self._is_lent():
+        if self._is_lent():  # that thread runs no step, so `calls` would find no disk
             starts = {os.SEEK_CUR: self.tell(), os.SEEK_END: self._opened.inode.size()}
             self._opened.position = starts.get(whence, 0) + position
             return self.tell()
-        if RUNNING.effects is None and whence == os.SEEK_CUR:  # a buffer does so as it is closed
+        # A discarded copy's buffer seeks back over its unread data as it closes. That must not
+        # fail.
+        if RUNNING.effects is None and whence == os.SEEK_CUR:
             return self.tell()
         return calls.lseek(self._usable(), position, whence)
 
@@ -158,6 +170,10 @@ class BufferedWriter(Stream, pyio.BufferedWriter):  # type: ignore[misc]
     __class__ = posing_as(io.BufferedWriter)
 
     def write(self, data: Any) -> int:
+        """Buffer the data, unless NumPy or PIL would really have written it to the descriptor.
+
+        They come here only because `fileno` fails for them. A crash must not lose more as a result.
+        """
         written = int(super().write(data))
         # On a real disk, `numpy.save` writes past the buffer, unless it has to pickle the array.
         if user_of_file(sys._getframe()) in DESCRIPTOR_PROBES:

@@ -52,9 +52,9 @@ class Database(DumbDatabase, VirtualDatabase):  # type: ignore[misc, valid-type]
     """
 
     def __init__(self, *arguments: Any) -> None:
-        self._life = own_disk().life
+        self._life = own_disk().life  # a token that the disk replaces at each crash
         super().__init__(*arguments)
-        own_disk().add_stream(self)
+        own_disk().add_stream(self)  # so that a normal exit closes it
 
     def _is_current(self) -> bool:
         """Return whether the program that opened it is running, and has not crashed since."""
@@ -79,6 +79,7 @@ def open_database(program: Node, file: Any, flag: str = "r", mode: int = 0o666) 
     """
     if flag not in ("r", "w", "c", "n"):
         raise ValueError("Flag must be one of 'r', 'w', 'c', or 'n'")
+    # "n" always makes a new one. `whichdb` returns None if there is no such database.
     kind = None if flag == "n" else dbm.whichdb(file)
     if kind is None and flag in "rw":
         raise dbm.error[0]("db file doesn't exist; use 'c' or 'n' flag to create a new db")
@@ -101,8 +102,8 @@ def on_own_disk(name: str, replacement: Callable[..., Any]) -> Callable[..., Any
     original = resolve_name(name)
 
     def stub(program: Node, /, *arguments: Any, **options: Any) -> Any:
-        effects: Any = RUNNING.effects
-        # Its callers begin behind the stub's dispatcher.
+        effects: Any = RUNNING.effects  # the record of the running step, if there is one
+        # Depth 1 is this stub, 2 the dispatcher that adds `program`, and 3 the real caller.
         if effects and effects.definition.guards.has_disks and is_called_by_program(depth=3):
             return replacement(program, *arguments, **options)
         return original(*arguments, **options)

@@ -51,8 +51,9 @@ def stand_in(original: Any, replacement: Any) -> ModuleType:
         @property
         def __call__(self) -> Any:
             """Choose the function, which Python then calls with the arguments."""
-            effects: Any = RUNNING.effects
-            # `stepping` holds the redirections even if the model has asked for the real files.
+            effects: Any = RUNNING.effects  # the record of the running step, if there is one
+            # Long runs keep the functions redirected, even if the model has asked for the real
+            # files.
             has_disk = effects is not None and effects.definition.guards.has_disks
             return replacement if has_disk and is_called_by_program() else original
 

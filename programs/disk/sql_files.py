@@ -13,6 +13,11 @@ Invariants:
 * Files hold only committed data, and a commit is one call of `Disk.store`.
 * `disk.transactions` lists the connections that hold a lock, except through an unfinished query.
   That lock ends when its cursor is freed, so it is looked up in the weak set `disk.cursors`.
+
+A connection works on a copy of the image in memory. An *inode* is a file on the program's disk; its
+`data` is None while it is an unchanged real file. A crash may be tried before or after each
+`lasting` block, but not within `housekeeping`, which saves nothing new. `raise_error` gives the
+program an error of SQLite, whereas `refuse_sql` and `refuse_real` end the check.
 """
 
 from __future__ import annotations
@@ -51,13 +56,14 @@ class Log:
     """The write-ahead log of a database, while connections use it."""
 
     def __init__(self, main: Inode, file: Inode) -> None:
+        """Take the latest image from the "-wal" `file`, or from `main` if that file is empty."""
         self.main = main
         self.file = file
         self.image = file.read()[:-CHECKSUM_SIZE] or main.data  # None: that of the real main file
         self.written = main.data, file.data  # as SQLite has left them
         self.users = 0  # a dropped connection counts, as only the garbage collector closes it
-        self.commits = 0
-        self.is_checkpointed = not file.size()
+        self.commits = 0  # by this count, a reader notices that it is out of date
+        self.is_checkpointed = not file.size()  # whether the main file has all commits
 
     def is_overwritten(self) -> bool:
         return self.written != (self.main.data, self.file.data)
@@ -66,6 +72,7 @@ class Log:
         """Change the main file or the log, on behalf of SQLite."""
         if data is not None and data != inode.data:
             own_disk().store(inode, data)
+            # So that it is not mistaken for the program's own write.
             self.written = self.main.data, self.file.data
 
     def compared(self) -> tuple[object, ...]:
@@ -78,6 +85,8 @@ class Session:
 
     def __init__(self, disk: Disk, inode: Inode, path: str, options: dict[str, str]) -> None:
         self.life = disk.life  # a token, which the disk replaces at each crash
+        # The clock leads to the verdict's assumptions. The disk's unfinished cursors and its logs
+        # are kept here because a property may run a query, when no disk is the running one.
         self.clock = disk.clock
         self.cursors = disk.cursors
         self.logs = disk.logs
@@ -94,9 +103,10 @@ class Session:
         self.needs_log = False  # whether the main file lacked some of these
         # What SQLite does not show is compared by the calls that have led to it.
         self.transaction: list[tuple[Any, ...]] = []
-        self.has_rewritten = False  # pages, even if the transaction ends with the same image
+        # Whether it has written pages, which makes a commit even if the image ends up the same.
+        self.has_rewritten = False
         self.savepoints: list[str | None] = []  # None stands for BEGIN
-        self.settings: dict[object, Any] = {}
+        self.settings: dict[object, Any] = {}  # pragmas, options and callbacks that were set
         self.results: list[object] = []  # of the SQL functions that the running statement called
         self.is_performing = False  # whether a statement may run now
         self.is_muted = False  # whether that is one of ours, which callbacks must not see
@@ -124,7 +134,7 @@ class Session:
 
     def committed(self) -> bytes | None:
         """Return the latest image, or None for that of an unchanged real file."""
-        if self.has_option("immutable"):
+        if self.has_option("immutable"):  # with this option, SQLite ignores the log
             return self.inode.data
         return next((log.image for log in self.logs if log.main is self.inode), self.inode.data)
 
@@ -137,7 +147,11 @@ class Session:
         return file_at(self.path) is not self.inode
 
     def store(self, image: bytes) -> None:
-        """Commit an image, unless the transaction has written no page."""
+        """Commit an image, unless the transaction has written no page.
+
+        Without a log it replaces the main file. With one it goes there, which outdates other
+        readers.
+        """
         is_same = image == (self.inode.read() if self.loaded is None else self.loaded)
         if is_same and not self.has_rewritten:
             return
@@ -154,6 +168,8 @@ class Session:
             self.seen_commits = self.log.commits
             self.needs_log = True
             self.log.write(self.log.file, image + checksum(self.inode))
+        # SQLite makes a checkpoint when the log has so many pages. Ours counts none, so only
+        # "always" and "never" are exact. Otherwise the verdict says that the limit is not reached.
         pages = self.settings.get("wal_autocheckpoint")
         if pages == "1":
             self.checkpoint(self.log)
@@ -165,6 +181,7 @@ class Session:
         if self.log is not None:
             is_changed = self.log.is_overwritten()
         else:
+            # An idle connection loads the file anew, unless it was promised that it never changes.
             trusts_cache = self.held_lock() or (self.has_option("immutable") and self.loaded != b"")
             is_changed = bool(trusts_cache) and self.loaded != self.inode.data
         if is_changed:
@@ -181,6 +198,8 @@ class Session:
         file = file_at(f"{self.path}-wal")
         if log is None and self.format() != LOGGED and not (file and file.size()):
             return
+        # The database and the "-wal" file at these paths must belong to the same log, or both to
+        # none.
         if self.is_moved() or log is not next((o for o in self.logs if o.file is file), None):
             refuse_sql("opens a database that was parted from its -wal file", CLOSE_FIRST)
         if not self.inode.size():  # SQLite discards the log of a deleted database
@@ -189,10 +208,12 @@ class Session:
         if log is None:
             log = Log(self.inode, file or create_file(f"{self.path}-wal"))
             if data := log.file.read():
-                if not data.startswith(MAGIC):
+                if not data.startswith(MAGIC):  # a real log of pages, not one of ours
                     refuse_real(f"the write-ahead log of {self.path}")
+                # After a checkpoint the checksum is stale, but then the images are equal.
                 if not data.endswith(checksum(self.inode)) and log.image != self.inode.data:
                     refuse_sql("opens a database with the -wal file of another", "delete that too")
+            # SQLite's shared index. It stays empty here, but a listing of the folder must show it.
             if not self.keeps_locks() and file_at(f"{self.path}-shm") is None:
                 create_file(f"{self.path}-shm")
             self.logs.append(log)
@@ -208,7 +229,7 @@ class Session:
         if not log.users:
             self.logs.remove(log)
             if not self.is_read_only() and not self.is_moved():
-                if log.written[1]:
+                if log.written[1]:  # the "-wal" file has commits
                     self.require_intact()
                     self.checkpoint(log)
                 for suffix in ("-shm", "-wal"):
@@ -263,14 +284,17 @@ class Session:
         """Raise SQLite's own error unless this connection can have a lock.
 
         SQLite would wait, but the program cannot free a lock meanwhile, so this fails at once.
+
+        This only tests; the caller records the lock.
         """
+        # With these options of a URI, a conflict follows other rules than those modelled here.
         for rival in self.rivals():
             is_shared = self.options.get("cache") == rival.options.get("cache") == "shared"
             is_unusual = is_shared or self.has_own_locking() or rival.has_own_locking()
             if is_unusual and max(lock, rival.lock) >= WRITING:
                 advice = "remove cache, immutable, nolock and vfs from the URI"
                 refuse_sql("uses two connections with unusual locks at once", advice)
-        if not self.held_lock():
+        if not self.held_lock():  # it begins to read, which fixes the commits that it sees
             if self.rival_lock() == EXCLUSIVE and not self.kept_lock:
                 raise_error("BUSY")
             if self.log is not None:
@@ -278,13 +302,13 @@ class Session:
                 self.needs_log = not self.log.is_checkpointed
         if self.keeps_locks() and self.log is not None and self.log.users > 1:
             refuse_sql("shares a WAL database in exclusive locking mode", "use one connection")
-        if lock < WRITING or self.lock >= WRITING:
+        if lock < WRITING or self.lock >= WRITING:  # the rest concerns a new write lock
             return
         if self.is_read_only():
             raise_error("READONLY", "attempt to write a readonly database")
         if self.has_rival_writer() or (lock == EXCLUSIVE and self.is_commit_blocked()):
             raise_error("BUSY")
-        if self.is_outdated():
+        if self.is_outdated():  # a write must build on the latest commit
             raise_error("BUSY_SNAPSHOT")
 
     def has_own_locking(self) -> bool:
@@ -309,6 +333,7 @@ def open_session(path: str, is_uri: bool) -> Session:
         if inode is None and mode == "rwc":
             inode = create_file(path)
         if inode is not None and stat.S_ISREG(inode.mode):
+            # A real journal that does not begin with zero is left from an interrupted transaction.
             journal = place.folder.get(f"{place.name}-journal")
             if journal is not None and journal.real and any(journal.read(0, 1)):
                 refuse_real(f"the journal of {path}")  # SQLite would roll it back
@@ -349,6 +374,7 @@ def raise_error(code: str, text: str = "database is locked") -> NoReturn:
 
 
 def sqlite_error(code: str, text: str) -> sqlite3.OperationalError:
+    """Build an error with the two attributes that `sqlite3` sets on those from the library."""
     error = sqlite3.OperationalError(text)
     error.sqlite_errorname = f"SQLITE_{code}"
     error.sqlite_errorcode = getattr(sqlite3, error.sqlite_errorname)

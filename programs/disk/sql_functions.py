@@ -55,6 +55,8 @@ def add_functions(connection: sqlite3.Connection, wrap: Callable[[Function], Fun
     """Override the built-in functions of time and chance on a new connection, each in `wrap`.
 
     This bypasses the subclass's `create_function`, which would record each in the state.
+
+    `wrap` lets the caller note the results. An argument count of -1 allows any number.
     """
     create = partial(sqlite3.Connection.create_function, connection)
     for name in DATE_FUNCTIONS:  # an index or a constraint may use these

@@ -5,6 +5,10 @@ A program's loop and jobs all run in one real thread, so `sqlite3` itself would 
 They also share their `threading.local` values. A program that keeps a connection for each thread
 thus has only one here, and would seem to misuse it. So a connection is exempt if the code that
 opens it refers to such storage, and the verdict says so.
+
+A *job* is a call that went to an executor, or *pool*. `RUNNING.job` is its current run, or None in
+the loop. That run's `is_in_thread_of` records, for each `Owner`, whether it counts as being in that
+thread. A frame of `Role.PROGRAM` runs code under test, and beyond `Role.STEP` lies the checker.
 """
 
 from __future__ import annotations
@@ -31,10 +35,10 @@ class Owner:
     """The thread that has made a connection."""
 
     def __init__(self) -> None:
-        self.life = own_disk().life
+        self.life = own_disk().life  # a token for this copy of the program, until it crashes
         self.pool = running_pool()
         self.is_per_thread = is_opened_per_thread(sys._getframe())
-        if RUNNING.job is not None:
+        if RUNNING.job is not None:  # a job stays in one thread, so it may use what it has opened
             RUNNING.job.is_in_thread_of[self] = True
 
     def require_current(self) -> None:
@@ -44,6 +48,7 @@ class Owner:
             return
         run = RUNNING.job
         is_same_pool = running_pool() is self.pool
+        # The loop has one thread, and so has a pool with one worker.
         if is_same_pool and (run is None or run.job.executor._max_workers == 1):
             return
         if run is not None and run.is_in_thread_of.get(self):
@@ -51,6 +56,8 @@ class Owner:
         if self.is_per_thread:
             disk.clock.precision.assume(disk.clock.name, PER_THREAD)
             return
+        # Another job of the pool may get the same thread or not. The search tries both, once per
+        # run.
         if is_same_pool and run is not None and self not in run.is_in_thread_of:
             run.is_in_thread_of[self] = not may_happen("another thread", "same thread")
             if run.is_in_thread_of[self]:
@@ -63,6 +70,7 @@ def running_pool() -> object:
     if RUNNING.job is None:
         return None
     executor = RUNNING.job.job.executor
+    # Each job for the default pool gets a new `Workers`, but they all mean the same threads.
     return Workers if type(executor) is Workers else executor
 
 
@@ -83,6 +91,8 @@ def tells_threads_apart(frame: FrameType) -> bool:
     values = [*variables.values(), *(frame.f_globals.get(name) for name in names)]
     if type(variables) is dict and frame.f_code.co_flags & CO_OPTIMIZED:
         variables.clear()  # before Python 3.13 it is a copy, which would keep the values alive
+    # Go one level deeper: to those attributes of each value, and of its classes, that the code
+    # names.
     for value in [*values]:
         for holder in (value, *type(value).__mro__[:-1]):
             attributes = getattr(holder, "__dict__", None) if type(holder).__dictoffset__ else None

@@ -4,6 +4,21 @@
 `perform` takes them, runs the statement, and stores what it commits. Our own statements use `run`.
 
 Outside a step, as in a property or a finalizer, no file and no lock changes.
+
+An *image* is the bytes of a database. A connection's `session` links it to the file:
+
+* `lock` is that of its transaction: UNLOCKED < READING < WRITING < EXCLUSIVE. `held_lock()` also
+  counts its `unfinished()` statements, which have rows left. `kept_lock` outlasts the transaction,
+  if `locking_mode` is exclusive (`keeps_locks()`).
+* `require_lock` raises SQLite's error if a *rival*, another connection to the file, is in the way.
+  A rival's read lock blocks a commit, unless there is a write-ahead `log`.
+* `loaded` is the committed image that it last saw. `store` commits one, and `require_intact` ends
+  the check if the program has overwritten the file meanwhile.
+* `transaction` has the statements since then, and `results` what SQL functions such as `random()`
+  returned in the running one. States are compared by these, since SQLite hides uncommitted data.
+* `savepoints` has the open ones, with None for BEGIN. `is_running()` is False outside its steps.
+
+`raise_error` gives the program an error of SQLite, whereas `refuse_sql` ends the check.
 """
 
 from __future__ import annotations
@@ -54,12 +69,12 @@ class Plan:
     def __init__(self, sql: str, lock: int = UNLOCKED) -> None:
         match: Any = FIRST_WORD.match(sql)
         self.sql: str = match[1]  # without leading comments
-        self.word: str = match[2].upper()
+        self.word: str = match[2].upper()  # the first keyword, or "" if there is no statement
         self.lock = lock  # on the file
-        self.is_valid = True
+        self.is_valid = True  # whether it compiles; `prepare` fills in this and the next three
         self.uses_tables = False  # also temporary ones
         self.writes = lock >= WRITING  # likewise
-        self.savepoint: str | None = None
+        self.savepoint: str | None = None  # the name in SAVEPOINT, RELEASE or ROLLBACK TO
         self.begins_again = False  # as Python does after `commit()` with autocommit=False
 
     def is_query(self) -> bool:
@@ -70,6 +85,7 @@ class Plan:
         return max((n for n, name in enumerate(savepoints) if name == self.savepoint), default=-1)
 
     def commits(self, savepoints: list[str | None]) -> bool:
+        """Releasing the outermost savepoint commits too, unless BEGIN came before it."""
         if self.word == "RELEASE":
             return self.depth(savepoints) == 0
         return self.word in ("COMMIT", "END")
@@ -82,15 +98,17 @@ class Progress:
     """
 
     def __init__(self, connection: Mirror, plan: Plan, parameters: object) -> None:
-        self.lock = min(plan.lock, READING)
+        self.lock = min(plan.lock, READING)  # a write lock belongs to the transaction
         self.uses_tables = plan.uses_tables
         self.writes = plan.writes
         self.fetched = 0
+        # Nothing reads this but the comparison of states.
         self.history = [plan.sql, copied(parameters), data_of(connection)]
         self.history += connection._session.results
         self.meanwhile: dict[str, None] = {}  # the connection's statements since the last fetch
 
     def count_row(self, connection: Mirror) -> None:
+        """Note a fetch, and any change of the data since the last, which may affect later rows."""
         self.fetched += 1
         self.history += connection._session.results
         if self.meanwhile:
@@ -113,7 +131,8 @@ def prepare(connection: Mirror, sql: str, parameters: object) -> Plan:
     is_deferring = defers_foreign_keys(connection) and plan.word != "PRAGMA"
     if plan.word not in WITHOUT_SCHEMA:
         catch_up(connection)
-    blanks: Any = defaultdict(int)  # the program's adapters must run only once
+    # EXPLAIN needs parameters too. It gets dummies, as the program's adapters must run only once.
+    blanks: Any = defaultdict(int)
     if not isinstance(parameters, dict):
         blanks = [None] * len(parameters) if isinstance(parameters, Sized) else ()
     try:
@@ -124,7 +143,7 @@ def prepare(connection: Mirror, sql: str, parameters: object) -> Plan:
             session.require_lock(READING)  # a rival may be about to commit the missing table
         return plan
     for _, opcode, database, level, _, name, *_ in bytecode:
-        if opcode == "Transaction":
+        if opcode == "Transaction":  # its level is 0 to read, 1 to write, and 2 for exclusive
             plan.uses_tables = True
             plan.writes |= level > 0
             if database == MAIN:
@@ -135,6 +154,8 @@ def prepare(connection: Mirror, sql: str, parameters: object) -> Plan:
             plan.lock = UNLOCKED if session.unfinished() else EXCLUSIVE  # else SQLite rejects it
         elif opcode == "Savepoint":
             plan.savepoint = name.lower()
+    # A read-only connection gets no write lock even from BEGIN IMMEDIATE. And under `query_only`,
+    # SQLite rejects a write before it takes any lock.
     if plan.word == "BEGIN" and session.is_read_only():
         plan.lock = min(plan.lock, READING)
     if plan.writes and "query_only" in session.settings and pragma(connection, "query_only"):
@@ -150,17 +171,23 @@ def begin_implicitly(connection: Mirror, plan: Plan) -> None:
     is_due = level is not None and is_legacy(connection) and not connection.in_transaction
     if is_due and plan.is_valid and plan.word in CHANGING:
         sql = f"BEGIN {level}".strip()
+        # IMMEDIATE and EXCLUSIVE take a lock, which the bytecode shows. A plain BEGIN takes none.
         begin = prepare(connection, sql, ()) if level else Plan(sql)
         perform(connection, begin, (), partial(sqlite3.Cursor(connection).execute, sql))
 
 
 def perform(connection: Mirror, plan: Plan, parameters: object, action: Callable[[], Any]) -> Any:
-    """Take the plan's lock for `action`, which runs the statement, and return its result."""
+    """Take the plan's lock for `action`, which runs the statement, and return its result.
+
+    Even if it fails, the lock and the statement are recorded. If no transaction is open afterwards,
+    the data is stored and the lock released, unless a write with RETURNING still has rows left.
+    """
     session = connection._session
-    if plan.writes and RUNNING.effects is None:
+    if plan.writes and RUNNING.effects is None:  # no step is running
         raise ModelError("a property cannot change the database of a program")
     lock = acquire(connection, plan)
     was_in_transaction = connection.in_transaction
+    # The connection refuses any statement that runs without this flag, as it would miss the file.
     was_performing, session.is_performing = session.is_performing, True
     session.results = []
     is_done = False
@@ -199,6 +226,7 @@ def acquire(connection: Mirror, plan: Plan) -> int:
         raise_error("BUSY")  # `release` could not undo the write under an unfinished query
     if session.lock >= WRITING:
         return session.lock
+    # With a write-ahead log, even an exclusive transaction lets readers in.
     return max(session.held_lock(), plan.lock if session.log is None else min(plan.lock, WRITING))
 
 
@@ -213,10 +241,12 @@ def record(connection: Mirror, plan: Plan, parameters: object, is_done: bool) ->
     # A query changes nothing, and a loop may repeat it for ever.
     if plan.writes or (is_done and not plan.is_query() and plan.word != "PRAGMA"):
         session.transaction.append((plan.sql, copied(parameters), *session.results))
+    # Without a journal, the real outcome of undoing part of a transaction is undefined.
     undoes = plan.word == "ROLLBACK" or (plan.writes and not is_done)
     is_midway = connection.in_transaction and session.lock >= WRITING and not plan.begins_again
     if undoes and is_midway and session.settings.get("journal_mode") == "off":
         refuse_sql("undoes a statement without a journal", "use another journal_mode")
+    # `has_rewritten` makes a commit count even if the image is the same. A rollback clears it.
     if plan.word == "ROLLBACK" or not (is_done or connection.in_transaction):
         session.has_rewritten = False
     if not is_done:
@@ -224,7 +254,7 @@ def record(connection: Mirror, plan: Plan, parameters: object, is_done: bool) ->
     if plan.lock >= WRITING and session.log is not None:  # this makes readers outdated
         has_deleted = plan.word == "DELETE" and run(connection, "SELECT changes()") != [(0,)]
         session.has_rewritten |= has_deleted or plan.word in ("VACUUM", "PRAGMA", "DROP")
-    session.is_unreadable |= plan.word == "ATTACH"
+    session.is_unreadable |= plan.word == "ATTACH"  # states cannot compare an attached database
     if plan.word in ("BEGIN", "SAVEPOINT"):
         session.savepoints.append(plan.savepoint)
     elif plan.word == "RELEASE":
@@ -246,6 +276,7 @@ def release(connection: Mirror, must_commit: bool) -> None:
         session.kept_lock = max(session.kept_lock, READING if is_reader else EXCLUSIVE)
     elif lock:
         session.kept_lock = UNLOCKED
+    # With autocommit=False, Python has already begun the next transaction.
     session.transaction = [("BEGIN", ())] if connection.in_transaction else []
     session.savepoints = [None] if connection.in_transaction else []
     set_lock(connection, UNLOCKED)
@@ -260,10 +291,10 @@ def release(connection: Mirror, must_commit: bool) -> None:
             run(connection, "ROLLBACK")
             run(connection, "BEGIN")
     elif not session.held_lock():
-        session.loaded = NOT_STORED
+        session.loaded = NOT_STORED  # equals no image, which forces that load
         if must_commit:
             raise_error("BUSY")
-    elif must_commit:
+    elif must_commit:  # a load is impossible while its own queries are unfinished
         refuse_sql("fails to commit amid unfinished statements", "fetch all their rows first")
 
 
@@ -289,12 +320,13 @@ def catch_up(connection: Mirror) -> None:
     session = connection._session
     if session.is_running():
         if session.rival_lock() != EXCLUSIVE:
-            session.join_log()
+            session.join_log()  # opens the write-ahead log, if the file has one
         session.require_intact()
-    image = session.committed()
+    image = session.committed()  # this is None for an unchanged real file
     if image == session.loaded or session.held_lock():
         return
-    # A query of a property, or of ours, may have locked the database in memory.
+    # A query of a property, or of ours, may have locked the database in memory, and `backup` would
+    # then fail. The transaction has written nothing, so it can be rolled back and begun again.
     must_reopen = connection.in_transaction and not session.has_temporaries
     if must_reopen:
         is_deferring = defers_foreign_keys(connection)
@@ -310,6 +342,7 @@ def catch_up(connection: Mirror) -> None:
             source.backup(connection)
         except sqlite3.OperationalError:  # as after a change of the page size
             refuse_sql("uses a connection that cannot follow its file", "open a new one")
+    # That pragma must change with a rival's commit, but not when our own failed write is undone.
     if "data_version" in session.settings and session.loaded != NOT_STORED:
         session.settings["data_version"] += 1
     session.loaded = image
@@ -320,6 +353,7 @@ def image_of(connection: Mirror, name: str = "main") -> bytes:
     if not pragma(connection, f"{name}.page_count"):
         return b""
     image = muted(connection, partial(sqlite3.Connection.serialize, connection, name=name))
+    # Put in the file's journal format, and reset the counters, with which no state would recur.
     return with_header(image, connection._session.format())
 
 
@@ -373,7 +407,11 @@ def run(connection: Mirror, sql: str, parameters: Any = ()) -> list[Any]:
 
 
 def muted(connection: Mirror, action: Callable[[], Any]) -> Any:
-    """Call `action` without the program's authorizer, tracer and text factory."""
+    """Call `action` without the program's authorizer, tracer and text factory.
+
+    A real run has none of our statements, so the program must not see them. Its callbacks are
+    wrapped to do nothing while `is_muted` is set.
+    """
     session = connection._session
     was_muted, session.is_muted = session.is_muted, True
     factory = connection.text_factory

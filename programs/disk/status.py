@@ -37,8 +37,9 @@ class Status:
     st_gid = property(lambda _: os.getgid())
 
     def __init__(self, inode: Inode) -> None:
+        """Copy what a later write would change, since a real result is a snapshot."""
         self._inode = inode
-        self._modified = inode.modified
+        self._modified = inode.modified  # not read yet; None for an unchanged real file
         self.st_mode = inode.mode
         self.st_nlink = inode.links
         self.st_size = inode.size()

@@ -12,6 +12,9 @@ Invariants:
 
 Each method `compared` returns the parts by which the checker tells two states apart.
 `RUNNING.effects` is the record of the running program's step, and None between steps.
+
+`lasting("disk write")` encloses one atomic change, before or after which a crash may be tried.
+`refuse` and `stop` end the check, whereas `fail` raises an OSError that the program may handle.
 """
 
 from __future__ import annotations
@@ -74,11 +77,11 @@ class Inode:
     """A file, a folder or a symbolic link. `real` is the path of the real one that it began as."""
 
     def __init__(self, mode: int, real: str | None = None) -> None:
-        self.mode = mode
+        self.mode = mode  # its type and permissions, as in `st_mode`
         self.real = real
         self.data: bytes | None = None if real else b""  # None: that of the real one
-        self.modified: Detail | None = None  # likewise
-        self.links = 1
+        self.modified: Detail | None = None  # the time of the last write; None: the real one's
+        self.links = 1  # how many names it has; 0 once it is deleted
         self.number = 0  # given when `st_ino` is first read
 
     def read(self, offset: int = 0, length: int | None = None) -> bytes:
@@ -108,9 +111,9 @@ class Folder(Inode):
 
     def __init__(self, mode: int, real: str | None = None) -> None:
         super().__init__(mode, real)
-        self.data = b""
+        self.data = b""  # so that its size is 0, whatever the real folder's
         self.entries: dict[str, Inode | None] = {}  # None: the real entry is deleted
-        self.parent = self
+        self.parent = self  # until `put` gives it a place and a name
         self.name = ""
 
     def get(self, name: str) -> Inode | None:
@@ -177,9 +180,10 @@ class OpenFile:
 
     def __init__(self, inode: Inode, flags: int) -> None:
         self.inode = inode
-        self.flags = flags
+        self.flags = flags  # the access mode, and O_APPEND
         self.position = 0
-        self.lock = 0  # of `flock`
+        # 0, or the LOCK_SH or LOCK_EX that `flock` has taken
+        self.lock = 0
 
 
 class Life:
@@ -220,15 +224,21 @@ class Disk:
     """The files of one program, and those that it has open."""
 
     def __init__(self, clock: Clock) -> None:
-        self.clock = clock
+        """Begin as a view of the real files, in the checker's working folder, with nothing open."""
+        self.clock = clock  # the program's, which dates its writes
         self.root = self.working = Folder(stat.S_IFDIR | 0o755, "/")
-        self.life = Life()
+        self.life = Life()  # a crash replaces it, by which open databases notice
         self.descriptors: dict[int, OpenFile] = {}
         # The connections to SQLite that hold a lock. They keep it if the program drops them.
         self.transactions: list[LockHolder] = []
-        self.cursors: weakref.WeakSet[Any] = weakref.WeakSet()  # those that have rows left
-        self.logs: list[Any] = []  # the write-ahead logs that connections use
+        # The SQLite cursors that have rows left. An unfinished query holds a read lock, which other
+        # connections find here. The set is weak, because dropping a cursor ends that lock.
+        self.cursors: weakref.WeakSet[Any] = weakref.WeakSet()
+        # SQLite's write-ahead logs in use. All connections to one file must share its log.
+        self.logs: list[Any] = []
+        # The file objects whose buffers a normal exit flushes, by address.
         self.streams: weakref.WeakValueDictionary[int, Closable] = weakref.WeakValueDictionary()
+        # A crash undoes any `chdir`, so the first folder is kept.
         self.first_working = self.working = self.folder(REAL.getcwd())
 
     def compared(self) -> tuple[object, ...]:
@@ -236,6 +246,7 @@ class Disk:
         changes = {portable(path): inode for path, inode in self.root.changes()}
         opened = tuple(sorted(self.descriptors.items()))
         databases = (*self.transactions, *self.logs)
+        # `life` has no content. What counts is which open databases refer to this very one.
         return self.life, self.working, opened, databases, *sorted(changes.items())
 
     def written(self) -> Iterator[tuple[str, bytes | None]]:
@@ -278,13 +289,16 @@ class Disk:
 
     def differs_at(self, file: Any) -> bool:
         """Return whether the operating system has other content for this path or descriptor."""
-        if isinstance(file, int):
+        if isinstance(file, int):  # it knows none of this disk's descriptors
             return not is_real(file)
         name = os.fsdecode(file)
+        # The program's `chdir` does not move the real process, so a relative path leads elsewhere.
         if not os.path.isabs(name) and self.working.path() != REAL.getcwd():
             return True
         path = os.path.normpath(os.path.join(self.working.path(), name)).rstrip("/") + "/"
         for changed, inode in self.root.changes():
+            # Any change at or below the path counts. One above it counts only if that folder was
+            # deleted, created or moved.
             is_replaced = inode is None or inode.real != changed
             if f"{changed}/".startswith(path) or (is_replaced and path.startswith(f"{changed}/")):
                 return True

@@ -70,7 +70,7 @@ class ProgramRuntime(Runtime):
     stubs |= EXECUTOR_STUBS | CERTIFICATE_STUBS
     readers = READERS | DISK_READERS | CONTEXT_READERS
     patient_timers = (PATIENT_CLOCK,)
-    run_cut = staticmethod(run_cut_step)  # see `ChoosesCuts`
+    run_cut = staticmethod(run_cut_step)  # runs a step that a crash may cut short
 
     def own_timer_ticks(self, name: str) -> int | None:
         """An executor's job or a paused loop runs at once. A spinning loop may let a tick pass."""

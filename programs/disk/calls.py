@@ -75,6 +75,7 @@ def replaces(*names: str, module: Any = os, by_descriptor: bool = False) -> Call
 
     def register(function: F) -> F:
         for original in filter(None, (getattr(module, name, None) for name in names)):
+            # `original` itself will be redirected, so real calls need an unchanged copy of it.
             replacement = (
                 unless_real(unredirected(original), function) if by_descriptor else function
             )
@@ -386,6 +387,7 @@ def pread(fd: int, length: int, offset: int) -> bytes:
 
 @replaces("read")
 def read(fd: int, length: int) -> bytes:
+    """Read at the position, and advance it for this descriptor and its duplicates."""
     opened = own_disk().opened(fd)
     data = pread(fd, length, opened.position)
     opened.position += len(data)

@@ -123,6 +123,7 @@ class FileIO(Stream, pyio.RawIOBase):  # type: ignore[misc]
         return self.read()
 
     def readinto(self, buffer: Any) -> int:
+        """Fill any writable buffer, viewed as bytes, and return how many were read."""
         view = memoryview(buffer).cast("B")
         data = self.read(len(view))
         view[: len(data)] = data
@@ -149,6 +150,7 @@ class FileIO(Stream, pyio.RawIOBase):  # type: ignore[misc]
         return calls.lseek(self._usable(), position, whence)
 
     def truncate(self, size: int | None = None) -> int:
+        """Cut or pad the file to `size`, by default the position, which does not move."""
         self._checkWritable()
         size = self.tell() if size is None else size
         calls.truncate(self._usable(), size)

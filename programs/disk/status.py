@@ -104,7 +104,7 @@ class Entry:
     def __init__(self, name: Any, path: Any, inode: Inode, dir_fd: int | None) -> None:
         self.name = name
         self.path = path
-        self._inode = inode
+        self._inode = inode  # as found by the scan, so its type needs no further look-up
         self._dir_fd = dir_fd
 
     def stat(self, *, follow_symlinks: bool = True) -> Status:

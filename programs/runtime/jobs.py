@@ -80,7 +80,7 @@ class Job(Future[Any]):
     def __init__(self, loop: JobLoop, executor: Any, call: Callable[[], object]) -> None:
         super().__init__()
         self.loop = loop
-        self.executor = executor
+        self.executor = executor  # its `_max_workers` limits how many of its jobs may begin
         self.call = call
 
     def __hash__(self) -> int:

@@ -73,13 +73,12 @@ class Loop(RefusingLoop, SelectorLoop):  # type: ignore[misc]
     named_tasks = 0  # the last number in a name such as "Task-3" that the user's code has read
     # Set while the program's start is paused, so that an input can arrive in the middle of it.
     start_up: Literal["first pause", "later pause"] | None = None
-    # Likewise; see `ending.py`.
     exits_with_main: bool | None = None  # whether the process ends when `main` returns
     stage = 0  # of the shutdown: 0 before it, and ENDED once the process is gone
     _stopping: bool
     generators: tuple[weakref.ref[Any], ...] = ()  # the asynchronous ones, if it exits with `main`
 
-    globals: Mapping[str, Any] = {}  # those that differ from the import's; see `programs/globals/`
+    globals: Mapping[str, Any] = {}  # those whose values differ from those after the import
 
     def __init__(self, kernel: Kernel, clock: Clock) -> None:
         self.kernel = kernel

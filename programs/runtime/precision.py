@@ -51,10 +51,9 @@ class Precision(Caveats):
         # For an audit: picks a reading, given a plain number and its stand-in.
         self.number: Callable[[float, float], float] | None = None
         self.exposed: set[str] = set()  # the nodes whose own code has got a stand-in for a float
-        # See `programs/runtime/time/uses.py`. Each key begins with a node.
         # No time passes between timers unless the user sets `tick`. These two serve to warn of code
         # that could notice. Each key begins with a node.
-        self.readings: dict[tuple[object, ...], str] = {}
+        self.readings: dict[tuple[object, ...], str] = {}  # the uses that need a `tick`, in words
         self.comparisons: dict[tuple[object, ...], set[bool]] = {}  # the outcomes at each place
         self.kinds_read: dict[str, set[bool]] = {}  # by node; True stands for the wall clock
         self.endless: set[str] = set()  # the nodes whose absolute time never stops

@@ -26,7 +26,7 @@ from .findings import SHRUNK_PER_KIND, examine
 from .hunter import Hunter
 from .result import HuntResult, HuntStats, SeedFinding
 from .runs import Run
-from .system import HuntSystem
+from .system import HuntSystem, review_mutants
 
 OFFSET_BITS = 48  # far apart, and still exact for a reader that parses JSON numbers as floats
 
@@ -71,6 +71,7 @@ class HuntSearch:
             first=first,
         )
         self.options.validate()
+        review_mutants([system.hunt])
         self.max_runs = self.options.examples if seconds is None else examples
         self.system = system
         self.progress = progress

@@ -2,15 +2,19 @@
 
 from __future__ import annotations
 
+import logging
 import re
 from collections.abc import Iterable
 from dataclasses import dataclass
 from typing import Any, NoReturn
 
+from roamcheck.checker.pubsub.mutants import mutant_named, protocols_of
 from roamcheck.checker.pubsub.system import ScenarioSystem
 from roamcheck.nodes.errors import UsageError
 
 from .hunt import Hunt, make_hunt
+
+LOG = logging.getLogger("roamcheck")
 
 
 @dataclass(frozen=True, repr=False, kw_only=True)
@@ -47,6 +51,13 @@ def load_hunt(**keywords: Any) -> HuntSystem:
         name = config.properties[0]
         raise UsageError(f"nothing to hunt: {name} does not apply: {config.not_applicable(name)}")
     return HuntSystem(config, hunt.mutant, selected=hunt.selected, hunt=hunt)
+
+
+def review_mutants(hunts: Iterable[Hunt]) -> None:
+    """Raise MutantError before any work starts, and warn of a mutant that cannot run."""
+    for name, protocol in dict.fromkeys((hunt.mutant, hunt.config.protocol) for hunt in hunts):
+        if name is not None and protocol not in protocols_of(mutant_named(name)):
+            LOG.warning("warning: --mutant %s has no effect on %s", name, protocol)
 
 
 def as_sizes(name: str, value: object) -> range | None:

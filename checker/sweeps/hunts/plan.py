@@ -10,7 +10,7 @@ in *stages* of growing length, and each stage ends by shrinking its share of the
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import partial
 from itertools import product
@@ -19,9 +19,8 @@ from typing import Any, Final
 from roamcheck import __version__
 from roamcheck.checker.core.verdicts.exit_code import ExitCode
 from roamcheck.checker.explorer.hunts.hunt import Hunt
-from roamcheck.checker.explorer.hunts.system import load_hunt
+from roamcheck.checker.explorer.hunts.system import load_hunt, review_mutants
 from roamcheck.checker.pubsub.coverage.substitution import require_unassigned
-from roamcheck.checker.pubsub.mutants import mutant_named, protocols_of
 from roamcheck.checker.sweeps.jobs import Batch, Job, JobList, signature
 from roamcheck.checker.sweeps.local_store import LocalStore
 from roamcheck.checker.sweeps.pipeline import ProgressCallback, run_batches, run_jobs
@@ -30,7 +29,7 @@ from roamcheck.checker.sweeps.scenarios.jobs import Axes, config_to_json, load_p
 from roamcheck.checker.sweeps.scenarios.worker import config_columns
 from roamcheck.checker.sweeps.schema import JobRow, Row
 from roamcheck.checker.sweeps.seeds import Seeds, seed_ranges
-from roamcheck.checker.sweeps.store import HUNT, LOG, Store
+from roamcheck.checker.sweeps.store import HUNT, Store
 from roamcheck.checker.sweeps.sweep import Plan
 from roamcheck.nodes.errors import UsageError
 
@@ -142,13 +141,6 @@ def plan_hunts(
     jobs = JobList(Job(key, n, payload=None, cost=SECONDS_PER_SEED) for n, key in enumerate(hunts))
     worker = HuntWorker(list(hunts.values()), names)
     return HuntPlan(kind=HUNT, asked=asked, jobs=jobs, limits=limits, execute=worker)
-
-
-def review_mutants(hunts: Iterable[Hunt]) -> None:
-    """Raise MutantError before any work starts, and warn of a mutant that cannot run."""
-    for name, protocol in dict.fromkeys((hunt.mutant, hunt.config.protocol) for hunt in hunts):
-        if name is not None and protocol not in protocols_of(mutant_named(name)):
-            LOG.warning("warning: --mutant %s has no effect on %s", name, protocol)
 
 
 def labels(configurations: Sequence[JobRow]) -> list[str]:

@@ -93,7 +93,7 @@ jobs = [loop.run_in_executor(SERIAL, log.append, x) for x in "abc"]
 jobs[1].cancel(), jobs[0].cancel()
 await jobs[2]
 """,
-        ["c", "ac"],
+        ["c", "ac", "abc"],  # the pool hears of a cancellation one iteration later
     ),
     "context": (
         """

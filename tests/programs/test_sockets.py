@@ -322,7 +322,7 @@ def test_only_one_write_is_split():
             yield data
 
     scripts = sending(b"ab", b"cd"), serving(reads)
-    assert_outcomes([[2], [3]], log, *scripts, settings={"tcp_segment": 1})
+    assert_outcomes([[1], [2], [3]], log, *scripts, settings={"tcp_segment": 1})
 
 
 @pytest.mark.parametrize(("settings", "expected"), [({}, [3]), ({"tcp_segment": 1}, [1, 2, 3])])

@@ -115,7 +115,7 @@ class Kernel(selectors._BaseSelectorImpl):
 
         No write was split then, no window filled, and no state had closed ports.
         """
-        effects: Any = CURRENT.value  # a finalizer may close a socket outside any step
+        effects = CURRENT.value  # a finalizer may close a socket outside any step
         # Loading such a trace puts this key among the model's settings.
         return effects is not None and FORMER_SOCKETS in (precision_of(effects).limits or ())
 
@@ -274,7 +274,7 @@ class Kernel(selectors._BaseSelectorImpl):
         if node == self.name:
             self._receive_datagram(node, host, datagram)
         elif node is not None:
-            effects = CURRENT.value  # a finalizer may send outside any step
+            effects: Any = CURRENT.value  # a finalizer may send outside any step
             # A node that has not been heard from might really not have started. Unless some
             # execution shows that case, the verdict says that it was left out.
             if effects and node not in COPIES.hold(effects.node).known_peers:

@@ -299,13 +299,12 @@ def with_entries(
     filters: Iterable[FilterId] | None = None,
 ) -> tuple[Entry, ...]:
     """Give subscriber s an entry with next hop z for each filter, by default those that it has."""
-    entries = []
-    present = []
+    entries = list(routing)
+    present = set()
     for entry in routing:
         if entry.subscriber == s:
-            present.append(entry.filter)
-        else:
-            entries.append(entry)
-    for f in set(present if filters is None else filters):
+            entries.remove(entry)
+            present.add(entry.filter)
+    for f in present if filters is None else set(filters):
         insort(entries, Entry(f, z, s))
     return tuple(entries)

@@ -125,7 +125,7 @@ def published_rows() -> Record:
 
 def published_times() -> str:
     """Return the table of CPU times, and the conditions."""
-    rows = published_rows()
+    rows = {name: row for name, row in published_rows().items() if isinstance(CASES[name], Case)}
     return f"{tables(rows)[0]}\n\n{method(rows)}"
 
 

@@ -86,7 +86,8 @@ class ProgramSummarizer(Summarizer):
                 for attribute, value in zip(names, values, strict=True)
                 if attribute in STORED_ATTRIBUTES or attribute not in OWN_ATTRIBUTES
             }
-            names, values = stored.keys(), stored.values()
+            names = stored.keys()
+            values = stored.values()
         return super().record((style, name, content, names, values), depth)
 
 

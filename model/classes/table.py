@@ -370,7 +370,8 @@ class LocalStateTable:
 
     def transition(self, effects: ScriptedCall, way: Derivation, frozen: Frozen) -> Transition:
         """Return the outcome of a finished call, given the frozen copy of its node."""
-        definition, node = effects.definition, effects.node
+        definition = effects.definition
+        node = effects.node
         if way.previous is not None and type(node) is not way.previous.kind:
             note_new_class(definition, type(node), self.may_restart)
         sends = tuple(effects.sends)

@@ -216,7 +216,8 @@ def renamed_action(action: Action, renaming: Renaming) -> Action:
         return kind, subscribers[x], brokers[y]
     if kind == PUBLISHER_MOVE:
         return kind, publishers[x], brokers[y]
-    x, y = brokers[x], renamed_index(y, brokers)
+    x = brokers[x]
+    y = renamed_index(y, brokers)
     return (kind, min(x, y), max(x, y)) if kind in (LINK_DOWN, LINK_UP) else (kind, x, y)
 
 

@@ -177,7 +177,8 @@ class Shrinker:
             if run := self.failing_run(candidate, random):
                 script = self.script_of(run)
                 if script.size() < self.best.size():
-                    self.run, self.best = run, script
+                    self.run = run
+                    self.best = script
                     return
 
     def failing_run(self, script: Script, random: Random | None = None) -> Run | None:
@@ -217,7 +218,8 @@ class Shrinker:
             compact = sorted(f"{name[0]}{number}" for number, name in enumerate(names, 1))
             renaming = dict(zip(sorted(names), compact, strict=True))
             if run := self.failing_run(renamed(self.best, renaming)):
-                self.run, self.best = run, self.script_of(run)
+                self.best = self.script_of(run)
+                self.run = run
 
 
 # ---- edits ---------------------------------------------------------------------------------------

@@ -297,13 +297,17 @@ def history_digest(way: Derivation, unordered: bool = False) -> str:
     """
     before = way.previous
     start = before and (before.unordered_digest if unordered else before.digest)
-    # A script may omit the final choices that take the first option.
-    picks = [*way.script]
-    while picks and not picks[-1]:
-        picks.pop()
     arguments = canonical(way.call.arguments)
     event = way.call.event if way.call.cut is None else f"cut {way.call.event}"
-    return digest((start, event, arguments, way.call.connection, *picks))
+    return digest((start, event, arguments, way.call.connection, *without_final_zeros(way.script)))
+
+
+def without_final_zeros(script: Sequence[int]) -> tuple[int, ...]:
+    """A missing choice takes option 0, so final zeros say nothing: (1, 0) gives (1,)."""
+    picks = [*script]
+    while picks and not picks[-1]:
+        picks.pop()
+    return tuple(picks)
 
 
 def count_collections() -> int:

@@ -25,14 +25,13 @@ from roamcheck.checker.core.diagnosis.deadline import Deadline
 from roamcheck.checker.core.diagnosis.sizes import fault_of
 from roamcheck.checker.core.traces.elapsed import is_tick
 from roamcheck.model.classes.table import LocalState
-from roamcheck.model.compiler.layout import slot_runtime
 from roamcheck.model.interface import Disabled, Model, Step, fire
-from roamcheck.nodes.runtime import PLAIN_RUNTIME
 from roamcheck.programs.runtime.discarded import COPIES
 from roamcheck.programs.runtime.frames import function_name, suspended_frames
 from roamcheck.programs.runtime.time.clock import Clock
 from roamcheck.programs.runtime.time.timers import Timer
 from roamcheck.programs.timing import CLOCK, PATIENT_CLOCK
+from roamcheck.programs.wording.steps import holds_program
 
 STEPS_PER_ROUND = 16  # where no timer fires
 MAX_WAIT = 300  # steps in a row in which only time passes
@@ -54,7 +53,7 @@ class LongRun:
         self.slots = {
             spec.name: slot
             for slot, spec in enumerate(model.layout.slots)
-            if slot_runtime(self.state[slot]) is not PLAIN_RUNTIME
+            if holds_program(self.state[slot])
         }
         self.steps = [step for step in model.steps if not fault_of(step)]
         self.visited = {self.state}

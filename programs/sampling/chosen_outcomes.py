@@ -17,6 +17,7 @@ from roamcheck.model.classes.merging import Merger
 from roamcheck.model.classes.table import LocalState, call_key
 from roamcheck.nodes.outcomes import HandlerCall
 from roamcheck.programs.checking.live import is_program
+from roamcheck.programs.restoring import without_final_zeros
 
 
 class ChosenOutcomes:
@@ -53,11 +54,8 @@ class ChosenOutcomes:
                 entry = getattr(new.node, "history", None)
                 end = getattr(old.node, "history", None)
                 while entry and end and entry.length > end.length:
-                    script = [*entry.script]
-                    # A missing choice takes option 0, so final zeros say nothing.
-                    while script and not script[-1]:  # as in the table's own derivations
-                        script.pop()
-                    self.scripts[entry.call.name, call_key(entry.call)] = (*script,)
+                    script = without_final_zeros(entry.script)  # as in the table's own derivations
+                    self.scripts[entry.call.name, call_key(entry.call)] = script
                     entry = entry.earlier
 
     def __call__(self, state: LocalState, call: HandlerCall, key: str) -> tuple[Any, ...]:

@@ -91,11 +91,6 @@ def lives_around(step: TraceStep) -> tuple[Lives, Lives]:
     return step.lives[0], step.lives[1]
 
 
-def scenes(lives: Lives, model: Model, state: State) -> dict[str, Scene]:
-    """Return the scene of each program that is not down."""
-    return {name: lives[name].scene for name in programs_in(model, state, only_up=True)}
-
-
 def scenes_at(trace: Trace, position: int) -> dict[str, Scene]:
     """Return the scene of each running program after `position` steps.
 
@@ -106,7 +101,7 @@ def scenes_at(trace: Trace, position: int) -> dict[str, Scene]:
         lives = lives_around(trace.steps[position - 1])[1]
     else:
         lives = {name: Life.of(node) for name, node in programs_in(trace.model, state).items()}
-    return scenes(lives, trace.model, state)
+    return {name: lives[name].scene for name in programs_in(trace.model, state, only_up=True)}
 
 
 def firing_text(timer: Timer, early: str = "") -> str:

@@ -21,6 +21,7 @@ from roamcheck.app.options import (
     json_option,
     load_target,
     parse_assignments,
+    refuse,
     reject_options,
     set_option,
     spark_options,
@@ -32,6 +33,7 @@ from roamcheck.app.results import Reporter, wrap_command
 from roamcheck.checker import loader
 from roamcheck.checker.core.check import check_system
 from roamcheck.checker.core.results.result import Result
+from roamcheck.checker.core.storage.files import FileError
 from roamcheck.checker.core.support.options import ENGINES, EngineOptions
 from roamcheck.checker.core.verdicts.exit_code import worst
 from roamcheck.checker.core.verdicts.verdict import ExitCode
@@ -215,14 +217,37 @@ def check(
         targets, given, partial(check_target, reporter, options, engine_options)
     )
     if pages:
-        from .trace_pages import write_pages
-
         code = worst([code, write_pages(reporter)])
     if opens:
-        from .trace_pages import open_printed_trace
-
         open_printed_trace(reporter)
     sys.exit(code)
+
+
+def write_pages(reporter: Reporter) -> ExitCode:
+    """Write the page of each saved trace. Return the exit code for a failure to do so, or 0."""
+    from roamcheck.app.pages.export import write_page
+
+    if reporter.folder is None:
+        warn_unused(["pages"], "while no traces are saved; add --traces DIR")
+    for _, path, trace in reporter.saved:
+        try:
+            with reporter.model_output():
+                page = write_page(trace, path)
+        except FileError as error:
+            return refuse(error)
+        report.warn(f"note: wrote {page}")
+    return ExitCode.HOLDS
+
+
+def open_printed_trace(reporter: Reporter) -> None:
+    """Open the most relevant saved trace, which the terminal also shows, in the browser."""
+    from .replay import open_page
+
+    if not reporter.saved:
+        report.warn("note: --open: there is no counterexample file to open")
+        return
+    _, path, trace = min(reporter.saved, key=lambda saved: saved.priority)
+    open_page(trace, path)
 
 
 def validate_options(targets: Sequence[str], options: CheckOptions) -> None:

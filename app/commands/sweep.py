@@ -37,6 +37,7 @@ from roamcheck.checker.cluster.failures import SparkJobError
 from roamcheck.checker.core.results.result import NOT_STRICT
 from roamcheck.checker.core.storage.files import FileError
 from roamcheck.checker.core.support.options import require_choice
+from roamcheck.checker.core.support.text import plural
 from roamcheck.checker.core.verdicts.verdict import ExitCode
 from roamcheck.checker.probability.rates import parse_losses
 from roamcheck.model.scenario import WORLDS
@@ -403,7 +404,7 @@ def print_outcomes(out: str, counts: Outcomes, configurations: int, seconds: flo
     names = [*dict.fromkeys([*counts.explored, *counts.searched])]
     names.sort(key=["violated", "undecided", "holds", "not-applicable", "error"].index)
     report.say(
-        f"{configurations:,} configuration{'' if configurations == 1 else 's'},"
+        f"{plural(configurations, 'configuration')},"
         f" {counts.explored.total():,} explored,"
         f" {counts.searched.total():,} random searches; {seconds:.1f} s"
     )

@@ -9,6 +9,7 @@ from typing import Any, Final
 from roamcheck.app import report
 from roamcheck.app.options import given_options, reject_options, warn_unused
 from roamcheck.app.sweep_options import SweepOptions
+from roamcheck.checker.core.support.text import plural
 from roamcheck.checker.core.verdicts.exit_code import ExitCode
 from roamcheck.checker.explorer.hunts.hunt import NO_HEARTBEATS
 from roamcheck.checker.sweeps.hunts.plan import DEFAULT_SEEDS, plan_hunts
@@ -65,10 +66,9 @@ def print_hunt(
     lines.add({**total, "hunts": hunts, "warnings": warnings, **ending})
     lines.close()
     if not lines.quiet:
-        runs = counts.outcomes.total()
         report.say(
-            f"{len(hunts):,} configuration{'' if len(hunts) == 1 else 's'},"
-            f" {runs:,} run{'' if runs == 1 else 's'},"
+            f"{plural(len(hunts), 'configuration')},"
+            f" {plural(counts.outcomes.total(), 'run')},"
             f" {counts.steps.total():,} steps; {seconds:.1f} s"
         )
         print_hunt_tables(store)

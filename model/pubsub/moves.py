@@ -46,7 +46,7 @@ def listed_action(world: World, move: ScenarioMove) -> ScenarioAction:
         case "publish":
             return publish(world, str(move.event))
         case "subscribe" | "unsubscribe":
-            return change_filter(world, move.do, str(client), str(move.filter))
+            return change_filter(move.do, str(client), str(move.filter))
         case "attach":
             return attach(world, str(client), BrokerId(str(to)), move.replay)
         case "detach":
@@ -122,7 +122,7 @@ def free_subscriber_moves(world: World) -> Iterator[tuple[ScenarioAction, MoveCo
         for do in ("subscribe", "unsubscribe"):
             if getattr(budgets, do):
                 for f, _ in world.scenario.filters:
-                    yield change_filter(world, do, s, f), MoveCost(free_budget=do)
+                    yield change_filter(do, s, f), MoveCost(free_budget=do)
 
 
 # ---- clients -------------------------------------------------------------------------------------
@@ -155,7 +155,7 @@ def publish(world: World, event: str, by: str | None = None) -> ScenarioAction:
     )
 
 
-def change_filter(world: World, do: str, s: str, f: str) -> ScenarioAction:
+def change_filter(do: str, s: str, f: str) -> ScenarioAction:
     """Return the action in which subscriber s adds or drops filter f.
 
     `do` is "subscribe" or "unsubscribe". A detached subscriber changes only its own state.

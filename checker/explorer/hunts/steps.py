@@ -54,7 +54,7 @@ def define_move(world: World, step: tuple[str, Any, Any]) -> ScenarioAction:
         case "publish":
             return moves.publish(world, target, by=subject)
         case "subscribe" | "unsubscribe":
-            return moves.change_filter(world, action, subject, target)
+            return moves.change_filter(action, subject, target)
         case "attach":
             return moves.attach(world, subject, target)
         case "detach":

@@ -9,6 +9,7 @@ from typing import Any, Final
 
 from .errors import HandlerError, ModelError, RebuildModel, RoamcheckError
 from .outcomes import HandlerCall
+from .runtime import RUNTIME_PACKAGES
 
 PARAMETERS: Final = {  # of each handler, after self
     "start": "",
@@ -51,6 +52,12 @@ def handler_header(event: str) -> str:
 def has_method(kind: type, name: str) -> bool:
     """Return whether a class has this method. Data, such as a counter `sent`, does not count."""
     return callable(getattr(kind, name, None))
+
+
+def has_user_method(kind: type, name: str) -> bool:
+    """As `has_method`, but a handler that a runtime's base class implements does not count."""
+    owner = next((base for base in kind.__mro__ if name in vars(base)), kind)
+    return has_method(kind, name) and not owner.__module__.startswith((*RUNTIME_PACKAGES,))
 
 
 def fits_handler(function: Any, event: str, is_bound: bool = False) -> bool:

@@ -45,7 +45,6 @@ class Runtime:
 
     name = "Node"  # of the base class, for messages
     deeper_engine = ""  # to suggest when a limit has stopped an exhaustive search
-    own_handlers: Collection[str] = ()  # those that it implements, and the user does not
     entry_points: Sequence[str] = ()  # the user's methods that it calls
     unrepeatable_advice = ""  # for a step that does something else when it runs again
     stubs: Mapping[str, Callable[..., Any]] = {}  # as `Node.stubs`, but part of the semantics

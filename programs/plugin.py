@@ -12,7 +12,7 @@ out to need, and with which it is compiled again.
 from __future__ import annotations
 
 from collections.abc import Container, Iterator, Mapping, Sequence
-from contextlib import AbstractContextManager, contextmanager
+from contextlib import AbstractContextManager, contextmanager, nullcontext
 from functools import partial
 from typing import TYPE_CHECKING, Any
 from warnings import catch_warnings
@@ -60,7 +60,6 @@ watches.STAND_IN_MODULES.add(ConstantHashes.__module__)  # its patches are no ch
 class ProgramRuntime(Runtime):
     name = "Program"
     deeper_engine = "search"
-    own_handlers = ("start", "receive", "timeout")
     entry_points = ("main",)
     unrepeatable_advice = (
         "if it iterates over a set of functions or other objects, use a list or a dict"
@@ -164,9 +163,10 @@ class ProgramRuntime(Runtime):
 
     def running(self) -> AbstractContextManager[object]:
         """Hide output: a program runs again for nearly every question, and logs each time."""
-        from roamcheck.checker.core.support.output import output_hidden
+        from roamcheck.checker.core.support.output import ACTIVE, HandlerOutput
 
-        return output_hidden()
+        # If any is active, a caller has decided what becomes of the output.
+        return nullcontext() if ACTIVE else HandlerOutput().diverted(runs_own_handlers=True)
 
     def searching(self) -> AbstractContextManager[object]:
         """Silence the streams that libraries leave unclosed, which any collection may find.

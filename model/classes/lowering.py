@@ -23,7 +23,7 @@ from roamcheck.nodes.guards.lint import Mentions, accepted_warnings
 from roamcheck.nodes.guards.purity import Guards
 from roamcheck.nodes.guards.stubs import Stubs
 from roamcheck.nodes.guards.validation import node_class_findings, node_findings, timers_as_data
-from roamcheck.nodes.handlers import has_method
+from roamcheck.nodes.handlers import has_method, has_user_method
 from roamcheck.nodes.learned import Caveats, Learned
 from roamcheck.nodes.objects.references import References
 from roamcheck.nodes.snapshot import ObjectLayer
@@ -259,9 +259,7 @@ class Lowering:
     def idle_timer_tables(self) -> Iterator[str]:
         """Warn of each class that lists `timers` as data, but was never seen to set a timer."""
         for kind in self.nodes.handler_warnings:
-            if "timeout" in kind.__runtime__.own_handlers:
-                continue
-            if has_method(kind, "timers") or not has_method(kind, "timeout"):
+            if has_method(kind, "timers") or not has_user_method(kind, "timeout"):
                 continue
             if any(s.timers for s in self.nodes.table.states.values() if s.kind is kind):
                 continue

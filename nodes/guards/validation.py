@@ -7,7 +7,7 @@ from difflib import get_close_matches
 from inspect import isabstract
 
 from roamcheck.nodes.class_node import Node, names_attributes
-from roamcheck.nodes.handlers import HANDLERS, fits_method, has_method
+from roamcheck.nodes.handlers import HANDLERS, fits_method, has_method, has_user_method
 from roamcheck.nodes.values.identity import attributes
 
 from .lint import (
@@ -62,7 +62,7 @@ def node_class_findings(
         if event in defined and needed not in defined:
             yield Finding(f"{name} has {event}(), but no method `{needed}`; write one")
     # A runtime sets its own timers, and the search for a mention would read its libraries.
-    if "timeout" in defined.difference(kind.__runtime__.own_handlers) and "timers" not in defined:
+    if has_user_method(kind, "timeout") and "timers" not in defined:
         yield from idle_timeout(kind, mentions)
     yield from wrong_signatures(kind, sorted(defined))
 

@@ -94,8 +94,8 @@ class OneOutcomeFactory(StepFactory):
             if layout.answered is not None:
                 layout.trigger = layout.answered[0].arguments
             elif triggers is not None and node is not None:
-                layout.trigger = layout.pick_one([*triggers(slots[node])])
-            return layout.pick_one([*act(slots, message)])
+                layout.trigger = layout.tried([*triggers(slots[node])])
+            return layout.tried([*act(slots, message)])
 
         return super().make_steps(action, arguments, kind, act_once, *rest, **more)
 
@@ -123,12 +123,9 @@ class LiveCompiler(NetworkCompiler):
         # The bits of TimerResets only tell fairness classes apart, and need comparable nodes.
         return [kind for kind in super().fault_types() if kind is not TimerResets]
 
-    def pick_one(self, options: Sequence[Any]) -> Sequence[Any]:
+    def tried(self, options: Sequence[Any]) -> Sequence[Any]:
         """Return a list of the option that the script picks; empty if there is none."""
         return options if len(options) < 2 else [options[self.scripts.choose(options)]]
-
-    def tried(self, options: Sequence[Any]) -> Sequence[Any]:
-        return self.pick_one(options)
 
     def react(
         self, node_name: str, state: NodeState, event: str, arguments: Inputs, connection: int = 0
@@ -152,7 +149,7 @@ class LiveCompiler(NetworkCompiler):
         if is_snapshot(node):
             return node.outcomes(call)
         handler = call.bind(getattr(node, call.event))
-        return self.pick_one(call_handler(call, handler, (*map(unpack, call.arguments),), node))
+        return self.tried(call_handler(call, handler, (*map(unpack, call.arguments),), node))
 
     def timers(self, state: Any) -> Mapping[str, float]:
         if not state.up or method_of(state.node, "timers") is None:
@@ -258,7 +255,7 @@ class NetworkExecutor(Executor):
             for _ in self.scripts.runs():
                 layout.calls = []
                 if layout.cuts and self.rng.random() < CUT_STARTS:
-                    for outcome in layout.pick_one(layout.cuts.starts(slots)[0]):
+                    for outcome in layout.tried(layout.cuts.starts(slots)[0]):
                         return ExactTuple(layout.state_after(outcome))
                 for branch in layout.begin_step(slots).start(order):
                     return ExactTuple(layout.started_state(branch))

@@ -8,9 +8,8 @@ from roamcheck.model.compiler.budget import FaultBudget
 from roamcheck.model.compiler.faults.base import at_most
 from roamcheck.model.compiler.faults.registry import assumed_faults, node_classes
 from roamcheck.model.network import ALL, Network
-from roamcheck.nodes.handlers import has_method
+from roamcheck.nodes.handlers import has_method, has_user_method
 from roamcheck.nodes.learned import Learned
-from roamcheck.nodes.runtime import runtime_of
 
 
 def assumed(net: Network, learned: Learned) -> Iterator[str]:
@@ -49,5 +48,5 @@ def timer_assumptions(net: Network) -> Iterator[str]:
     timed = [kind for _, kind in node_classes(net) if has_method(kind, "timeout")]
     if timed and net.early_timeouts:
         yield at_most(net.early_timeouts, "early timeout", "early timeouts")
-    elif any("timeout" not in runtime_of(kind).own_handlers for kind in timed):
+    elif any(has_user_method(kind, "timeout") for kind in timed):
         yield "peer timers never fire early"  # only the user's own handlers have such timers

@@ -12,7 +12,7 @@ import logging
 import sys
 import warnings
 from collections.abc import Callable, Iterator
-from contextlib import AbstractContextManager, ExitStack, contextmanager, nullcontext
+from contextlib import ExitStack, contextmanager
 from functools import partial
 from os.path import basename
 from threading import get_ident
@@ -183,8 +183,3 @@ def output_shown() -> Iterator[None]:
         yield
     finally:
         ACTIVE.remove(None)
-
-
-def output_hidden() -> AbstractContextManager[None]:
-    """Hide the model's output, unless a caller has decided what becomes of it."""
-    return nullcontext() if ACTIVE else HandlerOutput().diverted(runs_own_handlers=True)

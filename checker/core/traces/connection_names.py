@@ -12,11 +12,10 @@ from typing import TYPE_CHECKING
 
 from roamcheck.model.interface import Model, State
 from roamcheck.nodes.connection_parameter import connection_passing
-from roamcheck.nodes.handlers import has_method
+from roamcheck.nodes.handlers import has_user_method
 from roamcheck.nodes.interface import NodeState
 from roamcheck.nodes.outcomes import CONNECTION_EVENTS
 from roamcheck.nodes.records import record
-from roamcheck.nodes.runtime import runtime_of
 from roamcheck.nodes.snapshot import node_class
 
 from .links import ConnectionEnd, LinkSlots, Transition
@@ -85,6 +84,5 @@ UNNAMED = ConnectionNames()
 
 def reads_numbers(kind: type) -> bool:
     """Return whether a handler of this class has the parameter `connection`."""
-    own = runtime_of(kind).own_handlers  # the user never sees their arguments
-    events = (event for event in CONNECTION_EVENTS if has_method(kind, event) and event not in own)
+    events = (event for event in CONNECTION_EVENTS if has_user_method(kind, event))
     return any(connection_passing(getattr(kind, event), 0, event) for event in events)

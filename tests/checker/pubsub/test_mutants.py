@@ -8,6 +8,7 @@ import json
 from pathlib import Path
 
 import pytest
+from hunt_mutants import bundled_config, find_kill, is_killed
 
 from roamcheck.checker.core.engines.compiled import engine as compiled
 from roamcheck.checker.core.search import reference
@@ -22,9 +23,6 @@ from roamcheck.checker.pubsub.mutants import (
     MutantError,
     apply,
     as_rows,
-    bundled_config,
-    find_kill,
-    is_killed,
     mutated_source,
     protocols_of,
 )

@@ -16,6 +16,7 @@ from functools import partial
 from pathlib import Path
 
 import pytest
+from hunt_mutants import bundled_config
 
 from roamcheck import Network, Node, load, search
 from roamcheck.app.commands.search import progress_text
@@ -36,7 +37,7 @@ from roamcheck.checker.explorer.sampling.sampler import Run, Sampler, SamplingPr
 from roamcheck.checker.explorer.sampling.shrinking import shrink
 from roamcheck.checker.explorer.sampling.weights import constant
 from roamcheck.checker.loader import scenario_system
-from roamcheck.checker.pubsub.mutants import MUTANTS, bundled_config
+from roamcheck.checker.pubsub.mutants import MUTANTS
 from roamcheck.checker.pubsub.scenario_files import load_scenario
 from roamcheck.model.effects import too_many_outcomes
 from roamcheck.model.interface import (

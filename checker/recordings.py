@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 import os
+from collections.abc import Iterator
 from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from roamcheck.model import formats
+from roamcheck.model.interface import State
 from roamcheck.model.network import Network
 from roamcheck.nodes.errors import UsageError
 
@@ -17,7 +19,7 @@ from .core.networks.system import NetworkSystem
 from .core.storage.files import FileError, read_text
 from .core.system.system import System
 from .core.traces.stored.folder import read_header
-from .core.traces.trace import Trace
+from .core.traces.trace import Trace, TraceStep
 from .loader import Target, is_python, load
 
 if TYPE_CHECKING:
@@ -62,13 +64,27 @@ def load_recording(
         scenario = trace_format.loads(text, path)
         config = config_for_trace(path, scenario.header, target, protocol)
         return system_for_scenario_trace(path, config, target), scenario
-    recording = network_reader.loads(text, path)
+    recording = replace(network_reader.loads(text, path), released_states=released_states)
     if not isinstance(target, NetworkSystem) and not is_python(target):
         raise UsageError(
             f"{path}: is a trace of the Python network {recording.inputs['network']}; name its"
             " file with --model FILE.py, or in Python as the target of replay()"
         )
     return load_network_recording(path, recording, target, any_name)
+
+
+def released_states(step: TraceStep) -> Iterator[tuple[State, str]]:
+    """Yield the core's `former_states`, and then that of the bundled AODV router."""
+    # Slow to import.
+    from roamcheck.model.pubsub.aodv_corrections import CORRECTION, former_aodv_state
+
+    from .core.traces.stored.network_corrections import former_states
+
+    yield from former_states(step)
+    if step.error is not None:
+        return
+    if (former := former_aodv_state(step.model, step.step, step.before)) is not None:
+        yield former, CORRECTION
 
 
 def config_for_trace(

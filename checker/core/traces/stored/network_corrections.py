@@ -93,9 +93,6 @@ def former_states(executed: TraceStep) -> Iterator[tuple[State, str]]:
 
     Each comes with a description of the bug fix that has changed the step since.
     """
-    # Slow to import.
-    from roamcheck.model.pubsub.aodv_corrections import CORRECTION, former_aodv_state
-
     if executed.error is not None:
         return
     step = executed.step
@@ -124,5 +121,3 @@ def former_states(executed: TraceStep) -> Iterator[tuple[State, str]]:
     if lane_count(executed.model) > 1:
         yield from ((old, CROSSING) for old in single_lane_states(executed.model, executed.after))
     yield with_timeouts(executed.model, executed.after), SILENCE
-    if (former := former_aodv_state(executed.model, step, executed.before)) is not None:
-        yield former, CORRECTION

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 import re
-from collections.abc import Mapping
+from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, field, fields, is_dataclass, replace
 from pathlib import Path
 from types import NoneType
@@ -69,6 +69,8 @@ class NetworkRecording(Recording):
     is_edited: bool = False  # whether the model has changed since
     is_summarized: bool = False  # whether its states have private names, which files cannot rely on
     is_lenient: bool = False  # whether to accept the states that `general_correction` is about
+    # The states that earlier releases may have reached by a step, each with its correction.
+    released_states: Callable[[TraceStep], Iterable[tuple[State, str]]] = former_states
     text_cache: dict[Any, str] = field(default_factory=dict, compare=False, repr=False)
 
     @property
@@ -144,10 +146,8 @@ class NetworkRecording(Recording):
 
     def correction(self, step: TraceStep) -> str | None:
         """Describe the later bug fix, if any, that makes an old trace differ at this step."""
-        return next(
-            (reason for old, reason in former_states(step) if self.has_state(step.number, old)),
-            None,
-        )
+        former = self.released_states(step)
+        return next((reason for old, reason in former if self.has_state(step.number, old)), None)
 
     def steps_with_legacy_label(self, model: Model, recorded: RecordedStep) -> list[int]:
         return [index for index, step in enumerate(model.steps) if had_label(step, recorded)]

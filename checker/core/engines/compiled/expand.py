@@ -15,7 +15,8 @@ from pathlib import Path
 
 import numpy as np
 
-from roamcheck.checker.core.search.context import NO_CONTEXT, SearchContext
+from roamcheck.checker.core.search.context import SearchContext
+from roamcheck.checker.core.support.options import EngineOptions
 from roamcheck.model.interface import Model, Slot, StepConstraint, Value
 from roamcheck.native import extension as kernels
 
@@ -41,31 +42,20 @@ class BatchExpander(StateGraph):
     def __init__(
         self,
         model: Model,
+        options: EngineOptions,
         *,
-        workers: int,
-        wide: bool,
-        reduce: bool,
         folder: Path | None,
-        max_memory: int | None,
-        previous: StateGraph | None = None,
-        memos: Memos | None = None,
-        context: SearchContext = NO_CONTEXT,
+        previous: StateGraph | None,
+        memos: Memos | None,
+        context: SearchContext,
     ) -> None:
         """Create an empty graph, and the buffers of each parallel task.
 
-        `wide` selects 128-bit fingerprints and `reduce` partial-order reduction. Data beyond
-        `max_memory` bytes spills to `folder`. The memo tables of `previous`, an earlier search of
-        the same model, are reused.
+        Data beyond `options.max_memory` bytes spills to `folder`. The memo tables of `previous`, an
+        earlier search of the same model, are reused.
         """
         super().__init__(
-            model,
-            workers=workers,
-            wide=wide,
-            reduce=reduce,
-            folder=folder,
-            previous=previous,
-            memos=memos,
-            context=context,
+            model, options, folder=folder, previous=previous, memos=memos, context=context
         )
         self.max_states = MAX_STATES
         self.first = False  # whether to stop as soon as the outcome is decided
@@ -73,7 +63,7 @@ class BatchExpander(StateGraph):
         if isinstance(previous, BatchExpander) and previous.memory.limit:
             self.memory: MemoryManager = previous.memory
         else:
-            self.memory = MemoryManager(max_memory, workers)
+            self.memory = MemoryManager(options.max_memory, options.workers)
         self.candidates = Candidates.small(self.width)
         self.fired_by_range = np.zeros((1, len(model.steps)), np.int64)  # for the last batch
         self.view = 0  # the view of the tables that the committing thread uses

@@ -34,11 +34,11 @@ def with_each_shard_loaded(shards: list[Shard]) -> Iterator[list[Shard]]:
             shard.spill(changed=False)
 
 
-def chunk_from_rows(search: BatchExpander, rows: StateVectors, first: int = 0) -> Chunk:
+def chunk_from_rows(search: BatchExpander, rows: StateVectors) -> Chunk:
     """Wrap state vectors with their fingerprints and their counts of non-idle variables."""
     tables = search.tables
     busy = tables.busy.array[rows].sum(axis=1, dtype=np.uint16)
-    return Chunk(rows, np.bitwise_xor.reduce(tables.key.array[rows], axis=1), busy, first)
+    return Chunk(rows, np.bitwise_xor.reduce(tables.key.array[rows], axis=1), busy, first=0)
 
 
 def initial_rows(search: BatchExpander) -> StateVectors:

@@ -77,15 +77,7 @@ class CompiledSearch(BatchExpander):
         options = replace(options, **changes)
         folder = None if checkpoint is None else checkpoint.folder
         super().__init__(
-            model,
-            workers=options.workers,
-            wide=options.fingerprint_bits == 128,
-            reduce=options.reduce,
-            folder=folder,
-            max_memory=options.max_memory,
-            previous=previous,
-            memos=memos,
-            context=context,
+            model, options, folder=folder, previous=previous, memos=memos, context=context
         )
         self.max_states = options.max_states or MAX_STATES
         self.max_depth = options.max_depth

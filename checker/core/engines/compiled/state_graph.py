@@ -11,7 +11,8 @@ from time import monotonic
 import numpy as np
 from numpy.typing import DTypeLike
 
-from roamcheck.checker.core.search.context import NO_CONTEXT, SearchContext
+from roamcheck.checker.core.search.context import SearchContext
+from roamcheck.checker.core.support.options import EngineOptions
 from roamcheck.checker.core.verdicts.verdict import (
     Counterexample,
     Progress,
@@ -41,31 +42,30 @@ class StateGraph:
     def __init__(
         self,
         model: Model,
+        options: EngineOptions,
         *,
-        workers: int,
-        wide: bool,
-        reduce: bool,
         folder: Path | None,
-        previous: StateGraph | None = None,
-        memos: Memos | None = None,
-        context: SearchContext = NO_CONTEXT,
+        previous: StateGraph | None,
+        memos: Memos | None,
+        context: SearchContext,
     ) -> None:
-        """Create an empty graph for a search on `workers` threads.
+        """Create an empty graph for a search on `options.workers` threads.
 
-        `wide` selects 128-bit fingerprints and `reduce` partial-order reduction. Spilled data goes
-        to `folder`, or to the temporary folder if that is None. The memo tables, context and start
-        time of `previous`, an earlier search of the same model, are reused. Otherwise new tables
-        are built on `memos`.
+        Spilled data goes to `folder`, or to the temporary folder if that is None. The memo tables,
+        context and start time of `previous`, an earlier search of the same model, are reused.
+        Otherwise new tables are built on `memos`.
         """
         assert len(model.steps) < 1 << 16, "steps are numbered with 16 bits"
         self.began: float = monotonic() if previous is None else previous.began
         self.model = model
         self.context: SearchContext = context if previous is None else previous.context
         self.folder = folder
-        self.threads = Workers(workers)
+        self.threads = Workers(options.workers)
         self.starmap = self.threads.starmap
         self.split = self.threads.split
-        views = 2 if workers > 1 else 1  # a committing thread needs its own view of the tables
+        # A committing thread needs its own view of the tables.
+        views = 2 if options.workers > 1 else 1
+        wide = options.fingerprint_bits == 128
         self.tables: Tables = (
             tables_for(model, context.cache, memos, wide, views)
             if previous is None
@@ -73,7 +73,7 @@ class StateGraph:
         )
         self.width = self.tables.width  # 64-bit words per fingerprint
         self.reduction: Reduction | None = None
-        if reduce:
+        if options.reduce:
             self.reduction = (previous and previous.reduction) or Reduction(model)
         self.visited = VisitedSet(self.width, folder, self.starmap)
         # Per state: its BFS parent and incoming step (0 for initial states).

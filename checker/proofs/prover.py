@@ -50,7 +50,7 @@ from .symbolic import Oracle
 from .transfer import ONLY_CHECKED, Transfer, UnboundedProof, why_outside_assumptions
 from .unbounded.theorems import THEOREMS
 from .universe import SCOPE, Universe, universes
-from .witness import NoWitness, Witness, find_witness
+from .witness import NoWitness, Witness, find_witnesses
 
 PROVED = "proved"
 VIOLATED = "violated"
@@ -210,14 +210,14 @@ class Prover:
                     proof.unproved_assumptions = (WELL_FORMED,)
             if proof.counterexamples:
                 proof.verdict = NOT_INDUCTIVE
-                proof.reached = find_witness(
-                    proof.property,
+                proof.reached = find_witnesses(
+                    [proof.property],
                     protocol=self.variant or definition.name,
                     readings=readings,
                     mutant=self.mutant,
                     deadline=self.deadline,
                     observe=lambda text: self.observe(f"exploring {text}"),
-                )
+                )[proof.property]
                 proof.verdict = VIOLATED if isinstance(proof.reached, Witness) else NOT_INDUCTIVE
             elif proof.is_changed:
                 proof.verdict = UNKNOWN

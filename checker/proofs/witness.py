@@ -55,23 +55,6 @@ class NoWitness:
         )
 
 
-def find_witness(
-    name: str,
-    protocol: str | Variant,
-    readings: Readings,
-    mutant: str | None,
-    deadline: float | None,
-    observe: Callable[[str], None],
-) -> Witness | NoWitness:
-    """Return the first violation of property `name` found in the bundled scenarios, or else the
-    bounds of the search.
-
-    `mutant` names a fault to inject. `deadline` is a `time.monotonic()` value, after which
-    Undecided is raised. `observe` receives the name of each scenario before it is searched.
-    """
-    return find_witnesses((name,), protocol, readings, mutant, deadline, observe)[name]
-
-
 def find_witnesses(
     names: Sequence[str],
     protocol: str | Variant,
@@ -82,7 +65,12 @@ def find_witnesses(
     why_skipped: Callable[[ScenarioConfig], str | None] = lambda config: None,
     world: str = "ideal",
 ) -> dict[str, Witness | NoWitness]:
-    """Do what `find_witness` does for several properties, in one search of each scenario."""
+    """Return each property's first violation in the bundled scenarios, or the search's bounds.
+
+    Each scenario is searched once. `mutant` names a fault to inject. `deadline` is a
+    `time.monotonic()` value, after which Undecided is raised. `observe` receives the name of each
+    scenario before it is searched.
+    """
     found: dict[str, Witness] = {}
     scenarios = states = 0
     for scenario in scenarios_by_size():

@@ -42,8 +42,6 @@ from .codec import CorruptDataError
 from .replica import ModelFactory, Replica
 
 if TYPE_CHECKING:
-    from pyspark.sql import SparkSession
-
     from .frontier import DistributedSearch
     from .jobs import SparkCluster
 
@@ -64,10 +62,8 @@ class SparkOptions:
 
 
 @contextmanager
-def open_cluster(
-    options: SparkOptions, session: SparkSession | None = None
-) -> Iterator[SparkCluster]:
-    """Start Spark, or borrow `session` or the active one. Raises EngineSetupError."""
+def open_cluster(options: SparkOptions) -> Iterator[SparkCluster]:
+    """Start Spark, or borrow the active session. Raises EngineSetupError."""
     from roamcheck.checker.cluster.session import is_connect, spark_session
 
     for package in ("pyspark", "pyarrow"):
@@ -79,11 +75,7 @@ def open_cluster(
         with defer_interrupts():  # Py4J prints a long traceback if interrupted
             session = stack.enter_context(
                 spark_session(
-                    options.master,
-                    options.properties,
-                    fast_start=True,
-                    session=session,
-                    defaults=SETTINGS,
+                    options.master, options.properties, fast_start=True, defaults=SETTINGS
                 )
             )
             # Spark Connect hides its master, so it counts as a remote cluster.

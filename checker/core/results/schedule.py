@@ -317,7 +317,7 @@ class ScheduleSearch:
             if position == len(self.turns) and self.loop is not None:
                 position = self.loop
         else:
-            steps = self.further_steps(point)
+            steps = self.further_steps()
             recorded = None
             position = point.position
         for index in steps:
@@ -334,7 +334,7 @@ class ScheduleSearch:
                     deviations=point.deviations + (dict(step.arguments) != recorded),
                 )
 
-    def further_steps(self, point: Point) -> list[int]:
+    def further_steps(self) -> list[int]:
         """Return the steps that may follow the end of the schedule.
 
         Changed code may have work left there, such as one more message. That alone must not make

@@ -96,7 +96,6 @@ class InterleavingResult:
     steps: tuple[int, ...] | None  # an execution whose last step meets the goal
     solutions: int  # orderings proposed by Z3
     replayed: int  # those that were valid executions
-    exhausted: bool  # no ordering is left to try
 
 
 class InterleavingSearch:
@@ -149,9 +148,7 @@ class InterleavingSearch:
             # Count the ordering as valid if all its steps were enabled.
             replayed += replay.steps[: len(steps)] == steps
             if replay.reached is not None:
-                return InterleavingResult(
-                    replay.steps[: replay.reached], tried, replayed, exhausted=False
-                )
+                return InterleavingResult(replay.steps[: replay.reached], tried, replayed)
             # The replay missed the goal. Rule out this ordering up to its first step that failed.
             common_length = sum(takewhile(bool, map(eq, replay.steps, steps)))
             self.block_prefix(reorderings, order[: common_length + 1])
@@ -161,7 +158,6 @@ class InterleavingSearch:
             steps=None if fallback is None else fallback.steps[: fallback.reached],
             solutions=tried,
             replayed=replayed,
-            exhausted=not self.runs,
         )
 
     # ---- runs ------------------------------------------------------------------------------------

@@ -12,7 +12,6 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
-from itertools import product
 from typing import Any, NamedTuple
 
 from roamcheck.model import interface as real
@@ -262,7 +261,8 @@ class View:
 
     def why_not_at_rest(self, state: State, vector: real.State) -> str | None:
         """Return why the conclusions about `state` do not apply to the quiescent real `vector`."""
-        for call in pending_calls(state):
+        for step, brokers in protocol.pending(state):
+            call = Call(step, brokers)
             return f"nothing is in flight, but the abstract protocol still expects {call}"
         client: Any = vector[self.world.subscriber[self.subscriber]]
         if client.attached and not state.attached[client.broker]:
@@ -296,11 +296,3 @@ def entries(state: State, variable: str) -> Table[tuple[Node, ...], object]:
     for key, item in value.items() if isinstance(value, Table) else [((), value)]:
         table[key if isinstance(key, tuple) else (key,)] = item
     return table
-
-
-def pending_calls(state: State) -> Iterator[Call]:
-    """Yield the enabled steps that are not moves. A state without any is quiescent."""
-    for step in (step for step in protocol.STEPS if not step.is_move):
-        for brokers in product(state.brokers, repeat=step.arity):
-            if step.guard(state, *brokers):
-                yield Call(step, brokers)

@@ -6,11 +6,8 @@ It ends in a quiescent state with the subscriber attached, which is a model of t
 
 from __future__ import annotations
 
-from collections.abc import Iterator
-from itertools import product
-
 from .invariant import broken_conjuncts
-from .protocol import STEPS, attach, change_filters, detach, fail_link, open_link, publish
+from .protocol import STEPS, attach, change_filters, detach, fail_link, open_link, pending, publish
 from .state import Node, State, Step
 from .theorems import is_initial
 
@@ -30,14 +27,6 @@ MOVES: tuple[tuple[Action, ...], ...] = (
     ),
 )
 SUMMARY = "a broker migrates and the subscriber moves while the event is in flight; it arrives once"
-
-
-def pending(state: State) -> Iterator[Action]:
-    """Yield the enabled steps of a concrete state, except the moves."""
-    for step in STEPS:
-        for brokers in product(state.brokers, repeat=step.arity):
-            if not step.is_move and step.guard(state, *brokers):
-                yield step, brokers
 
 
 def example_run() -> list[Action]:

@@ -12,7 +12,10 @@ over brokers (use `every` and `some`), or apply `is`, `in` or a hash to a value 
 
 from __future__ import annotations
 
-from .state import LOST, SUBSCRIBER, Node, State, is_broker, when
+from collections.abc import Iterator
+from itertools import product
+
+from .state import LOST, SUBSCRIBER, Node, State, Step, is_broker, when
 
 # ---- procedures ----------------------------------------------------------------------------------
 
@@ -208,3 +211,11 @@ STEPS = (
 )
 # The other moves can also stand for a real step of the protocol, such as the receipt of FILTERS.
 MOBILITY = (open_link, fail_link, attach, detach)
+
+
+def pending(state: State) -> Iterator[tuple[Step, tuple[Node, ...]]]:
+    """Yield the enabled steps of a concrete state, except the moves. A quiescent one has none."""
+    for step in STEPS:
+        for brokers in product(state.brokers, repeat=step.arity):
+            if not step.is_move and step.guard(state, *brokers):
+                yield step, brokers

@@ -30,7 +30,7 @@ from roamcheck.checker.proofs.prover import (
 )
 from roamcheck.checker.proofs.symbolic import Oracle, SymbolicInt, concrete, paths
 from roamcheck.checker.proofs.universe import B1, B2, B3, LocalStep, Universe
-from roamcheck.checker.proofs.witness import Witness, find_witness
+from roamcheck.checker.proofs.witness import Witness, find_witnesses
 from roamcheck.checker.pubsub.solver import Undecided
 from roamcheck.model.interface import Disabled, StepContext, fire
 from roamcheck.model.pubsub.properties import predicates
@@ -293,7 +293,7 @@ def test_a_mutant_that_breaks_a_local_property_has_a_counterexample(
     ],
 )
 def test_prover_finds_a_reachable_violation_in_a_mutant(name, mutant):
-    result = find_witness(name, "mft-pubsub", PRINTED, mutant, None, lambda text: None)
+    result = find_witnesses([name], "mft-pubsub", PRINTED, mutant, None, lambda text: None)[name]
     assert isinstance(result, Witness)
     assert result.radio == "reliable"
 

@@ -8,7 +8,7 @@ import pytest
 import z3
 
 from roamcheck.checker.proofs.unbounded import protocol, theorems
-from roamcheck.checker.proofs.unbounded.example import BROKERS, example_run, pending
+from roamcheck.checker.proofs.unbounded.example import BROKERS, example_run
 from roamcheck.checker.proofs.unbounded.invariant import INVARIANT, broken_conjuncts
 from roamcheck.checker.proofs.unbounded.obligations import (
     Obligation,
@@ -19,6 +19,7 @@ from roamcheck.checker.proofs.unbounded.obligations import (
     parameters,
     preservation,
 )
+from roamcheck.checker.proofs.unbounded.protocol import pending
 from roamcheck.checker.proofs.unbounded.state import VARIABLES, State
 from roamcheck.checker.proofs.unbounded.terms import CONSTANTS, NODE, arbitrary_state, to_z3
 from roamcheck.checker.pubsub.solver import Undecided

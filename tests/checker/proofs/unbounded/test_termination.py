@@ -10,9 +10,10 @@ import z3
 
 from roamcheck.checker.proofs import transfer, witness
 from roamcheck.checker.proofs.unbounded import protocol
-from roamcheck.checker.proofs.unbounded.example import BROKERS, example_run, pending
+from roamcheck.checker.proofs.unbounded.example import BROKERS, example_run
 from roamcheck.checker.proofs.unbounded.invariant import broken_conjuncts, has_number
 from roamcheck.checker.proofs.unbounded.obligations import decide
+from roamcheck.checker.proofs.unbounded.protocol import pending
 from roamcheck.checker.proofs.unbounded.refinement_check import check_refinement
 from roamcheck.checker.proofs.unbounded.state import SUBSCRIBER, State, Table, is_broker
 from roamcheck.checker.proofs.unbounded.termination import (

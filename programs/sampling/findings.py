@@ -37,6 +37,7 @@ from roamcheck.checker.core.live.observer import CYCLE_KINDS, STATE_KINDS
 from roamcheck.checker.core.networks.builder import NetworkBuilder
 from roamcheck.checker.core.support.interrupts import check_interrupt
 from roamcheck.checker.core.traces.lassos import has_unmet_premise
+from roamcheck.checker.core.verdicts.deviation import Deviation
 from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
 from roamcheck.checker.core.verdicts.verdict import Suspected, Unknown
 from roamcheck.checker.explorer.sampling.following import make_lockstep
@@ -114,6 +115,7 @@ class Lead:
     found_length: int  # before shrinking
     counts: tuple[int, int, int]  # the runs, their steps and the longest, when it was found
     calm: Calm | None = None  # for a suspicion, the phase that follows the turns
+    deviations: tuple[Deviation, ...] | None = None  # None for a random run
 
 
 @dataclass
@@ -492,7 +494,7 @@ class ProgramFindings:
         if any(loop is not None for _, loop in run.violations.values()):
             self.require_all_outcomes()  # fairness depends on them
         if run.violations:
-            sampler.record(run, lead.found_length)
+            sampler.record(run, lead.found_length, lead.deviations)
             # It may have two numbers, and one trace answers both.
             if name == NO_EXCEPTION:
                 sampler.pending -= indices
@@ -504,6 +506,7 @@ class ProgramFindings:
                 calm_start=length,
                 calm_steps=lead.calm.steps,
                 calm_seconds=round(lead.calm.seconds, 6),
+                deviations=lead.deviations,
             )
         elif follower.has_raised:
             return "an exception in another outcome of a step keeps it from being confirmed"

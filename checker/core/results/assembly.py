@@ -97,6 +97,7 @@ def make_result(
         if isinstance(verdict, Suspected) and model is not None:
             run = Execution(verdict.steps, verdict.initial)
             trace = build_trace(system, model, run, engine=engine, seed=seed)
+            trace = replace(trace, deviations=verdict.deviations)
         if path is not None and model is not None:
             try:
                 trace = build_trace(system, model, path, name, engine=engine, seed=seed)

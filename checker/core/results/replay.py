@@ -79,6 +79,7 @@ def build_trace(
     if property is None:
         return in_real_time(trace)
     if isinstance(path, Counterexample):
+        trace = replace(trace, deviations=path.deviations)
         return with_violation(trace, property, path.loop, path.violation)
     return with_violation(trace, property, loop=None, expected=None)
 

@@ -42,6 +42,8 @@ from .histories import history_slots, without_histories
 from .links import LinkSlots
 
 if TYPE_CHECKING:
+    from roamcheck.checker.core.verdicts.deviation import Deviation
+
     from .connection_events import End
     from .connection_names import ConnectionNames
     from .tracking import TrackedMessage
@@ -205,6 +207,8 @@ class Trace:
     seed: int | None = None
     warnings: tuple[str, ...] = ()
     period: float | None = None  # in a widened model, the seconds that the cycle takes
+    # None unless a search by deviations found it. Their step numbers are those of `unfolded`.
+    deviations: tuple[Deviation, ...] | None = None
 
     def __post_init__(self) -> None:
         """Give each step what depends on those before it, such as the names of connections."""

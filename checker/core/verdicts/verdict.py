@@ -17,6 +17,7 @@ from .exit_code import ExitCode as ExitCode
 
 if TYPE_CHECKING:
     from .conflict import Conflict
+    from .deviation import Deviation
 
 
 @record(frozen=True, slots=True)
@@ -31,6 +32,7 @@ class Counterexample:
     steps: tuple[int, ...]
     loop: int | None
     violation: Violation
+    deviations: tuple[Deviation, ...] | None = None  # known only to a search by deviations
 
     @property
     def breach(self) -> Violation:
@@ -99,6 +101,7 @@ class Suspected(Unknown):
     calm_start: int
     calm_steps: int
     calm_seconds: float
+    deviations: tuple[Deviation, ...] | None = None
 
 
 @record(frozen=True, slots=True)

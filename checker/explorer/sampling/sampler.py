@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Collection
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from math import inf
 from random import Random
 from time import monotonic
@@ -12,6 +12,7 @@ from typing import TypeVar
 from roamcheck.checker.core.liveness.properties import LIVENESS
 from roamcheck.checker.core.support.interrupts import check_interrupt
 from roamcheck.checker.core.traces.violations import find_violations
+from roamcheck.checker.core.verdicts.deviation import Deviation
 from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION, summarize
 from roamcheck.checker.core.verdicts.findings import NO_FINDINGS, Findings
 from roamcheck.checker.core.verdicts.verdict import (
@@ -357,14 +358,19 @@ class Sampler:
             self.error = error
             raise StopSampling from error
 
-    def record(self, run: Run, found_length: int | None = None) -> None:
+    def record(
+        self,
+        run: Run,
+        found_length: int | None = None,
+        deviations: tuple[Deviation, ...] | None = None,
+    ) -> None:
         """Store the run's counterexamples if they are new or shorter than the stored ones.
 
         `found_length` is that of the run from which this one was shrunk.
         """
         for property_index in run.violations:
             name = self.names[property_index]
-            path = run.counterexample(property_index)
+            path = replace(run.counterexample(property_index), deviations=deviations)
             previous = self.counterexamples.get(name)
             if previous is None or path.length < previous.counterexample.length:
                 # Keep the number of the run that first violated the property.

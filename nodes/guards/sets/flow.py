@@ -19,7 +19,7 @@ from functools import cached_property
 from inspect import isroutine
 from itertools import zip_longest
 from types import FunctionType, ModuleType
-from typing import Any, cast
+from typing import Any, cast, get_origin
 
 from roamcheck.nodes.analysis.origins import Origin, module_origin
 from roamcheck.nodes.analysis.set_usage import (
@@ -132,7 +132,13 @@ def final_texts(node: ast.expr) -> list[ast.expr]:
 
 
 def field_names(kind: Any) -> Sequence[str]:
-    return [f.name for f in fields(kind)] if is_dataclass(kind) else getattr(kind, "_fields", ())
+    """Return the fields of a dataclass or NamedTuple; none for anything else that code calls."""
+    kind = get_origin(kind) or kind
+    if not issubclass(type(kind), type):
+        return ()  # to ask a mock or a lazy proxy for an attribute would change it
+    if issubclass(kind, tuple):
+        return getattr(kind, "_fields", ())
+    return [f.name for f in fields(kind)] if is_dataclass(kind) else ()
 
 
 class SetFlow:

@@ -15,9 +15,19 @@ from .records import record
 
 # See `time/` and, for the last three, `object_ids.py` and `sockets/` in `programs/runtime/`.
 ClockSetting = Literal[
-    "level", "memory", "reach", "kinds", "order", "observed", "ids", "former sockets", "ipv6"
+    "level",
+    "memory",
+    "reach",
+    "kinds",
+    "order",
+    "observed",
+    "common",
+    "ids",
+    "former sockets",
+    "ipv6",
 ]
 OBSERVED_CLOCKS: tuple[str, ClockSetting] = "", "observed"  # a property has read a clock
+COMMON_TIME: tuple[str, ClockSetting] = "", "common"
 FORMER_SOCKETS: tuple[str, ClockSetting] = "", "former sockets"  # of all nodes
 
 
@@ -68,6 +78,11 @@ class Learned:
         """Whether durations are rounded outwards to a coarser tick than the exact one."""
         return bool(self.longest_duration or self.tick_bounds) and not self.stays_exact
 
+    @property
+    def has_common_clock(self) -> bool:
+        """Whether one step moves all clocks; see `model/compiler/faults/common_clock.py`."""
+        return COMMON_TIME in self.clocks
+
     def __or__(self, other: Learned) -> Learned:
         merged: dict[str, Any] = {}
         for name, ours in vars(self).items():
@@ -80,6 +95,7 @@ class Learned:
 
 
 NOTHING_LEARNED = Learned()
+COMMON_CLOCK = Learned(clocks={COMMON_TIME: 1})
 
 
 class RebuildWith(RebuildModel):

@@ -208,7 +208,7 @@ class ProgramRuntime(Runtime):
         from .checking.facts import ProgramFacts
 
         with system.imports():  # the user's code may import the modules beside it
-            return ProgramFacts(system.network)
+            return ProgramFacts(system.network, system.learned.has_common_clock)
 
     def presenter(self) -> type[ProgramPresenter]:
         """Return the class that words the steps of traces in terms of sockets and tasks."""

@@ -291,7 +291,7 @@ class Program(Node):
 
 
 def handle_tick(program: Program, microseconds: int) -> None:
-    """Let one tick pass. Only a network with a `latency` calls this."""
+    """Let time pass. Only a model with a `latency` or a common clock calls this."""
     program._loop.clock.pass_tick(microseconds)
 
 

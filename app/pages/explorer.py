@@ -319,7 +319,12 @@ class Explorer:
             later = execute_step(tick.presenter, self.model, 0, tick.index, tick.after)
             if isinstance(later, Disabled) or later.error:
                 break
-            tick = replace(tick, after=later.after, count=tick.count + 1)
+            tick = replace(
+                tick.followed_by(later),
+                number=tick.number,
+                previous=tick.previous,
+                names=tick.names,
+            )
         if tick.count > 1:
             yield tick
 

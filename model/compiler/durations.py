@@ -10,6 +10,7 @@ from roamcheck.model.interface import Model
 from roamcheck.nodes.errors import ModelError
 
 MICROSECONDS = 1_000_000  # in a second
+WAIT = "time passes"  # the action that moves a common clock
 UNITS = ((MICROSECONDS, "s"), (1_000, "ms"), (1, "µs"))
 
 
@@ -58,5 +59,7 @@ def format_microseconds(*bounds: int) -> str:
 def model_tick(model: Model) -> int | None:
     """Return a model's tick in microseconds, or None if it is not timed."""
     # In a timed model the last step is the tick.
+    if model.steps and model.steps[-1].action == WAIT:
+        return 1
     seconds = dict(model.steps[-1].arguments).get("seconds") if model.steps else None
     return None if seconds is None else round(float(seconds) * MICROSECONDS)

@@ -67,7 +67,7 @@ class NetworkCompiler(NetworkLayout):
         self.factory = StepFactory(self, learned, self.keeps_delivered)
 
     def fault_types(self) -> Iterable[type[Fault]]:
-        return used_faults(self.net)
+        return used_faults(self.net, self.learned)
 
     @cached_property
     def changing_nodes(self) -> list[str]:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterator, Sequence
 from dataclasses import replace
 from functools import cache
 from typing import Protocol, runtime_checkable
@@ -60,7 +60,7 @@ def timed_timeouts(factory: StepFactory, node: str) -> Iterator[Step]:
 
 
 class UntimedTimeouts:
-    """Fires a node's timers at any moment, whatever their durations.
+    """Fires a node's timers at any moment or, on a common clock, at any once they are due.
 
     A timer named after a neighbour fires only while no message is in flight between the two. With
     `is_early`, the steps fire it in the opposite case. `on_busy(node, timer)` reports that case.
@@ -74,6 +74,8 @@ class UntimedTimeouts:
         self.node = node
         self.on_busy = on_busy
         self.is_early = is_early
+        layout = self.layout
+        self.counts_down = isinstance(layout, NetworkLayout) and layout.learned.has_common_clock
         self.channels: dict[str, list[Channel]] = {  # by peer
             peer: [end for end in ((node, peer), (peer, node)) if end in self.layout.slot]
             for peer in self.layout.nodes
@@ -126,11 +128,19 @@ class UntimedTimeouts:
 
     def dynamic_footprint(self, state: NodeState) -> Footprint | Disabled:
         """Return the footprint that reads only the channels of peers with an active timer."""
-        if timers := self.layout.timers(state):
+        if timers := self.timers(state):
             return self.cached_footprint(*filter(timers.__contains__, self.channels))
         return self.no_timer(state)
 
+    def timers(self, state: NodeState) -> Collection[str]:
+        """Return the active timers that need no more time."""
+        if self.counts_down:
+            return [name for name, earliest, _ in state.clocks if not earliest]
+        return self.layout.timers(state)
+
     def no_timer(self, state: NodeState) -> Disabled:
+        if self.counts_down and state.clocks:
+            return Disabled(f"a timer of {self.node} is due")
         return Disabled(f"{self.node} {'has an active timer' if state.up else 'is running'}")
 
     def is_busy(self, slots: SlotValues, timer: str) -> bool:
@@ -146,7 +156,7 @@ class UntimedTimeouts:
     def act(self, slots: SlotValues, _: object) -> Sequence[Outcome | Disabled]:
         """Return the outcomes of each timer that may fire, or else the unmet condition."""
         node = self.node
-        timers = self.layout.timers(slots[node])
+        timers = self.timers(slots[node])
         # A timer is busy if it names a peer with a message in flight. Early steps fire exactly the
         # busy timers, and normal steps the others.
         ready = []

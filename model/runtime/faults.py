@@ -25,7 +25,7 @@ def uses_tcp(layout: NodeLayout) -> bool:
 def has_faults(layout: NodeLayout) -> bool:
     """Return whether the network has tcp, partitions or a fault budget."""
     kinds = Tcp, Crashes, Partitions, Disconnects
-    used = used_faults(layout.net) if isinstance(layout, NetworkLayout) else ()
+    used = used_faults(layout.net, layout.learned) if isinstance(layout, NetworkLayout) else ()
     return any(issubclass(kind, kinds) for kind in used)
 
 

@@ -46,7 +46,7 @@ BY_HISTORY = (
 class ProgramFacts(RuntimeFacts):
     """The facts about one network. Raises ModelError if its programs cannot be built."""
 
-    def __init__(self, network: Network) -> None:
+    def __init__(self, network: Network, has_common_clock: bool = False) -> None:
         """Collect what the builds have left in BUILT_PROGRAMS about the network's programs."""
         blueprints = [
             (name, node)
@@ -54,7 +54,7 @@ class ProgramFacts(RuntimeFacts):
             for name, node in nodes.items()
             if isinstance(node, Blueprint) and is_program_class(node.kind)
         ]
-        self.is_timed = network.latency is not None
+        self.is_timed = network.latency is not None or has_common_clock
         # `__init__` may set the settings, so only a program that has been built can tell.
         if any(name not in BUILT_PROGRAMS.get(node, ()) for name, node in blueprints):
             # Reading this property constructs the programs, which registers them.

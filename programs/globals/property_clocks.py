@@ -25,7 +25,7 @@ from roamcheck.model.compiler.predicates.properties import declared_properties, 
 from roamcheck.model.network import Network
 from roamcheck.nodes.errors import ModelError, RebuildModel
 from roamcheck.nodes.guards.shared_state import SharedState
-from roamcheck.nodes.learned import OBSERVED_CLOCKS
+from roamcheck.nodes.learned import COMMON_CLOCK, OBSERVED_CLOCKS, RebuildWith
 from roamcheck.programs.entropy.serving import with_observed_clocks
 from roamcheck.programs.runtime.time.observation import ClockObservation
 from roamcheck.programs.runtime.time.readings import Readings
@@ -47,6 +47,7 @@ class PropertyClocks:
         self.decisive: dict[int, bool] = {}  # the answer that settles a verdict, if one does
         self.settled: set[int] = set()  # those that have given it, and need no more probes
         self.has_constraint = False  # an answer outside it settles nothing
+        self.is_sampling = False  # single runs can afford a common clock, unlike a whole search
 
     def declare(self, network: Network) -> None:
         """Learn which answers matter: False for an invariant, True for a goal, else both."""
@@ -87,6 +88,8 @@ class PropertyClocks:
 
     def require_valid(self, function: object, seen: ClockObservation, needed: object) -> None:
         """Raise a call's refusal, or restart if states must hold more than was `needed` before."""
+        if self.is_sampling and (seen.place or seen.refusal) and may_lag(seen):
+            raise RebuildWith(COMMON_CLOCK) from None
         if seen.refusal:
             raise ModelError(f"{function_label(function)} {seen.refusal}") from None
         if seen.place:
@@ -107,13 +110,15 @@ class PropertyClocks:
         at the times that the model skips.
         """
         precision = seen.clocks[0].precision
+        if precision.has_common_clock:  # none lags, and the verdict names the times that it visits
+            return
         decisive = self.decisive.get(id(function))
         label = function_label(function)
         start = f"{label} reads the clock at {seen.place}"
         if decisive in (None, answer) and self.depends_on_lag(seen, evaluate, answer):
             raise ModelError(
                 f"{start}, and its answer depends on which program's is meant; set latency to give"
-                " them a common clock"
+                " them a common clock, or pass --deviations 1"
             )
         key = f"clock of property {id(function)}"
         if answer == decisive:
@@ -132,8 +137,7 @@ class PropertyClocks:
 
     def depends_on_lag(self, seen: ClockObservation, evaluate: Evaluate, answer: bool) -> bool:
         """Return whether the answer changes if separate clocks all show the latest one's time."""
-        is_timed = seen.clocks[0].precision.tick is not None
-        if is_timed or len({clock.name for clock in seen.clocks}) == 1:
+        if not may_lag(seen):
             return False
         latest = max(clock.time.now for clock in seen.clocks)
         lags = {clock: latest - clock.time.now for clock in seen.clocks}
@@ -168,6 +172,12 @@ class PropertyClocks:
             if probe(seen, evaluate) != answer:
                 return wait
         return None
+
+
+def may_lag(seen: ClockObservation) -> bool:
+    """Return whether a property takes several programs, whose clocks move separately."""
+    names = {clock.name for clock in seen.clocks}
+    return len(names) > 1 and not seen.clocks[0].precision.moves_clocks
 
 
 def unexplored_waits(seen: ClockObservation) -> Iterator[tuple[list[Readings], int]]:

@@ -14,7 +14,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Mapping
 from typing import TYPE_CHECKING, Any, NamedTuple, cast
 
-from roamcheck.nodes.learned import NOTHING_LEARNED, Caveats, ClockSetting, Learned
+from roamcheck.nodes.learned import COMMON_TIME, NOTHING_LEARNED, Caveats, ClockSetting, Learned
 
 if TYPE_CHECKING:
     from roamcheck.model.classes.calls import NodeDefinition
@@ -48,6 +48,7 @@ class Precision(Caveats):
         self.limits = limits
         self.reasons = dict(reasons)
         self.tick: int | None = None  # of a timed model, in microseconds
+        self.has_common_clock = COMMON_TIME in (limits or ())
         # For an audit: picks a reading, given a plain number and its stand-in.
         self.number: Callable[[float, float], float] | None = None
         self.exposed: set[str] = set()  # the nodes whose own code has got a stand-in for a float
@@ -66,6 +67,11 @@ class Precision(Caveats):
         self.first_datagrams: set[tuple[str, str, int]] = set()
         self.early_datagrams: set[tuple[str, str, int]] = set()
         self.timer_functions: dict[str, set[str]] = {}  # by node, those that have set a timer
+
+    @property
+    def moves_clocks(self) -> bool:
+        """Whether a step of the model moves all clocks together, so that no timeout does."""
+        return self.tick is not None or self.has_common_clock
 
     def assume(self, node: str, assumption: str) -> None:
         """Have the verdict state an assumption. "{}" in it stands for the nodes that rely on it."""

@@ -117,6 +117,8 @@ class SamplingExecutor(DirectExecutor, ProgramExecutor):
         the step `tick` is taken while `probing`, which leaves programs alone, to see whether it
         changes anything else, such as a message's delay. `ExactTuple` compares types too.
         """
+        if self.layout.learned.has_common_clock:  # its step disables itself
+            return False
         nodes = (value.node for value in state[: len(self.names)] if is_snapshot(value.node))
         if not all(node.restore()._ignores_ticks() for node in nodes):
             return False

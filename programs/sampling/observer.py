@@ -49,6 +49,7 @@ class ProgramObserver(Observer):
         # The addresses of the property functions that have been seen to read a global or clock.
         self.readers = shown.readers
         self.clocks = shown.clocks
+        self.clocks.is_sampling = True
 
     def reset(self) -> None:
         """Prepare for a new run, whose first state is evaluated properly."""

@@ -23,6 +23,7 @@ from random import Random
 
 from roamcheck.checker.explorer.sampling.plans import Planner
 from roamcheck.checker.explorer.sampling.weights import LazyWeights, Periods, constant
+from roamcheck.model.compiler.durations import WAIT
 from roamcheck.model.interface import Model
 
 # By the first digit of a plan.
@@ -84,9 +85,10 @@ class ProgramPlanner(Planner):
 
     def stalls(self, rng: Random) -> Periods:
         """Let messages outrun timers, and now and then hold back one node or some links."""
-        # The weight of a timeout, where a delivery has 1.
+        # The weight of the steps that move clocks, where a delivery has 1.
         patience = log_uniform(rng, 1 / 64, 1 / 2)
-        usual = self.paced([patience if s.action == "timeout" else 1.0 for s in self.steps], rng)
+        moving = WAIT if WAIT in self.sizes else "timeout"
+        usual = self.paced([patience if s.action == moving else 1.0 for s in self.steps], rng)
         # Few steps are enabled when timers wait, so the faults would come sooner than was drawn.
         usual = [
             w if s.kind.is_node_step else w * patience

@@ -27,6 +27,7 @@ from roamcheck.checker.core.traces.tracking import send_records
 from roamcheck.checker.core.verdicts.failures import INDENT
 from roamcheck.checker.core.wording.paths import prefixes
 from roamcheck.checker.core.wording.published import message_kind
+from roamcheck.model.compiler.durations import WAIT
 from roamcheck.model.interface import State
 from roamcheck.nodes.interface import ClockedState, unmarked
 from roamcheck.nodes.snapshot import Packet, Snapshot
@@ -101,6 +102,7 @@ def step_records(trace: Trace) -> list[dict[str, Any]]:
             "sends": send_records(messages, step.number),
             **({} if (end := step_end(step)) is None else name_record(step, end)),
             **({} if step.time is None else {"time": step.time}),
+            **({"seconds": str(step.seconds)} if step.action == WAIT else {}),
             **({"seconds": str(step.elapsed)} if step.real_states and is_tick(step.step) else {}),
         }
         for step in trace.steps

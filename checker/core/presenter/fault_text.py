@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from roamcheck.checker.core.traces.elapsed import Microseconds, format_seconds, tick_seconds
+from roamcheck.checker.core.traces.elapsed import Microseconds, format_seconds, is_tick
 from roamcheck.checker.core.traces.fates import CUT_OFF, FATE_TEXTS, HELD, discarded_sends
 from roamcheck.checker.core.traces.links import LinkSlots
 from roamcheck.checker.core.traces.trace import TraceStep
@@ -24,9 +24,9 @@ def fault_headline(step: TraceStep) -> str | None:
         if text := tcp_headline(step):
             return text
     match step.action, step.arguments:
-        case "tick", {"seconds": _}:
+        case _ if is_tick(step.step):
             clock = "" if step.time is None else f" to t = {format_seconds(step.time)}"
-            seconds = step.count * tick_seconds(step.step) if step.elapsed is None else step.elapsed
+            seconds = step.seconds if step.elapsed is None else step.elapsed
             return (
                 f"time advances by {format_seconds(seconds)}{clock}"
                 if seconds
@@ -117,7 +117,7 @@ def format_due(earliest: int, latest: int) -> str:
 def timer_changes(step: TraceStep) -> Iterator[SlotChange]:
     """Yield the timers that a step starts, restarts or cancels, in timed mode."""
     # A tick counts every timer down, which is not worth listing.
-    if tick_seconds(step.step):
+    if is_tick(step.step):
         return
     for spec, old, new in zip(step.model.layout.slots, *step.displayed_states, strict=True):
         if isinstance(old, NodeState) and isinstance(new, NodeState):

@@ -89,7 +89,7 @@ def indices_in(model: Model, steps: Iterable[Step]) -> tuple[int, ...]:
 
 def refined(model: Model, step: Step) -> list[Step]:
     """Return the steps that replace one in a later build of its model, whose tick may be finer."""
-    if not is_tick(step):
+    if not tick_seconds(step):
         return [step]
     # Search from the end for the model's tick, and repeat it to cover the same time.
     tick = next(filter(is_tick, reversed(model.steps)))

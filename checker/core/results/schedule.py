@@ -23,7 +23,7 @@ from typing import Any
 
 from roamcheck.checker.core.liveness.graph import cyclic_sccs
 from roamcheck.checker.core.system.system import System
-from roamcheck.checker.core.traces.elapsed import is_tick, tick_seconds
+from roamcheck.checker.core.traces.elapsed import tick_seconds
 from roamcheck.checker.core.traces.lassos import is_recurrent, why_unfair
 from roamcheck.checker.core.traces.spaces import ReferenceSpace
 from roamcheck.checker.core.traces.stored.recording import RecordedStep, Recording
@@ -141,7 +141,7 @@ class Turn:
 
 
 def turns_of(model: Model, recording: Recording) -> Iterator[Turn]:
-    tick = next((i for i, step in reversed([*enumerate(model.steps)]) if is_tick(step)), None)
+    tick = next((i for i, step in reversed([*enumerate(model.steps)]) if tick_seconds(step)), None)
     for recorded in recording.steps:
         if tick is not None:
             yield from [Turn(recorded, [tick])] * recorded.ticks

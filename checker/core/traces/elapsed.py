@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from roamcheck.model.compiler.durations import MICROSECONDS, format_microseconds
-from roamcheck.model.interface import Step
+from roamcheck.model.compiler.durations import MICROSECONDS, WAIT, format_microseconds
+from roamcheck.model.interface import State, Step
 
 
 class Microseconds(int):
@@ -13,13 +13,22 @@ class Microseconds(int):
 
 
 def tick_seconds(step: Step) -> float:
-    """Return how long a step takes: 0 for all but the tick."""
+    """Return the length of a tick that has a fixed one, and 0 for any other step."""
     return float(dict(step.arguments).get("seconds", 0)) if step.action == "tick" else 0
+
+
+def seconds_taken(step: Step, before: State) -> float:
+    """Return how much time passes in a step from the state `before`."""
+    if step.action != WAIT:
+        return tick_seconds(step)
+    from roamcheck.model.compiler.faults.common_clock import next_wait  # few checks need it
+
+    return next_wait(before) / MICROSECONDS
 
 
 def is_tick(step: Step) -> bool:
     """Return whether time passes in the step. A user's move may also be named `tick`."""
-    return tick_seconds(step) > 0
+    return step.action == WAIT or tick_seconds(step) > 0
 
 
 def format_seconds(seconds: float) -> str:

@@ -37,7 +37,7 @@ from roamcheck.nodes.records import record
 from roamcheck.nodes.snapshot import Snapshot, unpack
 from roamcheck.nodes.violation import Violation
 
-from .elapsed import format_seconds, is_tick, tick_seconds
+from .elapsed import format_seconds, is_tick, seconds_taken
 from .histories import history_slots, without_histories
 from .links import LinkSlots
 
@@ -113,6 +113,7 @@ class TraceStep:
     names: ConnectionNames | None = field(default=None, compare=False)  # set by `Trace`
     # A presenter that needs the history sets the step before this one, and fills `lives`.
     previous: TraceStep | None = field(default=None, compare=False)
+    merged_seconds: float | None = field(default=None, compare=False)  # of all `count` ticks
     lives: list[Any] = field(default_factory=list, init=False, compare=False)
 
     @property
@@ -137,6 +138,18 @@ class TraceStep:
     def displayed_states(self) -> tuple[State, State]:
         """`before` and `after`. In a widened model, their countdowns are in real time."""
         return self.real_states or (self.before, self.after)
+
+    @property
+    def seconds(self) -> float:
+        """The time that passes in the step: 0 for all but ticks."""
+        if self.merged_seconds is not None:
+            return self.merged_seconds
+        return self.count * seconds_taken(self.step, self.before)
+
+    def followed_by(self, tick: TraceStep) -> TraceStep:
+        """Return this tick and the next as one."""
+        seconds = round(self.seconds + tick.seconds, 6)
+        return replace(tick, before=self.before, count=self.count + 1, merged_seconds=seconds)
 
     @property
     def message(self) -> Any:
@@ -188,7 +201,7 @@ def with_times(steps: Iterable[TraceStep], start: float = 0.0) -> Iterator[Trace
     """Yield consecutive steps with their `time`, if the model is timed."""
     for step in steps:
         # Rounding to microseconds keeps floating-point errors from adding up.
-        start = round(start + step.count * tick_seconds(step.step), 6)
+        start = round(start + step.seconds, 6)
         yield replace(step, time=start) if model_tick(step.model) else step
 
 
@@ -280,7 +293,7 @@ class Trace:
 
     @builtins.property
     def time(self) -> float | None:
-        """The seconds that elapse, or None if the network has no `latency`."""
+        """The seconds that elapse, or None if the nodes share no clock."""
         if self.steps:
             return self.steps[-1].time
         return 0.0 if model_tick(self.model) else None
@@ -313,7 +326,7 @@ class Trace:
                 merged.append(self.wait_before(step))
             is_repeat = merged and merged[-1].index == step.index and is_tick(step.step)
             if is_repeat and merged[-1].number != self.loop_start:
-                merged[-1] = replace(step, before=merged[-1].before, count=merged[-1].count + 1)
+                merged[-1] = merged[-1].followed_by(step)
             else:
                 merged.append(step)
         return merged

@@ -21,7 +21,7 @@ class SuppliesTcp(Protocol):
     def tcp(self) -> type[Fault]: ...
 
 
-def used_faults(net: Network) -> Iterator[type[Fault]]:
+def used_faults(net: Network, learned: Learned) -> Iterator[type[Fault]]:
     """Yield the faults that a network asks for. The others are not imported.
 
     Hooks run in this order: Tcp holds what Partitions blocks, and Time guards all earlier steps.
@@ -51,7 +51,11 @@ def used_faults(net: Network) -> Iterator[type[Fault]]:
         from .capacity import Capacity
 
         yield Capacity
-    if net.latency is not None:
+    if learned.has_common_clock:
+        from .common_clock import CommonClock, UnboundedDelays
+
+        yield UnboundedDelays if net.latency is None else CommonClock
+    elif net.latency is not None:
         from .time import Time
 
         yield Time
@@ -87,7 +91,7 @@ def link_faults(net: Network, name: str) -> list[str]:
 def assumed_faults(net: Network, learned: Learned) -> list[str]:
     """Return the phrases that state which faults a valid network assumes."""
     phrases: list[str | None] = [*link_faults(net, "losses"), *link_faults(net, "duplicates")]
-    phrases += [fault.assumption(net, learned) for fault in used_faults(net)]
+    phrases += [fault.assumption(net, learned) for fault in used_faults(net, learned)]
     return [*filter(None, phrases), *atomicity(net, learned)]
 
 

@@ -83,6 +83,8 @@ def without_widening(learned: Learned) -> Learned:
 
 def exact_scale(net: Network, learned: Learned) -> Scale:
     """Return the scale whose tick divides the latency and the durations recorded so far."""
+    if learned.has_common_clock:
+        return Scale(1)
     latency = parse_duration(net.latency, "latency", is_maximum=True)
     return Scale(gcd(*latency, *learned.durations))
 

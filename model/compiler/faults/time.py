@@ -9,7 +9,6 @@ from __future__ import annotations
 
 from collections.abc import Collection, Container, Iterable, Iterator
 from dataclasses import replace
-from enum import Enum
 from functools import cached_property, partial
 from math import gcd
 from typing import Any
@@ -29,6 +28,7 @@ from roamcheck.model.interface import (
     Disabled,
     Footprint,
     Predicate,
+    Slot,
     Step,
     StepConstraint,
     StepContext,
@@ -40,6 +40,7 @@ from roamcheck.nodes.errors import HandlerError
 from roamcheck.nodes.interface import NodeState
 from roamcheck.nodes.learned import Learned, RebuildWith
 from roamcheck.nodes.recording import LINK_DOWN
+from roamcheck.nodes.records import record
 from roamcheck.nodes.runtime import ELAPSE, runtime_of, shared_runtime
 from roamcheck.nodes.snapshot import node_class
 from roamcheck.nodes.values.identity import ExactTuple
@@ -49,11 +50,14 @@ from .base import Append, Fault
 from .ticks import FEW_TICKS, NO_DEADLINE, may_coarsen, scale_of
 
 
-class Signal(Enum):
-    TICK = "tick"
+@record(frozen=True, slots=True)
+class Ticks:
+    """Appended to a slot to let time pass."""
+
+    count: int
 
 
-TICK = Signal.TICK  # appended to a slot to let one tick pass
+TICK = Ticks(1)
 
 
 class Time(Fault):
@@ -64,7 +68,7 @@ class Time(Fault):
         self.scale = scale_of(self.net, layout.learned)
         self.tick = self.scale.tick  # in microseconds
         self.may_coarsen = may_coarsen(layout.learned)
-        latency = parse_duration(self.net.latency, "latency", is_maximum=True)
+        latency = self.latency_range()
         self.require_scale_for(*latency)
         self.latency = self.scale.rounded(*latency)  # in ticks
 
@@ -72,6 +76,15 @@ class Time(Fault):
     def assumption(net: Network, learned: Learned) -> str:
         latency = format_microseconds(*parse_duration(net.latency, "latency", is_maximum=True))
         return f"latency {latency}, {scale_of(net, learned)}"
+
+    def latency_range(self) -> tuple[int, int]:
+        """Return the bounds on a message's delay, in microseconds."""
+        return parse_duration(self.net.latency, "latency", is_maximum=True)
+
+    @property
+    def busy_ticks(self) -> int:
+        """The time that may pass between two steps of a node that is never idle."""
+        return 1
 
     def require_scale_for(self, low: int, high: int) -> None:
         """Request a rebuild if a range of microseconds needs a finer tick, or a coarser one."""
@@ -85,7 +98,7 @@ class Time(Fault):
     ) -> tuple[str, int, int]:
         """Return a new clock. `fired` has the node's timers that have fired in this step."""
         if (ticks := self.runtime.own_timer_ticks(name)) is not None:
-            return name, 0, ticks
+            return name, 0, ticks * self.busy_ticks
         low, high = timer_duration(duration, f"timer {name!r} of {node}")
         self.require_scale_for(low, high)
         # With a period of 0 ticks, a heartbeat would fill a channel while no time passes.
@@ -104,7 +117,7 @@ class Time(Fault):
     # ---- starting and ageing counters ------------------------------------------------------------
 
     def append_function(self, name: SlotName, inner: Append) -> Append:
-        """Return a function that also ages the slot on TICK, and gives new items counters.
+        """Return a function that also ages the slot on `Ticks`, and gives new items counters.
 
         `inner` is the slot's append function without time. The counters are the ticks until an item
         may, and must, be served. Only a channel between two different nodes has a minimum delay. A
@@ -117,10 +130,13 @@ class Time(Fault):
         has_clock = isinstance(name, str) and self.layout.has_handler(name, ELAPSE)
 
         def append(value: Any, items: tuple[Any, ...]) -> Value:
-            if items[0] is TICK and has_clock:  # it runs even while the node is down
-                return inner(aged(value), ((ELAPSE, self.tick),))
-            if items[0] is TICK:  # an unordered channel must be sorted again
-                return inner((), aged(value)) if is_channel else aged(value)
+            if type(items[0]) is Ticks:
+                ticks = items[0].count
+                older = aged(value, ticks)
+                if has_clock:  # it runs even while the node is down
+                    return inner(older, ((ELAPSE, ticks * self.tick),))
+                # An unordered channel must be sorted again.
+                return inner((), older) if is_channel else older
             if isinstance(name, str):
                 return inner(value, items)
             stamp = partial(Timed, earliest=earliest, latest=self.latency[1])
@@ -154,7 +170,7 @@ class Time(Fault):
                 and name not in running
                 and self.is_chain(node, before, fired)
             ):
-                clock = name, 0, 1
+                clock = name, 0, self.busy_ticks
             clocks.append(clock)
         return after.with_clocks(tuple(clocks))
 
@@ -165,18 +181,25 @@ class Time(Fault):
         timers = self.layout.timers(before)
         return any(timer_duration(timers[name], name) == (0, 0) for name in fired)
 
+    def update_timers(self, execution: StepExecution) -> None:
+        values = execution.values
+        for name, value in values.items():
+            if isinstance(name, str):  # a node
+                before = execution.source[name]
+                values[name] = self.with_timers(name, before, value, execution.events)
+
     def finish(self, execution: StepExecution) -> None:
         """Update each node's clocks, and discard the messages that a failed link has lost.
 
-        A slot named by a string is a node. (HALF_OPEN, u, v) is set while u has not noticed that
-        its link to v is down. Without a "back" queue, the messages on (u, v) cannot return to u.
+        (HALF_OPEN, u, v) is set while u has not noticed that its link to v is down. Without a
+        "back" queue, the messages on (u, v) cannot return to u.
         """
+        self.update_timers(execution)
         values = execution.values
         for name, value in [*values.items()]:
             if isinstance(name, str):
-                before = execution.source[name]
-                values[name] = self.with_timers(name, before, value, execution.events)
-            elif has_tag(name, HALF_OPEN) and value and ("back", *name[1:]) not in self.layout.slot:
+                continue
+            if has_tag(name, HALF_OPEN) and value and ("back", *name[1:]) not in self.layout.slot:
                 # Nothing can observe these messages, and a periodic sender would pile them up.
                 if values.get(name[1:]) or execution.appended.get(name[1:]):
                     self.layout.on_disturbed(LINK_DOWN, *name[1:])
@@ -215,11 +238,12 @@ class Time(Fault):
             act=tick,
             footprint=Footprint(appends=slots),
             needs_effect=True,
-            # One constraint per action that serves a timed slot (its `source`).
-            constraints=tuple(
-                deadline(action) for action in factory.actions if action.source in slots
-            ),
+            constraints=tuple(self.deadlines(factory, slots)),
         )
+
+    def deadlines(self, factory: StepFactory, slots: Collection[Slot]) -> Iterator[StepConstraint]:
+        """Yield what may stop the time: each action that serves one of the timed `slots`."""
+        return (deadline(action) for action in factory.actions if action.source in slots)
 
 
 def has_minimum_delay(layout: NetworkLayout, name: SlotName) -> bool:
@@ -260,18 +284,22 @@ def has_overdue_item(value: Any) -> bool:
     )
 
 
-def aged(value: Any) -> Any:
-    """Return a timed slot's value one tick later. Counters stop at 0."""
+def aged(value: Any, ticks: int) -> Any:
+    """Return a timed slot's value so many ticks later. Counters stop at 0."""
     # Both counters are in ticks: until an item or timer may be served, and until it must be.
     match value:
         case Timed(item, earliest, latest):
-            return Timed(item, max(0, earliest - 1), max(0, latest - 1))
+            return Timed(item, max(0, earliest - ticks), max(0, latest - ticks))
         case Ended():
-            return replace(value, messages=aged(value.messages))
+            return replace(value, messages=aged(value.messages, ticks))
         case NodeState():
             clocks = (
-                (name, max(0, earliest - 1), NO_DEADLINE if latest < 0 else max(0, latest - 1))
+                (
+                    name,
+                    max(0, earliest - ticks),
+                    NO_DEADLINE if latest < 0 else max(0, latest - ticks),
+                )
                 for name, earliest, latest in value.clocks
             )
             return value.with_clocks(tuple(clocks))
-    return tuple(map(aged, value))  # a queue
+    return tuple([aged(item, ticks) for item in value])  # a queue

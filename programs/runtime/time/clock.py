@@ -5,6 +5,8 @@ order of their deadlines. So the node has one timer for all of them, whose timeo
 
 Without `latency`, the program moves its own clock: to the next deadline, or by one `tick`. With it,
 the model is *timed*: its ticks move all clocks together, and a timeout only releases what is due.
+The same goes for the *common clock* of single executions, with or without `latency`. It jumps to
+the `next_stop` of any node, and without `latency` also past the deadlines of a node that is delayed.
 
 * The time moves only in `elapse`, never while the program's code runs, nor beyond `bounds.end`.
 * A state holds only what `compared` returns. Below the level ABSOLUTE that lacks the time itself,
@@ -43,6 +45,7 @@ from .timeline import EPOCH, LATEST, MICROSECOND, SECOND, YEAR, Timeline
 from .timers import Timer, Timers
 
 LONG = 50  # steps of one node, after which its time may never stop
+IDLE_TICKS = 16  # in a row on a common clock; each costs a run two steps
 
 
 class Clock:
@@ -55,6 +58,7 @@ class Clock:
         self.timers = Timers(name, precision, self.time)
         self.readings = Readings(name, precision, self.time)
         self.bounds = ClockBounds()
+        self.is_common = precision.has_common_clock
         self.tick: int | None = None  # the program's own setting
         self.is_patient = False  # whether timers wait until no message is in flight
         # Whether the last step has only let time pass, with no timer or reading to notice it. A
@@ -87,7 +91,7 @@ class Clock:
         )
         self.readings.dormant_functions = bounds.dormant_timers
         # With a tick, time passes between timers, so there is no need to warn that it does not.
-        self.readings.uses.has_tick = self.tick is not None
+        self.readings.uses.has_tick = self.tick is not None or self.is_common
         if self.tick is not None:
             self.readings.need_tick(self.tick)  # a timed model's own tick must divide it
 
@@ -98,7 +102,7 @@ class Clock:
         only where it decides when the ticks end.
         """
         time = self.time.now if self.readings.level >= ABSOLUTE else self.readings.phase()
-        idle = self.time.now - self.last_run if self.may_stop else None
+        idle = self.time.now - self.last_run if self.may_stop or self.is_common else None
         if self.tick is not None and not self.is_timed and self.readings.level < ABSOLUTE:
             idle = self.idle_time_left()
         due, distant = tuple(self.timers.due), tuple(self.timers.distant)
@@ -160,6 +164,8 @@ class Clock:
 
         It would if a timer lies beyond the limit, or if states hold the time or a reading's age.
         """
+        if self.is_common:
+            return self.time.now >= self.bounds.end and self.is_read()
         tick = (self.precision.tick or 0) * MICROSECOND or self.tick
         if tick is None or self.timers.pending or self.time.now + tick <= self.bounds.end:
             return False
@@ -207,6 +213,31 @@ class Clock:
             self.idle_time_left() > 0 if self.readings.level < ABSOLUTE else not self.has_stopped()
         )
 
+    def is_read(self) -> bool:
+        return self.readings.may_be_read() or self.readings.is_observed()
+
+    def next_stop(self) -> float:
+        """Return when the node's timer is due on a common clock; infinity if it has none.
+
+        Time that no timer awaits may still matter, as to a lease. But a run must come to rest. So
+        an idle node has only a few ticks, and then one last stop, by which everything has expired.
+        """
+        now = self.time.now
+        first = self.timers.next_timer()
+        deadline = math.inf if first is None else first.deadline
+        stop = now
+        if first is None and (self.is_read() if self.tick else self.readings.is_observed()):
+            stop = self.last_run + int(min(self.time.horizon, YEAR))
+        if self.tick is not None and (first is not None or stop > now):
+            tick = now + self.tick - (now - EPOCH) % self.tick  # so that nodes share their stops
+            if tick <= self.last_run + IDLE_TICKS * self.tick:
+                stop = tick
+            elif tick < deadline:
+                text = f"after {IDLE_TICKS} idle ticks, the clock of {{}} skips the next ones"
+                self.precision.assume(self.name, text)
+        stop = int(min(stop, self.bounds.end))
+        return min(deadline, stop) if stop > now else deadline
+
     def ignores_ticks(self) -> bool:
         """Return whether the next tick of a timed model would leave the state as it is."""
         if self.time.now + (self.precision.tick or 0) * MICROSECOND > self.bounds.end:
@@ -240,30 +271,45 @@ class Clock:
         is_forgotten = self.time.now > self.readings.latest + self.readings.memory
         is_absolute = self.readings.level >= ABSOLUTE
         self.is_still = not self.timers.pending and (is_forgotten or is_absolute)
-        if self.time.now + duration > self.bounds.end or self.has_stopped():
+        if self.is_common:
+            duration = int(min(duration, self.bounds.end - self.time.now))
+        elif self.time.now + duration > self.bounds.end or self.has_stopped():
             return
         self.time.now += duration
         self.readings.drifting_steps = 0
         self.bounds.note_overtaken(self.time.now)
         may_go_on = self.time.step > LONG or (not self.timers.pending and not self.may_stop)
-        if is_absolute and may_go_on and self.bounds.end == math.inf:
+        if is_absolute and may_go_on and self.bounds.end == math.inf and not self.is_common:
             self.precision.endless.add(self.name)
 
     def advance(self) -> None:
         """Handle a timeout: move the clock, unless the model does, and release what is due."""
         first = self.timers.next_timer()
-        if not self.is_timed:
+        if not self.precision.moves_clocks:
             wait = math.inf if first is None else first.deadline - self.time.now
             self.elapse(int(min(wait, self.tick or math.inf)))
         if first is not None and first.deadline <= self.time.now:
             # Its callback belongs to the input that set the timer: the time since then is exact.
             self.time.era = first.era
-            self.timers.release()
-            if self.readings.drift:  # waits were rounded, yet no callback may seem to run early
-                self.readings.catch_up(handle.when() for handle in self.timers.due)
+            self.release(first.deadline if self.is_common else self.time.now)
+
+    def release(self, last: int) -> None:
+        self.timers.release(last)
+        if self.readings.drift:  # waits were rounded, yet no callback may seem to run early
+            self.readings.catch_up(handle.when() for handle in self.timers.due)
+
+    def release_overdue(self) -> None:
+        """Run all overdue timers with whatever wakes a delayed program, as a real loop does.
+
+        One that has never read its clock cannot tell a delay from a slow clock. Its timers fire one
+        by one, as in an exhaustive search, where only an overlap joins two inputs.
+        """
+        first = self.timers.next_timer()
+        if first is not None and first.deadline < self.time.now and self.readings.may_be_read():
+            self.release(self.time.now)
 
     def pass_tick(self, microseconds: int) -> None:
-        """Handle a tick of a timed model."""
+        """Handle a tick of a timed model, or a move of the common clock."""
         self.elapse(microseconds * MICROSECOND)
         self.time.step += 1
         # The clock may have reached its limit, which the verdict must say.
@@ -281,6 +327,8 @@ class Clock:
         self.awaited = self.deciding_timer()
         if effects.event not in ("start", "timeout"):  # it could come at any time
             self.time.era = self.time.eras = self.time.eras + 1
+        if self.is_common:
+            self.release_overdue()
 
     def begin_iteration(self) -> list[TimerHandle]:
         """Hand the due timers to the loop. Its code is about to run, so the node is not idle."""
@@ -323,22 +371,25 @@ class Clock:
         self.awaited = None
         self.readings.finish_step(node, effects)
         # No time passes between timers here. Warn, once, if that alone decides the order of two.
-        if self.tick is None and not self.is_timed and "order" not in self.precision.warnings:
+        is_jumping = self.tick is None and not self.precision.moves_clocks
+        if is_jumping and "order" not in self.precision.warnings:
             self.timers.warn_of_order()
 
     def set_clock_timer(self, node: Node, effects: Effects) -> None:
         """Set, keep or cancel the one timer of the node that stands for all of the program's.
 
         Setting it again restarts it, so it is kept while the same timer is awaited. It has a
-        duration only in a timed model. The methods are those of `Node`, since a program's refuse.
+        duration only if the model moves the clocks. The methods of a program would refuse.
         """
         name = PATIENT_CLOCK if self.is_patient else CLOCK
         timer = self.deciding_timer()
-        if self.is_timed and timer is not None:
+        if self.is_common and (stop := self.next_stop()) < math.inf:
+            Node.set_timer(node, name, max(0, stop - self.time.now) / SECOND)
+        elif self.is_timed and timer is not None:
             has_moved = self.awaited is None or self.awaited.deadline != timer.deadline
             if has_moved or name not in effects.timers:
                 Node.set_timer(node, name, (timer.deadline - self.time.now) / SECOND)
-        elif self.is_timed or (timer is None and not self.is_ticking()):
+        elif self.precision.moves_clocks or (timer is None and not self.is_ticking()):
             Node.cancel_timer(node, name)
         elif timer is not self.awaited or name not in effects.timers:
             Node.set_timer(node, name)

@@ -2,7 +2,7 @@
 
 A property runs between steps, when no program is running. So the stack must say whose clock a call
 of `time.time()` means: in `a.lease.is_held()`, the method's `self` belongs to a, its *owner*. Code
-with no single owner, such as the body of `one_leader(a, b)`, needs the common clock of `latency`.
+with no single owner, such as the body of `one_leader(a, b)`, needs clocks that move together.
 
 The property gets the same stand-ins as a program. They make states hold as much of the time as it
 uses, so two states that it could tell apart are never merged.
@@ -46,7 +46,8 @@ RELAYS = (
 COMPREHENSIONS = ("<genexpr>", "<listcomp>", "<setcomp>", "<dictcomp>")
 NO_PROGRAM = "takes no program; let it take the one whose time it means"
 NO_COMMON_CLOCK = (
-    "its programs share no clock; set latency to give them one, or let it take one program"
+    "its programs share no clock; set latency to give them one, pass --deviations 1, or let it take"
+    " one program"
 )
 OWN_STUBS = "its programs have stubs for it; read it in a method of one of them"
 NOT_SERVED = "a program has no such clock; use time.time or time.monotonic"
@@ -165,7 +166,7 @@ class ClockObservation:
         """Return the time of all the programs. Only a state with the absolute time knows it."""
         if not self.clocks:
             self.refuse(NO_PROGRAM)
-        if self.clocks[0].precision.tick is None:  # the network has no `latency`
+        if not self.clocks[0].precision.moves_clocks:
             self.refuse(NO_COMMON_CLOCK)
         if absolute := [clock for clock in self.clocks if clock.level >= ABSOLUTE]:
             # A bound may have stopped some of them.

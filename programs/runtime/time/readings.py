@@ -75,6 +75,8 @@ class Readings:
         # What states hold. Without `limits` the search cannot restart, so they hold the time at
         # once.
         self.level = ABSOLUTE if precision.limits is None else self.limit("level")
+        if precision.has_common_clock:  # single executions gain nothing from equal states
+            self.level = PLAIN
         self.memory = self.limit("memory")
         self.reach: float = YEAR  # readings that lie further ahead all count as equal
         self.tells_kinds = bool(self.limit("kinds"))  # wall clock or monotonic
@@ -91,7 +93,12 @@ class Readings:
         self.has_drifted = False  # in this step
 
     def may_be_read(self) -> bool:
-        """Return whether the program may hold a reading. Of real numbers, no record is kept."""
+        """Return whether the program may hold a reading. At PLAIN, some execution has made one.
+
+        On a common clock, that level says nothing. There, the first reading begins the drift.
+        """
+        if self.precision.has_common_clock:
+            return self.drift > 0
         return self.is_exposed or not self.has_stand_ins
 
     def is_observed(self) -> bool:
@@ -263,7 +270,8 @@ class Readings:
 
     def need(self, setting: ClockSetting, limit: int) -> None:
         """Have the search start again after this step, if its limit is lower than this."""
-        self.precision.need((self.name, setting), limit)
+        if not self.precision.has_common_clock:  # or else states hold everything
+            self.precision.need((self.name, setting), limit)
 
     def need_memory(self, more: float) -> None:
         """Have states hold the ages of readings for `more` nanoseconds longer."""

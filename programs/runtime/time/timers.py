@@ -78,12 +78,13 @@ class Timers:
         self.distant += [timer.handle for timer in self.pending if timer.deadline > last]
         self.pending = [timer for timer in self.pending if timer.deadline <= last]
 
-    def release(self) -> None:
-        """Make the timers due whose deadline has come. The time is exact if all of theirs are."""
-        reached = [timer for timer in self.pending if timer.deadline <= self.time.now]
+    def release(self, last: int) -> None:
+        """Make the timers due, up to the deadline `last`. The time is exact if all theirs are."""
+        reached = [timer for timer in self.pending if timer.deadline <= last]
+        reached.sort(key=lambda timer: timer.deadline)
         self.time.is_on_time = all(timer.is_on_time for timer in reached)
         self.due += [timer.handle for timer in reached]
-        self.pending = [timer for timer in self.pending if timer.deadline > self.time.now]
+        self.pending = [timer for timer in self.pending if timer.deadline > last]
 
     def drop_cancelled(self) -> None:
         self.due = [handle for handle in self.due if not handle.cancelled()]

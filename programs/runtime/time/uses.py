@@ -79,7 +79,7 @@ class Uses:
     def __init__(self, name: str, precision: Precision) -> None:
         self.name = name
         self.precision = precision
-        self.has_tick = False  # if so, nothing needs a warning
+        self.has_tick = precision.has_common_clock  # if so, nothing needs a warning
         # C code reads a float unnoticed, so sent data is searched for these, each with its place.
         self.stamps: dict[bytes, str] = {}
         self.durations: dict[str, str] = {}  # of this step only, since "0.0" is no rare text

@@ -1,0 +1,174 @@
+"""Time for single executions: one step moves all clocks to the next deadline of any node.
+
+An exhaustive search needs few states. So without a `latency` each clock moves only with its own
+timers, and lags behind the others. With one, time passes in ticks that divide every duration, and a
+timer of 0.250488 s takes 31,311 of them. Neither suits a run that should look like a real one.
+
+This is timed mode with a tick of one microsecond, whose step skips the ticks in which nothing comes
+due. The state decides how many those are, so the step has no argument, and replays like any other.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Iterator
+from functools import cached_property
+from typing import Any
+
+from roamcheck.model.compiler.channels import Arrival, Ended, Timed
+from roamcheck.model.compiler.durations import (
+    MICROSECONDS,
+    WAIT,
+    format_microseconds,
+    parse_duration,
+    timer_range,
+)
+from roamcheck.model.compiler.execution import StepExecution
+from roamcheck.model.compiler.layout import Channel, SlotName
+from roamcheck.model.compiler.steps import SlotValues, StepFactory
+from roamcheck.model.compiler.timers import timeouts_of
+from roamcheck.model.interface import (
+    Disabled,
+    Footprint,
+    Predicate,
+    Slot,
+    Step,
+    StepConstraint,
+    StepContext,
+    StepKind,
+    Value,
+)
+from roamcheck.model.network import Network
+from roamcheck.nodes.interface import NodeState
+from roamcheck.nodes.learned import Learned
+from roamcheck.nodes.violation import Violation
+
+from .time import Ticks, Time
+
+TOGETHER = "all clocks advance together, from one deadline to the next"
+NOTHING_AHEAD = Disabled("a timer or message is counting down")
+LONGEST_SECONDS = 10**9  # stands for infinity, since without a latency even such a timer fires
+
+
+def next_wait(values: Iterable[Value]) -> int:
+    """Return the microseconds until the next future deadline in these slots; 0 if there is none."""
+    return min(filter(None, countdowns(values)), default=0)
+
+
+def countdowns(values: Iterable[Any]) -> Iterator[int]:
+    """Yield the time until each timer, message and request may be served, and until it must be."""
+    for value in values:
+        if type(value) is tuple:  # a queue
+            if value and isinstance(value[0], Timed | Ended):
+                yield from countdowns(value)
+        elif isinstance(value, NodeState):
+            for clock in value.clocks:
+                yield from clock[1:]
+        elif isinstance(value, Timed):
+            yield value.earliest
+            yield value.latest
+        elif isinstance(value, Ended):
+            yield from countdowns([value.messages])
+
+
+class CommonClock(Time):
+    """With a `latency`. As in timed mode, no time passes while an event has reached its bound."""
+
+    @staticmethod
+    def assumption(net: Network, learned: Learned) -> str:
+        latency = format_microseconds(*parse_duration(net.latency, "latency", is_maximum=True))
+        return f"latency {latency}; {TOGETHER}"
+
+    @property
+    def busy_ticks(self) -> int:
+        """One microsecond at a time would never reach the next timer."""
+        return self.latency[1]
+
+    def steps(self, factory: StepFactory) -> Iterator[Step]:
+        slots = tuple(sorted(self.layout.slot[name] for name in self.timed_slots))
+
+        def wait(context: StepContext) -> Disabled | None:
+            ticks = Ticks(next_wait(context.values()))
+            if not ticks.count:
+                return NOTHING_AHEAD
+            for slot in slots:
+                if context[slot] != ():
+                    context.send(slot, ticks)
+            return None
+
+        yield Step(
+            WAIT,
+            (),
+            StepKind.PROTOCOL,
+            act=wait,
+            footprint=Footprint(reads=slots, appends=slots),
+            constraints=tuple(self.deadlines(factory, slots)),
+        )
+
+
+class UnboundedDelays(CommonClock):
+    """Without a `latency`. Only timers count down, and one that is due may fire however late."""
+
+    @staticmethod
+    def assumption(net: Network, learned: Learned) -> str:
+        return TOGETHER
+
+    def latency_range(self) -> tuple[int, int]:
+        return 0, 0
+
+    @cached_property
+    def timed_slots(self) -> list[SlotName]:
+        return [name for name in self.layout.nodes if self.layout.has_handler(name, "timers")]
+
+    def start_timer(
+        self, node: str, name: str, duration: object, fired: Collection[str]
+    ) -> tuple[str, int, int]:
+        if self.runtime.own_timer_ticks(name) is not None:
+            return name, 0, 0
+        ticks = round(min(timer_range(name, duration)[0], LONGEST_SECONDS) * MICROSECONDS)
+        return name, ticks, ticks
+
+    def is_chain(self, node: str, before: NodeState, fired: Iterable[str]) -> bool:
+        return False  # no timer stops the time
+
+    def finish(self, execution: StepExecution) -> None:
+        self.update_timers(execution)
+
+    def reads(self, purpose: str, u: str, v: str) -> Iterable[SlotName]:
+        return ()
+
+    def arrive(self, slots: SlotValues, channel: Channel, arrival: Arrival) -> Arrival:
+        return arrival
+
+    def deadlines(self, factory: StepFactory, slots: Collection[Slot]) -> Iterator[StepConstraint]:
+        for timer in self.runtime.patient_timers:
+            for node in self.timed_slots:
+                yield self.patience(factory, str(node), timer)
+
+    def patience(self, factory: StepFactory, node: str, timer: str) -> StepConstraint:
+        """Return the constraint that keeps messages faster than a timer that waits for them.
+
+        It would not be enough to hold the timer back, since its node could read the delay off its
+        clock. So time never passes the timer's deadline, and reaches it with a message in flight
+        only for the sake of an early timeout, or of another timer with the same deadline.
+        """
+        layout = self.layout
+        timeouts = timeouts_of(layout, node)(factory, node, lambda *_: None, is_early=False)
+        reads = factory.footprint(([*self.timed_slots, *timeouts.accesses(timer)[0]], [])).reads
+
+        def is_running(state: Any) -> bool:
+            return any(clock[0] == timer for clock in state.clocks)
+
+        def check(values: tuple[Any, ...]) -> Violation | None:
+            slots = {layout.names[slot]: value for slot, value in zip(reads, values, strict=True)}
+            left = next(ticks for name, ticks, _ in slots[node].clocks if name == timer)
+            if not left:
+                return Violation(f"no timer of {node}, which is patient, is due")
+            if self.net.early_timeouts or left > next_wait(values):
+                return None
+            clocks = (clock for name in self.timed_slots for clock in slots[name].clocks)
+            is_shared = any(name != timer and ticks == left for name, ticks, _ in clocks)
+            if is_shared or not timeouts.sees_traffic(slots, timer):
+                return None
+            return Violation(f"no message is in flight, since {node} is patient")
+
+        return StepConstraint(layout.slot[node], is_running, Predicate(reads, check))

@@ -18,6 +18,7 @@ from roamcheck.checker.core.support.text import ITEM, plural, text_width
 from roamcheck.checker.core.system.system import System
 from roamcheck.checker.core.traces.stored.folder import TraceFolder
 from roamcheck.checker.core.verdicts.exit_code import ExitCode, worst
+from roamcheck.checker.core.verdicts.verdict import Unconfirmed
 from roamcheck.checker.loader import takes_params
 from roamcheck.nodes.errors import RoamcheckError
 
@@ -60,6 +61,7 @@ class Reporter:
         self.saved: list[SavedTrace] = []
         # The violations that have been announced and are in no result yet, with their files.
         self.announced: dict[str, Path | None] = {}
+        self.unconfirmed: dict[str, Path | None] = {}  # likewise, the failures without a trace
         if self.lines.quiet and tell != "none":
             warn_unused(["tell"], "with --json -")
         # With `--json -`, traces are saved only if `--traces` asks for them.
@@ -110,13 +112,18 @@ class Reporter:
         self.lines.close()
         return worst(self.codes)
 
-    def announce(self, violations: Sequence[EarlyViolation], name_world: bool = False) -> None:
+    def announce(
+        self, violations: Sequence[EarlyViolation | Unconfirmed], name_world: bool = False
+    ) -> None:
         """Save and report violations while the search goes on. `record` replaces their files.
 
         See `record` for `name_world`.
         """
         is_first = not self.announced
         for violation in violations:
+            if isinstance(violation, Unconfirmed):
+                self.announce_unconfirmed(violation)
+                continue
             name = violation.name
             trace = violation.trace
             path = None
@@ -127,17 +134,27 @@ class Reporter:
             when = f" after {plural(violation.states, 'state')}" if violation.states else ""
             where = path or f"in {trace.system.name}"
             report.remark(f"{name}: violated{when}; {plural(trace.length, 'step')}; {where}")
-        if is_first:
+        if is_first and self.announced:
             report.remark("still searching (Ctrl-C stops; --first would have stopped here)")
+
+    def announce_unconfirmed(self, failure: Unconfirmed) -> None:
+        """Save a failing run before it is shrunk, so that even a killed search leaves it behind."""
+        path = None
+        with suppress(FileError):  # `record` reports it, if it persists
+            path = save_unconfirmed(failure, self.folder)
+        if failure.name not in self.unconfirmed:
+            where = "" if path is None else f"; {path}"
+            report.remark(f"{failure.name}: {failure.why}{where}")
+        self.unconfirmed[failure.name] = path
 
     def withdraw_announced(self) -> None:
         """Take back what no result has confirmed, as when the model turned out to break a rule."""
-        for name, path in self.announced.items():
+        if ExitCode.INTERRUPTED in self.codes:  # nothing has refuted these
+            self.unconfirmed.clear()
+        for name in self.announced | self.unconfirmed:
             report.warn(f"note: the violation of {name} is withdrawn; it was not confirmed")
-            if path is not None:
-                with suppress(OSError):
-                    path.unlink()
-        self.announced.clear()
+            remove_file(self.announced.pop(name, None))
+            remove_file(self.unconfirmed.pop(name, None))
 
     def record(
         self, result: Result, extra: Mapping[str, Any] | None = None, name_world: bool = False
@@ -150,17 +167,33 @@ class Reporter:
         """
         system = result.system
         paths = {}
+        runs = {}
         for name in result.traces:
             self.announced.pop(name, None)
         try:
             paths = save_traces(result, self.folder, name_world)
+            runs = self.record_unconfirmed(result)
         except FileError as error:
+            self.unconfirmed.clear()  # their files may be all that the user gets
             self.codes.append(refuse(error))
         is_secondary = name_world and system.world != "real"  # its traces are not printed
         for name, path in paths.items():
             priority = is_secondary, *trace_priority(result, name)
             self.saved.append(SavedTrace(priority, path, result.traces[name]))
+        paths |= runs
         self.emit(result, paths, extra, name_world)
+        return paths
+
+    def record_unconfirmed(self, result: Result) -> dict[str, Path]:
+        """Save the runs that stay unconfirmed, and remove those that a trace has replaced."""
+        paths = {}
+        for name, prop in result.properties.items():
+            if prop.trace is not None:
+                remove_file(self.unconfirmed.pop(name, None))
+            elif isinstance(prop.verdict, Unconfirmed):
+                self.unconfirmed.pop(name, None)
+                if path := save_unconfirmed(prop.verdict, self.folder):
+                    paths[name] = path
         return paths
 
     def emit(
@@ -189,6 +222,10 @@ class Reporter:
         self.print_heading(result.heading())
         report.property_table(COLUMNS, result.rows(), [paths.get(name) for name in result])
         report.prose("\n".join([*result.footer(), *self.stale_trace_notes(result)]))
+        for name, path in paths.items():
+            if result[name].unconfirmed_run is not None and not result.disagreements:
+                command = ["roamcheck", "replay", str(path), *replay_options(result.system)]
+                report.say(f"to confirm the failure of {name}:\n{wrap_command(command)}")
 
     def stale_trace_notes(self, result: Result) -> Iterator[str]:
         """Point out old counterexamples of properties that now hold. They are never deleted."""
@@ -305,6 +342,17 @@ def save_traces(
         for name, trace in result.traces.items()
         if folder is not None and (stem := trace_stem(trace, name, name_world))
     }
+
+
+def save_unconfirmed(failure: Unconfirmed, folder: TraceFolder | None) -> Path | None:
+    stem = f"{failure.stem}.{failure.name}.unconfirmed".replace("<lambda>", "lambda")
+    return None if folder is None else folder.write(failure.text, stem)
+
+
+def remove_file(path: Path | None) -> None:
+    if path is not None:
+        with suppress(OSError):
+            path.unlink()
 
 
 def trace_stem(trace: Trace, name: str, name_world: bool) -> str | None:

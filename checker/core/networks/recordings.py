@@ -39,6 +39,8 @@ def load_network_recording(
     variants += [variant.with_learned(Learned(has_dialling=True)) for variant in variants]
     variants = [as_recorded(variant, recording.inputs) for variant in variants]
     recording = replace(recording, is_edited=is_edited(variants[0], recording))
+    if recording.is_unconfirmed:  # it records no state to match
+        return variants[0], recording
     matching = (v for v in variants if v.with_model(partial(starts_in, recording)))
     system = next(matching, variants[0])
     if places := recording.inputs.get("excluded_failures"):

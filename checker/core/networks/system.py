@@ -17,7 +17,7 @@ from roamcheck.model.compiler.durations import model_tick
 from roamcheck.model.compiler.faults.registry import fault_model
 from roamcheck.model.compiler.predicates.properties import declared_properties, lambda_location
 from roamcheck.model.compiler.validation import validate_keywords
-from roamcheck.model.interface import PropertyKind
+from roamcheck.model.interface import Model, PropertyKind
 from roamcheck.model.network import ALL, AT_RANDOM, TERMINATES, Network
 from roamcheck.nodes.errors import UsageError
 from roamcheck.nodes.learned import NOTHING_LEARNED, Learned
@@ -242,9 +242,18 @@ class NetworkSystem(BuildableNetwork):
 
 
 def encode_trace(system: NetworkSystem, trace: Trace) -> str:
-    """Return a trace file, with all that `load_recording` needs to build the same steps."""
+    """Return the text of a trace file."""
     from roamcheck.checker.core.traces.stored import network_format
 
+    inputs = stored_inputs(system, trace.model)
+    # States that differ only in dict order were merged, except for these node classes.
+    if system.merges_dicts:
+        inputs["keeps_dict_order"] = sorted(kept_orders(trace))
+    return network_format.dumps(trace, inputs)
+
+
+def stored_inputs(system: NetworkSystem, model: Model) -> dict[str, Any]:
+    """Return the header fields with which `load_recording` builds the same steps."""
     inputs: dict[str, Any] = {
         "network": system.name,
         "set": dict(system.params),
@@ -255,14 +264,14 @@ def encode_trace(system: NetworkSystem, trace: Trace) -> str:
         "origin": None if system.project is None else json_digest(system.project.origin)[:16],
         # How duplicate messages are modelled, which changes the model's steps.
         "explicit_duplicates": not any(
-            step.needs_effect and step.action == "deliver" for step in trace.model.steps
+            step.needs_effect and step.action == "deliver" for step in model.steps
         ),
         "model_digest": system.digest(),
     }
     # Only class nodes (mutable Python objects) have blueprints.
     if system.network.blueprints():
         inputs["hash_seed"] = hash_seed()
-    if (tick := model_tick(trace.model)) is not None:
+    if (tick := model_tick(model)) is not None:
         inputs["tick_microseconds"] = tick
     if system.scale is not None and system.scale.is_widened:
         inputs["horizon_ticks"] = system.scale.horizon
@@ -274,10 +283,7 @@ def encode_trace(system: NetworkSystem, trace: Trace) -> str:
     # The source locations of the exceptions whose steps the search pruned.
     if system.excluded_failures:
         inputs["excluded_failures"] = system.excluded_failures
-    # States that differ only in dict order were merged, except for these node classes.
-    if system.merges_dicts:
-        inputs["keeps_dict_order"] = sorted(kept_orders(trace))
-    return network_format.dumps(trace, inputs)
+    return inputs
 
 
 def listed(values: Mapping[str, Any]) -> str:

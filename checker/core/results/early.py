@@ -6,13 +6,14 @@ the user's code, and a replay. Both run between the steps of the search, and cha
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from time import monotonic, process_time
 from typing import TYPE_CHECKING, TypeAlias
 
 from roamcheck.checker.core.system.system import ModelBuilder
 from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
 from roamcheck.checker.core.verdicts.findings import Finding, Findings
+from roamcheck.checker.core.verdicts.verdict import Unconfirmed
 from roamcheck.model.interface import Model
 from roamcheck.nodes.errors import ReplayMismatch
 from roamcheck.nodes.records import record
@@ -35,7 +36,7 @@ class EarlyViolation:
     states: int  # how many had been found by then; 0 if the search did not say
 
 
-ViolationListener: TypeAlias = Callable[[list[EarlyViolation]], None]
+ViolationListener: TypeAlias = Callable[[Sequence[EarlyViolation | Unconfirmed]], None]
 
 
 class Announcer:

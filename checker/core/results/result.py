@@ -28,6 +28,7 @@ from roamcheck.checker.core.verdicts.verdict import (
     NotApplicable,
     Reachable,
     Suspected,
+    Unconfirmed,
     Unknown,
     Unreachable,
     Verdict,
@@ -51,6 +52,7 @@ STATUSES: dict[type, str] = {
     Unknown: "unknown",
     Mistimed: "unknown",
     Suspected: "unknown",
+    Unconfirmed: "unknown",
     NotApplicable: "not-applicable",
     Reachable: "comes-about",
     Unreachable: "never",
@@ -160,6 +162,11 @@ class PropertyResult:
         return isinstance(self.verdict, Suspected)
 
     @property
+    def unconfirmed_run(self) -> str | None:
+        """The text of a file for `replay`, with a failing run that was not confirmed."""
+        return self.verdict.text if isinstance(self.verdict, Unconfirmed) else None
+
+    @property
     def reason(self) -> str | None:
         """The violation, the bound, or why the verdict is unknown or vacuous."""
         match self.verdict:
@@ -246,6 +253,8 @@ class PropertyResult:
         if isinstance(self.verdict, Suspected):
             keys = "calm_start", "calm_steps", "calm_seconds"
             record["suspicion"] = {key: getattr(self.verdict, key) for key in keys}
+        if self.unconfirmed_run is not None:
+            record["unconfirmed"] = True
         if self.discovery is not None:
             record["found_in_example"] = self.discovery.example
             record["found_length"] = self.discovery.length

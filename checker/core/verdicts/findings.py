@@ -22,7 +22,7 @@ from roamcheck.nodes.records import record
 from roamcheck.nodes.violation import Violation
 
 from .failures import NO_EXCEPTION, summarize
-from .verdict import LIVENESS_KINDS, Counterexample, Counts, StepFailed
+from .verdict import LIVENESS_KINDS, Counterexample, Counts, StepFailed, Unconfirmed
 
 NO_COUNTS = Counts(states=0, transitions=0, depth=0, quiescent=0)
 
@@ -66,6 +66,8 @@ class Findings:
     counts: Counts = NO_COUNTS  # of the largest search so far
     # Takes the `is_urgent` of `publish`.
     listener: Callable[[bool], None] | None = field(default=None, repr=False)
+    # Learns of a failure as soon as it is seen, since to confirm it may take minutes.
+    on_unconfirmed: Callable[[list[Unconfirmed]], None] | None = field(default=None, repr=False)
 
     @property
     def is_awaited(self) -> bool:

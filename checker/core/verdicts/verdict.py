@@ -105,6 +105,18 @@ class Suspected(Unknown):
 
 
 @record(frozen=True, slots=True)
+class Unconfirmed(Unknown):
+    """The property `name` has failed in a run that the guards have not seen, so it has no trace.
+
+    `text` is the content of a file with that run, which `replay` confirms. `stem` begins its name.
+    """
+
+    name: str
+    stem: str
+    text: str
+
+
+@record(frozen=True, slots=True)
 class NotApplicable:
     """The property is not defined for this model."""
 
@@ -294,7 +306,7 @@ class Progress:
     answers: int = 0  # entries in the memo table
     expected: int | None = None  # estimated total states, extrapolated from the BFS levels
     compiled: int | None = None  # always None; callbacks written for 0.2.0 may read it
-    task: str | None = None  # what `probability` is doing while it is not searching
+    task: str | None = None  # what is going on, if that is not a search of states
 
 
 class StepFailed(Exception):

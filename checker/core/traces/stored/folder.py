@@ -47,13 +47,17 @@ class TraceFolder:
 
         Unless it `is_final`, the next trace of the same model and property replaces it.
         """
-        text = trace.dumps()
+        path = self.write(trace.dumps(), stem)
+        if is_final:
+            self.written[path] = trace
+        return path
+
+    def write(self, text: str, stem: str) -> Path:
+        """Write the text of a trace file, and return its path. Raises FileError."""
         stem = safe_stem(stem)
         names = (f"{stem}.jsonl" if n == 1 else f"{stem}.{n}.jsonl" for n in count(1))
         path = next(self.path / name for name in names if self.is_free(self.path / name, text))
         write_text(path, text)
-        if is_final:
-            self.written[path] = trace
         return path
 
     def is_free(self, path: Path, text: str) -> bool:

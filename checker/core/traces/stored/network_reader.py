@@ -59,6 +59,7 @@ HEADER_TYPES: dict[str, tuple[type, ...]] = {
     **dict.fromkeys(TEXT_LISTS, (list, NoneType)),
     "losses": (int, str, NoneType),
     "clocks": (dict, NoneType),
+    "unconfirmed": (dict, NoneType),
 }
 
 
@@ -77,6 +78,11 @@ class NetworkRecording(Recording):
     def is_followed_portably(self) -> bool:
         may_differ = self.is_summarized or self.inputs.get("python") != PYTHON
         return may_differ and bool(self.inputs.get("portable_digests"))
+
+    @property
+    def is_unconfirmed(self) -> bool:
+        """Whether this is a run on live objects, with its choices in place of digests."""
+        return self.inputs.get("unconfirmed") is not None
 
     def for_model(self, model: Model) -> NetworkRecording:
         # A replay can need room for more tcp connections than the search that wrote the file.

@@ -61,6 +61,7 @@ def check(
     """Explore every reachable state, and return a verdict for each of `properties` (default: all).
 
     `engine` is "tabled", "reference" or "spark"; `options` are the fields of `EngineOptions`.
+    For programs, `deviations=K` explores only the executions with up to K deviations.
     After Ctrl-C, the result holds what was found so far and `result.stats.interrupted` is set.
     """
     reject_keywords("check", [key for key in options if key not in EngineKeywords.__annotations__])

@@ -79,6 +79,7 @@ class CheckOptions(ConfigOptions, EnumerationOptions):
     resume: bool
     max_states: int | None
     max_depth: int | None
+    deviations: int | None
     first: bool
     strict: bool
     audit: int | None

@@ -34,7 +34,7 @@ from roamcheck.checker import loader
 from roamcheck.checker.core.check import check_system
 from roamcheck.checker.core.results.result import Result
 from roamcheck.checker.core.storage.files import FileError
-from roamcheck.checker.core.support.options import ENGINES, EngineOptions
+from roamcheck.checker.core.support.options import ENGINES, NOT_WITH_DEVIATIONS, EngineOptions
 from roamcheck.checker.core.verdicts.exit_code import worst
 from roamcheck.checker.core.verdicts.verdict import ExitCode
 from roamcheck.model.worlds import WORLDS
@@ -57,10 +57,13 @@ SINGLE_MODEL_OPTIONS = (
     "given",
     "strict",
     "audit",
+    "deviations",
 )
 HELP_SECTIONS = {  # what every model needs comes first
     "Model": "--set --property --world --losses --strict",
-    "Search limits": "--first --max-states --max-depth --max-memory --checkpoint --resume",
+    "Search limits": (
+        "--first --deviations --max-states --max-depth --max-memory --checkpoint --resume"
+    ),
     "Output": "--tell --open --pages --traces --json --counts --help",
     "Engine": "--engine --workers --no-reduction --fingerprint-bits --audit --debug",
     "Spark (--engine spark)": "--master --conf --partitions",
@@ -152,6 +155,12 @@ class CheckCommand(click.Command):
     help="Stop at depth N; a partial search proves nothing.",
 )
 @click.option("--first", is_flag=True, help="Stop at the first violation.")
+@click.option(
+    "--deviations",
+    type=click.IntRange(min=0),
+    metavar="K",
+    help="Programs only: explore the executions with up to K delays, faults or other deviations.",
+)
 @click.option(
     "--strict",
     is_flag=True,
@@ -286,6 +295,8 @@ def validate_options(targets: Sequence[str], options: CheckOptions) -> None:
         )  # a run with an injected bug saves no traces
     if options["checkpoint"] is not None and len(targets) > 1:
         raise click.UsageError("--checkpoint needs a single MODEL; check them one at a time")
+    if options["deviations"] is not None:
+        reject_options(["counts", "master", "conf", "partitions"], NOT_WITH_DEVIATIONS)
     if options["engine"] == "spark":
         reject_options(["counts"], "is an option of --engine tabled and --engine reference")
 
@@ -315,6 +326,7 @@ def to_engine_options(options: CheckOptions) -> EngineOptions:
         debug=options["debug"],
         strict=options["strict"],
         audit=options["audit"],
+        deviations=options["deviations"],
         warn_only=True,
     )
     engine_options.validate(options["engine"])
@@ -395,7 +407,8 @@ def search_command(
     """Return a command that goes deeper, if there is one and a limit or Ctrl-C ended the check."""
     stats = result.stats
     is_stopped = not stats.complete and (stats.interrupted or stats.diagnosis is not None)
-    if not is_stopped or not (engine := result.system.runtime.deeper_engine):
+    engine = result.system.runtime.deeper_engine
+    if not is_stopped or not engine or stats.deviations is not None:
         return None
     values = {
         "--set": params,

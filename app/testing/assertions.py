@@ -42,7 +42,7 @@ from roamcheck.model.interface import Disabled, Model, PropertyKind, fire
 from roamcheck.nodes.errors import ReplayMismatch, RoamcheckError, RoamcheckWarning, UsageError
 
 from .engines import EngineChoice, cached_result, state_limit
-from .names import DOUBTFUL, SAMPLED, TRACE
+from .names import BY_DEVIATIONS, DOUBTFUL, SAMPLED, TRACE
 
 if TYPE_CHECKING:
     from roamcheck.checker.logs.validation import ValidationResult
@@ -132,6 +132,8 @@ class ModelAssertions:
         """Assert the numbers of `states`, `transitions` or `quiescent` states, or the `depth`."""
         if self.result.stats.sampling is not None:
             fail(self._item, "counts(...) needs an exhaustive engine, not engine='search'")
+        if self._engine.deviations is not None:
+            fail(self._item, "counts(...) needs a search of states; leave out deviations=")
         if self.result.failure is not None:
             self.holds()  # reports the exception
         stats = call_or_fail(self._item, self._unreduced).stats
@@ -215,6 +217,8 @@ class ModelAssertions:
         if result.stats.sampling is not None and is_unrefuted and not is_goal:
             self._item.user_properties.append((SAMPLED, name))
             return None
+        if result[name].bounded and result.stats.deviations is not None:
+            self._item.user_properties.append((BY_DEVIATIONS, f"{name}: {result.stats.levels}"))
         if result[name].ok and not result.strict()[name].ok:
             self._item.user_properties.append((DOUBTFUL, name))
         return result.why_not_holds(name)

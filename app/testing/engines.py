@@ -27,12 +27,13 @@ MAX_STATES_IF_UNBOUNDED = 1_000_000  # for models whose state space may be infin
 MAX_CACHED = 64
 RESULTS = pytest.StashKey[dict[Hashable, Result]]()
 WARNED = pytest.StashKey[set[str]]()
+DEVIATIONS = "deviations"  # counts as an engine in the table below
 ENGINES_BY_FLAG = {
     "--roamcheck-examples": ("search",),
     "--roamcheck-seed": ("search",),
     "--roamcheck-max-states": ("tabled", "reference", "spark"),
-    "--roamcheck-strict": ("tabled", "reference", "spark"),
-    "--roamcheck-debug": ("tabled",),
+    "--roamcheck-strict": ("tabled", "reference", "spark", DEVIATIONS),
+    "--roamcheck-debug": ("tabled", DEVIATIONS),
 }
 
 
@@ -47,6 +48,7 @@ class EngineChoice:
     strict: bool | None = None
     audit: int | None = None
     first: bool = False
+    deviations: int | None = None
     # For the engine "search".
     examples: int | None = None
     steps: int | None = None
@@ -84,9 +86,13 @@ def cached_result(config: pytest.Config, system: System, choice: EngineChoice) -
 def run_engine(config: pytest.Config, system: System, choice: EngineChoice) -> Result:
     """Check or sample the system with the test's choices, or else the command line's."""
     defaults = config.option
-    engine = "search" if choice.is_hunt else choice.engine or defaults.roamcheck_engine or "tabled"
+    # To ask for deviations is to choose how the test is checked, whatever the command line says.
+    usual = defaults.roamcheck_engine if choice.deviations is None else None
+    engine = "search" if choice.is_hunt else choice.engine or usual or "tabled"
     require_choice("engine", engine, ENGINES)
-    warn_unused_flags(config, engine)
+    if choice.deviations is not None and engine != "tabled":
+        raise UsageError(f"deviations= cannot be combined with {engine=}; remove one of them")
+    warn_unused_flags(config, engine if choice.deviations is None else DEVIATIONS)
     if choice.debug and engine != "tabled":
         warn(f"roamcheck: debug has no effect with engine={engine!r}", stacklevel=2)
     sampling = without_unset({name: getattr(choice, name) for name in SAMPLING_KEYWORDS})
@@ -110,6 +116,7 @@ def run_engine(config: pytest.Config, system: System, choice: EngineChoice) -> R
         debug=debug,
         strict=strict,
         audit=choice.audit,
+        deviations=choice.deviations,
         warn_only=True,
     )
     return check_system(system, engine_named(engine, options), options)
@@ -126,6 +133,8 @@ def run_hunt(system: System, **sampling: Any) -> Result:
 
 def state_limit(config: pytest.Config, system: System, choice: EngineChoice) -> int | None:
     """Return the number of states at which an exhaustive search stops, if there is one."""
+    if choice.deviations is not None:
+        return choice.max_states  # which is refused, unlike a default
     limit = config.option.roamcheck_max_states if choice.max_states is None else choice.max_states
     # Only a model whose state space may be infinite has a default limit.
     if limit is None and system.default_max_states is not None:
@@ -139,9 +148,10 @@ def warn_unused_flags(config: pytest.Config, engine: str) -> None:
     This bypasses the warning filters: a suite may mix engines, and must not fail under `-W error`.
     """
     warned = config.stash.setdefault(WARNED, set())
+    keyword = "deviations=" if engine == DEVIATIONS else f"{engine=}"
     for flag, engines in ENGINES_BY_FLAG.items():
         value = config.getoption(flag)
-        text = f"{flag} has no effect on tests with {engine=}"
+        text = f"{flag} has no effect on tests with {keyword}"
         # None and False mean that the flag was not given. A seed of 0 was given.
         if value is None or value is False or engine in engines or text in warned:
             continue

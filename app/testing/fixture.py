@@ -22,7 +22,8 @@ from roamcheck.nodes.errors import UsageError
 from .assertions import LogAssertions, ModelAssertions, fail
 from .engines import SAMPLING_KEYWORDS, EngineChoice
 
-ENGINE_KEYWORDS = ("engine", "max_states", "first", "debug", "strict", "audit", *SAMPLING_KEYWORDS)
+CHECK_KEYWORDS = ("max_states", "first", "debug", "strict", "audit", "deviations")
+ENGINE_KEYWORDS = ("engine", *CHECK_KEYWORDS, *SAMPLING_KEYWORDS)
 KEYWORDS = ("scenario", *LOAD_OPTIONS, "properties", *ENGINE_KEYWORDS, *HUNT_BOUNDS)
 EXPECTATIONS = ("holds", "violated", "within")
 
@@ -40,6 +41,7 @@ class Checker:
 
         The keywords are those of `roamcheck.load`, and `properties`, `engine` ("tabled",
         "reference", "spark" or "search"), `max_states`, `first`, `strict`, `audit` and `debug`.
+        For programs, `deviations=K` explores only the executions with up to K deviations.
         A search also takes `examples`, `steps`, `seed` and `seconds`. `brokers` in place of a model
         makes it a hunt, which also takes `subscribers`, `moves` and `kinds`.
         """

@@ -5,4 +5,5 @@ They are apart from the plugin, which imports the modules that use them.
 
 TRACE = "roamcheck-trace"  # the path of a saved trace
 DOUBTFUL = "roamcheck-doubtful"  # a property that holds, but not in strict mode
+BY_DEVIATIONS = "roamcheck-deviations"  # a property, and the executions in which it holds
 SAMPLED = "roamcheck-sampled"  # a property that sampling neither refuted nor proved

@@ -24,7 +24,7 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from .names import DOUBTFUL, SAMPLED, TRACE
+from .names import BY_DEVIATIONS, DOUBTFUL, SAMPLED, TRACE
 
 if TYPE_CHECKING:
     from .assertions import ModelAssertions
@@ -103,7 +103,7 @@ def pytest_configure(config: pytest.Config) -> None:
     text = (
         "check a model and assert its verdicts; keywords: scenario, protocol, readings, reading,"
         " world, assumptions, losses, repeats, properties, strict, audit, first,"
-        " examples, steps, seed,"
+        " deviations, examples, steps, seed,"
     )
     config.addinivalue_line(
         "markers", f"roamcheck(...): {text} holds, violated, within, engine, max_states, debug"
@@ -182,6 +182,7 @@ def pytest_terminal_summary(terminalreporter: Any) -> None:
     folder = terminalreporter.config.option.roamcheck_traces
     reservations = {
         SAMPLED: "passed by sampling only, which is not a proof",
+        BY_DEVIATIONS: "passed only up to a number of deviations",
         DOUBTFUL: "passed, but would fail --roamcheck-strict",
     }
     for key, text in reservations.items():

@@ -9,7 +9,7 @@ from time import monotonic
 from typing import TYPE_CHECKING, NoReturn, Protocol, runtime_checkable
 
 from roamcheck.model.interface import Model
-from roamcheck.nodes.errors import RebuildModel, RoamcheckError
+from roamcheck.nodes.errors import RebuildModel, RoamcheckError, UsageError
 from roamcheck.nodes.guards.barrier import as_callback
 from roamcheck.nodes.records import record
 
@@ -69,6 +69,7 @@ def check_system(
     """Explore the system's state space and return a verdict for each selected property.
 
     `diagnoses` explains a search that takes long or stops at a limit, which takes a little time.
+    A runtime may then also look for violations in a way of its own.
 
     With `choose_merging=False`, dict orders of class nodes are merged only if the system already
     does so, as one that replays a trace may. `counts_guards` fills `Result.uncovered_guards`.
@@ -77,6 +78,8 @@ def check_system(
     options = options or EngineOptions()
     options.validate(engine.name)
     progress = as_callback(progress)
+    if options.deviations is not None and not isinstance(system.runtime, HasDeviations):
+        raise UsageError("--deviations needs a network with a Program; leave the option out")
     # An opaque node is restored from its history, which stays in the process that searched it.
     if not engine.is_local:
         system.refuse_opaque_nodes(f"--engine {engine.name}", "use the default engine")
@@ -98,7 +101,8 @@ def check_system(
         return make_result(builder, engine.name, None, {}, Stats())
     if options.max_states is None and options.max_memory is None:
         options = replace(options, max_states=system.default_max_states)
-    check = check_class(system.runtime)(builder, engine, options, progress)
+    diagnoses &= options.deviations is None  # it explains the number of states
+    check = check_class(system.runtime, options)(builder, engine, options, progress)
     if on_violation is not None and not options.first:
         check.announcer = Announcer(builder, check.findings, on_violation, engine.name)
     if diagnoses:
@@ -121,8 +125,9 @@ def compared(
         return result
     options = replace(options, checkpoint=None, resume=False, audit=0)
     verb = "might"
+    kind = Check if options.deviations is None else check_class(meaning.system.runtime, options)
     try:
-        second = Check(meaning.system.builder(), engine, options, progress=None).run()
+        second = kind(meaning.system.builder(), engine, options, progress=None).run()
     except KeyboardInterrupt as cause:
         return stopped_by(result, cause)
     except (MemoryError, RoamcheckError):  # of a model that the user may never have meant
@@ -355,6 +360,13 @@ class HasCheck(Protocol):
     def check(self) -> type[Check]: ...
 
 
-def check_class(runtime: object) -> type[Check]:
+@runtime_checkable
+class HasDeviations(Protocol):
+    def check_by_deviations(self) -> type[Check]: ...
+
+
+def check_class(runtime: object, options: EngineOptions) -> type[Check]:
     """Return the class that searches a network on this `Runtime`."""
+    if options.deviations is not None and isinstance(runtime, HasDeviations):
+        return runtime.check_by_deviations()
     return runtime.check() if isinstance(runtime, HasCheck) else Check

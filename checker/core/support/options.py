@@ -31,6 +31,19 @@ ENGINES_BY_OPTION = {
     **dict.fromkeys(("master", "conf", "partitions"), ("spark",)),
 }
 KERNEL_OPTIONS = ("checkpoint", "max_memory", "debug", "workers")  # a search in Python has none
+# The options that concern stored states, of which a check by deviations has none.
+STATE_OPTIONS = (
+    "max_states",
+    "max_depth",
+    "max_memory",
+    "checkpoint",
+    "resume",
+    "reduce",
+    "workers",
+    "fingerprint_bits",
+    "audit",
+)
+NOT_WITH_DEVIATIONS = "cannot be combined with --deviations, which stores no states"
 
 
 class EngineKeywords(TypedDict, total=False):
@@ -51,6 +64,7 @@ class EngineKeywords(TypedDict, total=False):
     debug: bool
     strict: bool
     audit: int | None
+    deviations: int | None
 
 
 @record(frozen=True, slots=True)
@@ -73,6 +87,7 @@ class EngineOptions:
     warn_only: bool = False  # log instead of refusing where an option has no effect on this model
     strict: bool = False  # a `holds` that is vacuous, or subject to a known hole, is unknown
     audit: int | None = None  # steps on live objects after a `holds`; None: by the model's size
+    deviations: int | None = None  # explore only the executions with up to so many
 
     def validate(self, engine: str) -> None:
         """Raise UsageError for an invalid value, or an option that `engine` does not have."""
@@ -80,10 +95,12 @@ class EngineOptions:
         require_choice("fingerprint_bits", self.fingerprint_bits, (64, 128))
         for name in ("max_states", "workers", "partitions"):
             require_integer(name, getattr(self, name), 1)
-        for name in ("max_depth", "max_memory", "audit"):
+        for name in ("max_depth", "max_memory", "audit", "deviations"):
             require_integer(name, getattr(self, name), 0)
         for name in ("first", "reduce", "resume", "debug", "strict"):
             require_choice(name, getattr(self, name), (True, False))
+        if self.deviations is not None:
+            self.refuse_state_options(engine)
         if self.resume and self.checkpoint is None:
             raise UsageError("--resume needs a folder: name it with --checkpoint DIR")
         for name, engines in ENGINES_BY_OPTION.items():
@@ -93,6 +110,14 @@ class EngineOptions:
         needs_kernels = ["--engine spark"] if engine == "spark" else self.kernel_flags()
         if needs_kernels and not native.is_built():
             raise UsageError(f"{needs_kernels[0]} is unavailable: {native.why_missing()}")
+
+    def refuse_state_options(self, engine: str) -> None:
+        if engine != "tabled":
+            raise UsageError(f"--engine {engine} {NOT_WITH_DEVIATIONS}")
+        for name in STATE_OPTIONS:
+            if getattr(self, name) != getattr(EngineOptions(), name):
+                flag = "no-reduction" if name == "reduce" else name.replace("_", "-")
+                raise UsageError(f"--{flag} {NOT_WITH_DEVIATIONS}")
 
     def kernel_flags(self) -> list[str]:
         """Return the flags of the options that are set, and that only the kernels implement."""
@@ -120,6 +145,7 @@ class SamplingOptions:
     # The states searched breadth first for the shortest length. None: as suits the model.
     compare: int | None = None
     first: bool = False  # stop at the first violation
+    deviates: bool = True  # give up to half of the budget to deviations, if the runtime has those
 
     def validate(self) -> None:
         """Raise UsageError for an invalid value, or an option that the strategy does not have."""

@@ -18,6 +18,34 @@ if TYPE_CHECKING:
 
 
 @record(frozen=True, slots=True)
+class Levels:
+    """What a search by deviations has covered. Level K has the executions with K deviations."""
+
+    completed: int | None  # the highest level that is complete, as are all below it
+    executions: tuple[int, ...]  # by level
+    endings: Mapping[str, int]  # how many of them ended in each way
+    calm_bound: str  # in words, where an execution ends if it does not come to rest
+
+    def __str__(self) -> str:
+        total = sum(self.executions)
+        if self.completed is None:
+            return f"{plural(total, 'execution')}, and no complete level"
+        covered = sum(self.executions[: self.completed + 1])
+        counted = "the 1 execution" if covered == 1 else f"all {covered:,} executions"
+        most = f"up to {plural(self.completed, 'deviation')}" if self.completed else "no deviation"
+        further = f", and {total - covered:,} with more" if total > covered else ""
+        return f"{counted} with {most}{further}"
+
+    def to_json(self) -> dict[str, Any]:
+        return {
+            "completed": self.completed,
+            "executions": [*self.executions],
+            "endings": dict(self.endings),
+            "calm_bound": self.calm_bound,
+        }
+
+
+@record(frozen=True, slots=True)
 class Stats:
     """The counts and limits of a search."""
 
@@ -41,6 +69,8 @@ class Stats:
     growth: Growth | None = field(default=None, repr=False)
     notes: tuple[str, ...] = field(default=(), repr=False)  # further lines of the summary
     diagnosis: Diagnosis | None = field(default=None, repr=False)  # if a limit stopped a network
+    deviations: int | None = None  # the limit of a check by deviations, which counts no states
+    levels: Levels | None = None  # of such a check, or of the part that deviations had in another
 
     @classmethod
     def from_exploration(cls, exploration: Exploration, bounds: str) -> Stats:
@@ -80,6 +110,8 @@ class Stats:
 
     def coverage(self) -> str:
         """Return how much was searched, in a few words."""
+        if self.deviations is not None:
+            return f"{self.levels}" if self.complete else f"stopped after {self.levels}"
         if self.sampling is not None:
             return f"{plural(self.examples, 'run')} sampled"
         states = plural(self.states, "state")
@@ -92,6 +124,9 @@ class Stats:
 
     def extent(self) -> str:
         """Return the counts as a phrase."""
+        if self.deviations is not None:
+            steps = plural(self.transitions, "step")
+            return f"{self.coverage()}: {steps}, the longest execution {self.depth:,}"
         if self.sampling is not None:
             states = (
                 "on live objects" if self.live_examples else f"{plural(self.states, 'state')} seen"
@@ -112,9 +147,19 @@ class Stats:
 
     def summary(self) -> list[str]:
         """Return the counts, the collision odds and the reductions as lines of text."""
-        if self.sampling is not None:
-            return [f"{self.extent()}; {self.seconds:.2f} s"]
         lines = [f"{self.extent()}; {self.seconds:.2f} s"]
+        if self.levels is not None and self.deviations is not None:
+            endings = ", ".join(f"{count:,} {how}" for how, count in self.levels.endings.items())
+            return [
+                *lines,
+                f"bounded by {self.bounds}: executions beyond that were not explored",
+                f"bound on calm: {self.levels.calm_bound}",
+                f"executions ended: {endings or 'none'}",
+            ]
+        if self.levels is not None:
+            lines.append(f"{'among them' if self.sampling else 'also explored'}: {self.levels}")
+        if self.sampling is not None:
+            return lines
         if self.collision_bound:
             lines.append(f"fingerprints collide with probability < {self.collision_bound:.0e}")
         if self.bounds == NO_EXCEPTION:
@@ -140,11 +185,13 @@ class Stats:
         return [*lines, *(line for note in self.notes for line in note.splitlines())]
 
     def to_json(self) -> dict[str, Any]:
-        common = {
+        common: dict[str, Any] = {
             "complete": self.complete,
             "states": self.states,
             "seconds": round(self.seconds, 3),
         }
+        if self.levels is not None:
+            common["deviations"] = {"limit": self.deviations, **self.levels.to_json()}
         if self.sampling is not None:
             return common | {
                 "complete": False,

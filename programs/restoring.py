@@ -5,8 +5,15 @@ its inputs are run again from `__init__`: each state has a *derivation*, which i
 state, the call that led on from there, and the *script* of that call's choices.
 
 That is slow, so the object that a step has just produced is kept as a *spare*, for a later step to
-use. Two rules make a spare equal to a program that was run again. It was made by the state's own
-derivation. And a garbage collection ends all spares, so no result depends on when finalizers run.
+use. A state is restored from the nearest spare, by any known steps that lead from there. A garbage
+collection ends all spares. That bounds their memory, and no result depends on when finalizers run.
+
+A spare may thus have another history than the state's derivation. The search already assumes that
+equal states react alike. But where a form is known to leave something out, such as the absolute
+time, results would depend on which spare was at hand. So a node's histories are *mixed* only until
+it first uses such a thing; see `may_mix_histories`. That step runs again, and from then on only a
+state's own derivation makes its spares. If two runs of a step differ while histories are mixed, the
+search restarts without mixing, so that no model is refused for it.
 
 A program may hold an object that cannot even be read, such as a C parser. Such a state is
 *compared by history*: it also has the digest of the state before it, and the call between them.
@@ -23,6 +30,7 @@ from __future__ import annotations
 
 import gc
 import weakref
+from collections import deque
 from collections.abc import Sequence
 from functools import cached_property
 from typing import Any, NamedTuple, cast
@@ -52,6 +60,7 @@ from .runtime.discarded import COPIES
 from .runtime.object_ids import recording_addresses
 
 MANY_INPUTS = 30  # from this many on, a trace avoids running them again
+MAX_SEARCHED = 256  # states, in a search for a spare; that costs less than to repeat one input
 
 
 class Spare(NamedTuple):
@@ -63,20 +72,43 @@ class Spare(NamedTuple):
 
 class RerunState(LocalState):
     history = "", ""  # if it is compared by history: the digests, with dict order and without
+    owner: ProgramTable
     spares: list[Spare]
+    depth: int  # the number of calls in its own history
+    entries: dict[RerunState, Derivation]  # by previous state, a step that may bring a spare here
+    caveats: object  # the `caveat_sources` of its own history, which each spare must share
 
     def restore(self, chooses_set_order: bool = False) -> Node:
         """Return a live program. No collection may run its finalizers between two inputs."""
         with COPIES.uncollected():
             return super().restore(chooses_set_order)
 
+    def nearest_copy(self, chooses_set_order: bool) -> tuple[Node, list[Derivation]]:
+        """Search backwards for a spare, breadth first. Failing that, follow the derivations."""
+        paths: dict[RerunState, list[Derivation]] = {self: []}  # from each state to this one
+        queue = deque([self])
+        while queue:
+            state = queue.popleft()
+            path = paths[state]
+            if (node := state.ready_copy(chooses_set_order)) is not None:
+                return node, path
+            # A path as long as the whole history would save nothing.
+            if len(path) + 1 < self.depth and len(paths) < MAX_SEARCHED:
+                for previous, way in state.entries.items():
+                    if previous not in paths:
+                        paths[previous] = [way, *path]
+                        queue.append(previous)
+        return super().nearest_copy(chooses_set_order)
+
+    def repeat(self, node: Node, history: Sequence[Derivation]) -> None:
+        self.owner.calls += len(history)
+        super().repeat(node, history)
+
     def ready_copy(self, chooses_set_order: bool) -> Node | None:
         """Take a spare, unless there has been a garbage collection since it was made.
 
         Even an equal form would not show that it is unchanged: the garbage may have been all that
         would keep an object alive once the program drops it.
-
-        The inherited `restore` asks here first, and repeats the inputs if it gets None.
         """
         if not self.spares:
             return None
@@ -143,9 +175,16 @@ class ProgramCall(ScriptedCall):
 class ProgramTable(table.LocalStateTable):
     """The states and memoized steps of all class nodes in a network that has programs."""
 
+    calls = 0  # of handlers, including those that were repeated to restore a program
+
     @cached_property
     def by_history(self) -> dict[str, str]:
         """By node, the first unreadable class that it has held. The verdict names these."""
+        return {}
+
+    @cached_property
+    def mixes_histories(self) -> dict[str, bool]:
+        """By node: True once a spare has had another history, and False once none may any more."""
         return {}
 
     def react_without_overlaps(
@@ -182,10 +221,12 @@ class ProgramTable(table.LocalStateTable):
 
         The step runs again if it shows that it needed more preparation: it has changed a global of
         which it had no copy, or put into a set an object that was still hashed by its address.
+        It also runs again if it may have seen that its spare had another history.
 
         Return the call's record and its result: a transition, a failure, or None if it was
         deferred.
         """
+        self.calls += 1
         guards = cast(OwningGuards, definition.guards)
         guards.shared.accept_imports()  # what an import has changed since is not this step's doing
         hashes = definition.references.hashes
@@ -204,18 +245,44 @@ class ProgramTable(table.LocalStateTable):
             if has_new_global:
                 self.drop_spares()  # they may be in a loop over a replaced container
                 return self.run(definition, derivation, is_guarded, runner)
-            if not is_handled:
-                return effects, failure
             # Freezing adds to `twins` each class whose instances need a constant hash from now on.
             rehashed_classes = len(hashes.twins)
-            frozen = freeze_node(definition, effects.node, derivation.call)
-            if len(hashes.twins) != rehashed_classes:
+            frozen = freeze_node(definition, effects.node, derivation.call) if is_handled else None
+            if self.stop_mixing_if_due(effects) or len(hashes.twins) != rehashed_classes:
+                self.drop_spares()
                 return self.run(definition, derivation, is_guarded, runner)
+            if frozen is None:
+                return effects, failure
             result = self.transition(effects, derivation, frozen)
-            # If the state was first reached another way, this object may differ in unseen details.
-            if isinstance(result.state, RerunState) and result.state.derivation == derivation:
-                result.state.keep_spare(effects.node)
+            if isinstance(result.state, RerunState):
+                self.offer_spare(result.state, derivation, effects.node)
             return effects, result
+
+    def offer_spare(self, state: RerunState, way: Derivation, program: Node) -> None:
+        """Keep a program that has reached `state` by `way`, if it can stand for that state."""
+        name = state.definition.name
+        may_mix = self.mixes_histories.get(name, True)
+        if way != state.derivation:
+            if not may_mix or caveat_sources(program) != state.caveats:
+                return
+            self.mixes_histories[name] = True
+        state.keep_spare(program)
+        if may_mix and isinstance(way.previous, RerunState):
+            state.entries.setdefault(way.previous, way)
+
+    def stop_mixing_if_due(self, effects: ScriptedCall) -> bool:
+        """Stop mixing a node's histories if this step forbids it. Return whether any were mixed."""
+        definition = effects.definition
+        has_mixed = self.mixes_histories.get(definition.name)
+        if has_mixed is False or not is_program_class(definition.kind):
+            return False
+        if may_mix_histories(definition, effects.node):
+            return False
+        self.mixes_histories[definition.name] = False
+        for state in self.states.values():
+            if isinstance(state, RerunState) and state.definition.name == definition.name:
+                state.entries.clear()
+        return bool(has_mixed)
 
     def drop_spares(self) -> None:
         for state in self.states.values():
@@ -251,7 +318,11 @@ class ProgramTable(table.LocalStateTable):
         if len(self.states) > known:
             assert isinstance(state, RerunState)
             state.history = history
+            state.owner = self
             state.spares = []
+            state.depth = way.previous.depth + 1 if isinstance(way.previous, RerunState) else 1
+            state.entries = {}
+            state.caveats = caveat_sources(program)
             if (error := program._unretrieved_error()) is not None:
                 # A task has failed. That is a violation if the network comes to rest in this state.
                 state.unretrieved = place_of(error)
@@ -266,6 +337,8 @@ class ProgramTable(table.LocalStateTable):
         """
         if not is_program_class(definition.kind):
             return
+        if self.mixes_histories.get(definition.name):  # the runs may have had different histories
+            cast(OwningGuards, definition.guards).restart_for_hidden_state()
         self.drop_spares()  # an earlier step may have made the call
         with recording_addresses() as addresses:
             self.run(definition, derivation, is_guarded=False)
@@ -287,6 +360,28 @@ class ProgramTable(table.LocalStateTable):
                 f" {' and '.join(map(repr, paths))}, whose result must depend only on the node"
                 f" and the arguments; {definition.guards.unrepeatable_advice(definition.kind)}"
             )
+
+
+def may_mix_histories(definition: NodeDefinition, program: Node) -> bool:
+    """Return whether a program has used nothing that its form is known to leave out.
+
+    Those are its ignored attributes, the absolute time, which files have too, and whatever the
+    guards know of.
+    """
+    if definition.kind.ignore or cast(OwningGuards, definition.guards).may_hide_state():
+        return False
+    loop = COPIES.hold(program).loop
+    if loop is None or loop.disk:  # there is no loop if the program could not be built
+        return False
+    return not (loop.clock.readings.may_be_read() or loop.clock.readings.is_observed())
+
+
+def caveat_sources(program: Node) -> object:
+    """Return the parts of a program's history that decide only warnings and assumptions."""
+    remains = COPIES.hold(program)
+    clock = remains.loop.clock
+    on_time = clock.time.is_on_time, *(timer.is_on_time for timer in clock.timers.pending)
+    return on_time, tuple(sorted(remains.known_peers))
 
 
 def history_digest(way: Derivation, unordered: bool = False) -> str:

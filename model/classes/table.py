@@ -103,6 +103,15 @@ class LocalState:
         With `chooses_set_order`, the sets of a thawed node let the checker choose their iteration
         order.
         """
+        node, history = self.nearest_copy(chooses_set_order)
+        if history:
+            # Their lines have been recorded already, and to watch them is slow.
+            with self.kind.__runtime__.stepping(), self.definition.stubs:
+                recorded(None, self.repeat, node, history)
+        return node
+
+    def nearest_copy(self, chooses_set_order: bool) -> tuple[Node, list[Derivation]]:
+        """Return a live node, and the calls that take it to this state."""
         # To thaw is to rebuild a node from its frozen form. Walk back to the nearest state that
         # allows it, collecting the calls to repeat from there.
         history: list[Derivation] = []
@@ -117,13 +126,9 @@ class LocalState:
             state = state.derivation.previous
         else:  # no ancestor is thawable, so the history begins with __init__
             node = allocate(self.definition.kind)
-        if history:
-            # Their lines have been recorded already, and to watch them is slow.
-            with self.kind.__runtime__.stepping(), self.definition.stubs:
-                recorded(None, self.repeat, node, reversed(history))
-        return node
+        return node, history[::-1]
 
-    def repeat(self, node: Node, history: Iterable[Derivation]) -> None:
+    def repeat(self, node: Node, history: Sequence[Derivation]) -> None:
         for previous, call, script in history:
             timers = () if previous is None else previous.timers
             try:

@@ -44,6 +44,7 @@ from roamcheck.model.interface import Model
 from roamcheck.model.network import ALL
 from roamcheck.nodes.errors import HandlerError
 from roamcheck.nodes.objects.freezing import freeze
+from roamcheck.programs.restoring import ProgramTable
 from roamcheck.programs.runtime.discarded import COPIES
 from roamcheck.programs.runtime.time.clock import Clock
 from roamcheck.programs.runtime.time.readings import ABSOLUTE
@@ -147,6 +148,11 @@ class ProgramDiagnosis(RuntimeDiagnosis):
             # The search tests that steps are repeatable. Each test runs the whole history again.
             assert builder.class_nodes is not None
             builder.class_nodes.table.should_repeat = lambda: False
+            # A run takes no overlap, and each one that is tried would repeat the history too.
+            assert builder.lowering is not None
+            merger = builder.lowering.merger
+            assert isinstance(merger.table, ProgramTable)
+            merger.run_handler = merger.table.react_without_overlaps
             for is_hasty, leader in product((False, True), nodes):
                 # An exception ends only this run. To report it is up to the search.
                 with COPIES.uncollected(), suppress(HandlerError):
@@ -221,8 +227,8 @@ def growing_cycle(run: LongRun, deadline: Deadline, counts_queues: bool) -> Grow
         if cause is None:
             return None
         if cycle is None:
-            # The first sign of growth earns time of its own, to see whether it lasts.
-            deadline = Deadline(CONFIRMING_SECONDS)
+            # The first sign of growth earns an allowance of its own, to see whether it lasts.
+            deadline = Deadline(CONFIRMING_SECONDS, deadline.max_calls)
         cycle = cycle_in_words(run, holder, cause, has_pile_up=is_rising(lengths))
     return cycle
 

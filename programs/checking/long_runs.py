@@ -89,11 +89,15 @@ class LongRun:
         self.fired = {}
         self.deliveries = {}
         steps = waits = 0
+        table = self.state[self.slots[self.leader]].node.merger.table
         while self.rounds < rounds:
             deadline.check()
             # Those before the step, which still have the timers that it fires.
             states = {name: self.local_state(name) for name in self.slots}
-            if (step := self.take_step()) is None or waits > MAX_WAIT:
+            calls = table.calls
+            step = self.take_step()
+            deadline.calls += table.calls - calls
+            if step is None or waits > MAX_WAIT:
                 return False
             arguments = dict(step.arguments)
             node = arguments.get("node", "")

@@ -23,6 +23,7 @@ from typing import Any
 
 from roamcheck.checker.core import dispatch
 from roamcheck.checker.core.check import Check
+from roamcheck.checker.core.diagnosis.deadline import Deadline
 from roamcheck.checker.core.diagnosis.run import diagnostician, log_note
 from roamcheck.checker.core.dispatch import Observer
 from roamcheck.checker.core.networks.builder import NetworkBuilder, place_of
@@ -48,7 +49,9 @@ from roamcheck.programs.wording.steps import paused_programs
 from .diagnosis import overlapping_nodes
 
 SECONDS_BEFORE_NOTE = 2
-NOTE_CPU_SECONDS = 4  # to find something that grows
+# The work to find something that grows. Services of three programs have needed 1,300 calls.
+NOTE_CALLS = 2_000
+NOTE_CPU_SECONDS = 4  # in case the calls are slow
 FIRST_TURN = 256  # states without overlaps
 GROWTH = 4  # from one turn to the next
 # A step takes time in proportion to its depth, so a turn's depth grows with the root of its states.
@@ -86,7 +89,8 @@ class OverlapsLast(Check):
                 due = inf
                 assert isinstance(builder.system, NetworkSystem)
                 assert builder.class_nodes is not None
-                if cycle := quick_cycle(builder.system, NOTE_CPU_SECONDS, counts_queues=True):
+                deadline = Deadline(NOTE_CPU_SECONDS, NOTE_CALLS)
+                if cycle := quick_cycle(builder.system, deadline, counts_queues=True):
                     # Add any misspelt name in `dormant_timers`, which may be why it grows.
                     note = in_words(Diagnosis(cycle), *builder.class_nodes.idle_settings())
                     log_note(note)

@@ -12,7 +12,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator
 from types import FrameType
-from typing import Any, TypeVar
+from typing import Any, NoReturn, TypeVar
 
 from roamcheck.nodes.guards.watches import Watch
 from roamcheck.nodes.learned import NOTHING_LEARNED, RebuildWith
@@ -52,6 +52,7 @@ class OwningGuards(ProgramGuards):
         super().__init__(kinds, harmless, references, roots)
         self.properties = PropertyGlobals(self.shared, self.kinds, [*filter(callable, roots)])
         self.suspects: list[Watch] | None = None  # all that may still differ after the last call
+        self.has_hidden_state = False  # whether equal states may have reacted differently
         self.live_watch = LiveWatch(self, self.shared, self.finish_call)
         references.globals = self.shared
         references.property_globals = self.properties
@@ -67,6 +68,21 @@ class OwningGuards(ProgramGuards):
             return True
         self.live_watch.review_scan()
         return self.live_watch.needs_hook
+
+    def may_hide_state(self) -> bool:
+        """Return whether a step may depend on more than the program's state and input.
+
+        The order of a set depends on its earlier members, and no state holds a `harmless` global.
+        """
+        references: Any = self.shared.references
+        has_sets = self.names_sets or references.hashes.has_met_order
+        return bool(self.has_hidden_state or has_sets or self.shared.harmless)
+
+    def restart_for_hidden_state(self) -> NoReturn:
+        """Drop all known states, and search again with `may_hide_state` true from the start."""
+        self.has_hidden_state = True
+        self.shared.is_outdated = True
+        raise RebuildWith(NOTHING_LEARNED)
 
     def live_run(self, execute: Callable[[], T]) -> T:
         """Return `execute()`, a run on live nodes. Repeat it if it changes a shared global."""

@@ -4,11 +4,14 @@ import asyncio
 import itertools
 import time
 import zlib
+from math import inf
 
 import pytest
 
-from roamcheck import Network, Program, check
+from roamcheck import Network, Program, check, load
 from roamcheck.checker.core.diagnosis import diagnostician
+from roamcheck.checker.core.diagnosis.deadline import Deadline
+from roamcheck.checker.core.diagnosis.explain import quick_cycle
 from roamcheck.checker.core.search import reference
 from roamcheck.programs.checking import overlaps_last
 
@@ -156,6 +159,15 @@ def test_only_an_endless_search_gets_an_early_note(program, texts, monkeypatch, 
     check(Network({"a": program()}), max_states=10)
     assert len(caplog.records) == bool(texts)
     assert all(text in caplog.text for text in texts)
+
+
+@pytest.mark.parametrize(("max_calls", "rounds"), [(20, None), (40, 64)])
+def test_the_look_for_growth_is_capped_by_its_calls(max_calls, rounds):
+    system = load(Network({"a": InAttribute()}))
+    deadline = Deadline(inf, max_calls)
+    cycle = quick_cycle(system, deadline, counts_queues=True)
+    assert deadline.calls <= max_calls
+    assert (cycle and cycle.rounds) == rounds
 
 
 class Listener(Program):

@@ -1,8 +1,9 @@
-"""A step continues on the live object that the step before it has produced."""
+"""A step continues on the live object that the step before it has produced, or a near one."""
 
 import asyncio
 import gc
 import sys
+import time
 import weakref
 
 import pytest
@@ -11,10 +12,13 @@ from roamcheck import Network, Program, check
 from roamcheck.checker.core.loading.watchdog import WatchedBlock, sample
 from roamcheck.model.classes.calls import ScriptedCall
 from roamcheck.model.classes.live import LiveNode
+from roamcheck.nodes.learned import NOTHING_LEARNED
 from roamcheck.nodes.objects.adapters import frame_variables
 from roamcheck.nodes.outcomes import HandlerCall
+from roamcheck.programs import restoring
 from roamcheck.programs.checking.nodes import ProgramNodes
 from roamcheck.programs.runtime import discarded
+from roamcheck.programs.runtime.time.timeline import EPOCH, SECOND
 
 
 class Counter(Program):
@@ -47,6 +51,7 @@ class Littering(Program):
 
 def started(program, **options):
     nodes = ProgramNodes(Network({"p": program}, **options), merges_dicts=False)
+    nodes.begin_build(NOTHING_LEARNED)  # so that states do not hold the absolute time
     (result,) = nodes.table.react(nodes.initial_states[0]["p"], HandlerCall("p", "start"))
     return nodes.table, result.state
 
@@ -68,6 +73,107 @@ def test_the_cost_of_a_step_does_not_grow_along_a_chain(monkeypatch, no_collecti
         state = result.state
     assert len(calls) <= 2 * 20  # each step is repeated, as a test of determinism
     assert [state.restore().count for _ in range(3)] == [20] * 3
+
+
+def after_timeout(table, state):
+    (timer,) = dict(state.timers)
+    return [each.state for each in table.react(state, HandlerCall("p", "timeout", (timer,)))]
+
+
+class Diamond(Program):
+    """Two histories meet in one state, which has one more step."""
+
+    overlaps = 0
+
+    async def main(self):
+        await asyncio.sleep(1)
+        await asyncio.sleep(self.begin(self.choose([1, 2])))
+        await asyncio.sleep(1)
+        self.result = self.end()
+
+    def begin(self, seconds):
+        return seconds
+
+    def end(self):
+        return None
+
+
+def joined(program):
+    """Return the table, the state on a diamond's second side, and the one where both meet."""
+    table, state = started(program)
+    first, second = after_timeout(table, state)
+    (meeting,) = after_timeout(table, first)
+    assert after_timeout(table, second) == [meeting]
+    return table, second, meeting
+
+
+def test_a_state_is_restored_from_the_nearest_spare_of_any_history(no_collections):
+    table, second, meeting = joined(Diamond())
+    table.drop_spares()
+    spare = second.peek()
+    calls = table.calls
+    assert meeting.restore() is spare
+    assert table.calls == calls + 1
+    assert meeting.describe_change(spare) is None
+
+
+class Ignoring(Diamond):
+    ignore = ("seconds",)
+
+    def begin(self, seconds):
+        self.seconds = seconds
+        return seconds
+
+
+class Colliding(Diamond):
+    def begin(self, seconds):
+        self.members = {8 * seconds, 8 * (3 - seconds)}
+        return seconds
+
+    def end(self):
+        return [*self.members]
+
+
+class LateReader(Diamond):
+    def end(self):
+        return time.monotonic()
+
+
+@pytest.mark.parametrize("program", [Ignoring, Colliding, LateReader])
+def test_a_program_that_could_tell_histories_apart_gets_its_own(program, no_collections):
+    table, _, meeting = joined(program())
+    (end,) = after_timeout(table, meeting)
+    assert {end.restore()._loop.clock.time.now for _ in range(4)} == {EPOCH + 3 * SECOND}
+
+
+class Hiding(Program):
+    """Garbage holds its resource after one choice only, which no state shows."""
+
+    overlaps = 0
+    is_released = False
+
+    async def main(self):
+        await asyncio.sleep(1)
+        self.resource = Resource(self)
+        if self.choose([True, False]):
+            garbage = [self.resource]
+            garbage.append(garbage)
+            del garbage
+        await asyncio.sleep(1)
+        del self.resource
+
+
+def test_a_difference_between_histories_restarts_the_search(monkeypatch, no_collections):
+    keep = restoring.RerunState.keep_spare
+
+    def keep_one(state, node):
+        state.spares.clear()  # so that the second run of a step has the state's own history
+        keep(state, node)
+
+    monkeypatch.setattr(restoring.RerunState, "keep_spare", keep_one)
+    result = check(Network({"p": Hiding()}))
+    assert result.stats.complete
+    assert result.stats.states == 3
 
 
 def test_a_spare_that_a_finalizer_has_changed_is_not_used(no_collections):

@@ -67,6 +67,7 @@ def reactions_by_two_histories(monkeypatch, network):
     inputs = {}
     tables = []
     intern = LocalStateTable.intern
+    monkeypatch.setattr("roamcheck.programs.restoring.may_mix_histories", lambda *_: False)
 
     def recording_intern(table, definition, node, timers, derivation, *rest):
         state = intern(table, definition, node, timers, derivation, *rest)
@@ -85,6 +86,7 @@ def reactions_by_two_histories(monkeypatch, network):
         twin = copy(state)
         twin.derivation = derivation
         twin.reactions = {}
+        twin.spares = []
         for call in inputs.get(state, {}).values():
             yield [[*map(result_key, table.react(each, call))] for each in (state, twin)]
 

@@ -1,7 +1,8 @@
-"""Limit the CPU time of a diagnosis that interrupts a running search."""
+"""Limit the work and CPU time of a diagnosis that interrupts a running search."""
 
 from __future__ import annotations
 
+from math import inf
 from time import thread_time
 
 from roamcheck.checker.core.support.interrupts import check_interrupt
@@ -13,13 +14,18 @@ class OutOfTime(RoamcheckError):
 
 
 class Deadline:
-    """Expires once this thread has used `seconds` more of CPU time."""
+    """Expires once this thread has used `seconds` more of CPU time, or after `max_calls`.
 
-    def __init__(self, seconds: float) -> None:
+    Whoever runs handlers adds their number to `calls`.
+    """
+
+    def __init__(self, seconds: float, max_calls: float = inf) -> None:
         self.end = thread_time() + seconds
+        self.max_calls = max_calls
+        self.calls = 0
 
     def check(self) -> None:
         """Raise OutOfTime if it has expired, or KeyboardInterrupt after Ctrl-C."""
         check_interrupt()
-        if thread_time() >= self.end:
+        if self.calls >= self.max_calls or thread_time() >= self.end:
             raise OutOfTime

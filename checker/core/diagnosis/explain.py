@@ -45,7 +45,7 @@ def diagnose(
     exact = replace(system, merges_dicts=False)
     try:
         # Of a queue, the sample runs can prove that it grows forever.
-        cycle = quick_cycle(system, min(seconds, MAX_CPU_SECONDS), counts_queues=False)
+        cycle = quick_cycle(system, Deadline(min(seconds, MAX_CPU_SECONDS)), counts_queues=False)
         if cycle is not None:
             return Diagnosis(cycle)
         budget = Budget(max(effort // 2, MIN_SAMPLE_STEPS), deadline)
@@ -68,9 +68,11 @@ def diagnose(
         return Diagnosis()
 
 
-def quick_cycle(system: NetworkSystem, seconds: float, counts_queues: bool) -> GrowingCycle | None:
+def quick_cycle(
+    system: NetworkSystem, deadline: Deadline, counts_queues: bool
+) -> GrowingCycle | None:
     try:
-        return diagnosis_of(system.runtime).quick_cycle(system, Deadline(seconds), counts_queues)
+        return diagnosis_of(system.runtime).quick_cycle(system, deadline, counts_queues)
     except (RoamcheckError, MemoryError):  # out of time, or as in `diagnose`
         return None
 

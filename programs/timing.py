@@ -6,3 +6,6 @@ PAUSED = "<paused loop>"  # resumes a loop that stopped for an overlap; that tak
 SPINNING = "<spinning loop>"  # resumes a loop that never becomes idle; that may take a tick
 RESUMING = (PAUSED, SPINNING)
 JOB = "<job "  # begins the name of each timer that runs an executor's job; that takes no time
+
+# A delay counts as one more deviation for each of these seconds that it exceeds.
+LONG_DELAYS = (10, 100)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import sys
+from dataclasses import replace
 from pathlib import Path
 
 import click
@@ -50,9 +51,10 @@ PAGE_FORMATS = ("html", "svg", "shiviz")
 @click.option(
     "--to",
     "form",
-    type=click.Choice(["text", *PAGE_FORMATS, *EXPORTERS]),
+    type=click.Choice(["text", "steps", *PAGE_FORMATS, *EXPORTERS]),
     default="text",
-    help="Output format. html is a self-contained page; svg is its sequence chart.",
+    help="Output format. steps is text that folds no step; html is a self-contained page; svg is"
+    " its sequence chart.",
 )
 @click.option("--open", "opens", is_flag=True, help="Write an HTML page beside TRACE and open it.")
 @click.option(
@@ -223,9 +225,13 @@ def print_trace(trace: Trace, step: int | None, form: str, path: Path) -> None:
         subject = trace.property or "an execution"
         summary = f"{subject}, {trace.length} steps, recorded by {trace.engine}"
         report.paragraphs([*trace.system.heading(), f"{summary}; every step has been replayed"])
-        text = str(trace) if step is None else export.format_step(trace, step)
+        if form == "steps":
+            text = str(replace(trace, shows_every_step=True))
+        else:
+            text = str(trace) if step is None else export.format_step(trace, step)
     report.say(text)
-    if form == "text" and step is None and (output := trace.system.presenter.hidden_output(trace)):
+    is_whole_text = form == "steps" or (form == "text" and step is None)
+    if is_whole_text and (output := trace.system.presenter.hidden_output(trace)):
         report.say("", flush=True)
         report.warn(output)
 

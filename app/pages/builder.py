@@ -10,6 +10,7 @@ from __future__ import annotations
 from abc import ABC, abstractmethod
 from bisect import bisect_left
 from collections.abc import Mapping, Sequence
+from dataclasses import replace
 from typing import NamedTuple
 
 from roamcheck.checker.core.traces.elapsed import format_seconds
@@ -19,7 +20,7 @@ from roamcheck.checker.core.traces.tracking import TrackedMessage, consume_messa
 from roamcheck.checker.explorer.outlook import Lookahead
 from roamcheck.model.interface import Model, Property, PropertyKind, State
 
-from .view import INITIAL_ROW, Arrow, Row, Table, Topology, TraceView
+from .view import INITIAL_ROW, Arrow, Passage, Row, Table, Topology, TraceView
 
 MAX_LIFELINES = 9  # lifelines that fit on a page
 
@@ -128,7 +129,23 @@ def build_view(presenter: PagePresenter, next_steps: Sequence[TraceStep] | None)
         point_of_no_return=critical_row,
         next_rows=next_rows,
     )
+    if next_steps is None:
+        view = with_deviations(view, trace, numbers)
     return presenter.annotate(view)
+
+
+def with_deviations(view: TraceView, trace: Trace, numbers: Sequence[int]) -> TraceView:
+    """Add the trace's deviations and folds. `numbers` has the number of each row's last step."""
+
+    def passage(steps: Sequence[int], text: str) -> Passage:
+        return Passage(sorted({row_of(numbers, step) for step in steps}), text)
+
+    return replace(
+        view,
+        deviations_title=trace.deviations_title,
+        deviations=tuple(passage(each.steps, each.text) for each in trace.deviation_texts),
+        folds=tuple(passage(*fold) for fold in trace.system.presenter.natural_folds(trace)),
+    )
 
 
 def row_of(numbers: Sequence[int], step: int) -> int:

@@ -453,4 +453,5 @@ class Chart:
             classes += " ahead"
         elif arrow.message.fate != DELIVERED:
             classes += " bad"
-        return f'<g class="{classes}" data-m="{index}">{markup}</g>'
+        number = index if arrow.original is None else arrow.original
+        return f'<g class="{classes}" data-m="{number}">{markup}</g>'

@@ -234,12 +234,14 @@ function show(scroll) {
   drawNetwork();
   describeStep();
   $("more").innerHTML = selection === null ? "" : typeof selection === "number" ? describeMessage(messages[selection]) : describeNode(selection);
-  $("band").style.top = `calc(var(--row) * ${current})`;
   $("at").value = current;
   $("at").setAttribute("aria-valuetext", step.headline);
   $("where").textContent = `${data.numbers[current]} of ${data.numbers[last]}${step.time && ` · t = ${step.time}`}`;
   $("headline").textContent = step.headline;
   const rows = all("ol button[data-step]");
+  if (rows[current].closest(".unfolded")) $("unfold").checked = true; // a selected step is never hidden
+  const visible = all("ol button").filter((row) => !row.closest($("unfold")?.checked ? ".folded" : ".unfolded"));
+  $("band").style.top = `calc(var(--row) * ${visible.indexOf(rows[current])})`;
   rows.forEach((row, n) => (n === current ? row.setAttribute("aria-current", "step") : row.removeAttribute("aria-current")));
   all(".chart .m").forEach((m) => m.classList.toggle("on", +m.dataset.m === selection));
   all(".heads button").forEach((b) => b.classList.toggle("picked", b.dataset.node === selection));
@@ -253,9 +255,10 @@ function go(step, scroll = true) {
 }
 
 document.addEventListener("click", ({ target }) => {
-  const hit = target.closest("[data-step], [data-node], [data-m]");
+  const hit = target.closest("[data-step], [data-fold], [data-node], [data-m]");
   if (!hit) return;
-  const { step, node, m } = hit.dataset;
+  const { step, fold, node, m } = hit.dataset;
+  if (fold) return go(+fold);
   if (step) return go(+step, !hit.closest("ol"));
   const clicked = node ?? +m;
   selection = selection === clicked ? null : clicked;
@@ -264,12 +267,13 @@ document.addEventListener("click", ({ target }) => {
   if (selection !== null) side.scrollTop += Math.max(0, $("more").getBoundingClientRect().top - 0.7 * innerHeight);
 });
 document.addEventListener("keydown", (event) => {
-  if (event.target.matches("input, select") || event.ctrlKey || event.metaKey || event.altKey) return;
+  if (event.target.matches("input:not(#unfold), select") || event.ctrlKey || event.metaKey || event.altKey) return;
   const to = { ArrowLeft: current - 1, ArrowUp: current - 1, ArrowRight: current + 1, ArrowDown: current + 1, Home: 0, End: last }[event.key];
   if (to !== undefined) { event.preventDefault(); go(to); }
   if (event.key === "Escape") { selection = null; show(); }
 });
 $("at").oninput = (event) => go(+event.target.value);
+if ($("unfold")) $("unfold").onchange = () => go(all("ol button[data-step]").findIndex((row, n) => n >= current && !row.closest(".unfolded")), false);
 $("back").onclick = () => go(current - 1);
 $("forward").onclick = () => go(current + 1);
 

@@ -14,6 +14,7 @@ from roamcheck.checker.core.support.text import escape_controls
 from roamcheck.checker.core.traces.fates import FATE_TEXTS
 
 from .chart import MARKERS, Chart, fit_chart
+from .folding import folded_view
 from .view import Arrow, Topology, TraceView
 
 ASSETS = files(__package__)
@@ -21,6 +22,7 @@ CONNECTION_LEGEND = (
     "A bar beside a lifeline is a connection, with its number in this trace; it is dashed from"
     " when the connection ends until the node notices. "
 )
+UNFOLD = '<label><input type="checkbox" id="unfold"> show every step</label>'
 LEGEND = (
     "✕ marks a message that never arrives. Use the arrow keys to step. Click a node for its"
     " state, or a message for its fields."
@@ -99,8 +101,10 @@ def render_page(
         "HEADS": "".join(lifeline_headers(view)),
         "IDLE": escape(idle_nodes_note(view)),
         "STEPS": "".join(step_items(view)),
-        "WIDE": chart.svg(),
-        "NARROW": Chart(view, narrow, chart.row_height).svg(),
+        "DEVIATIONS": deviation_list(view),
+        "UNFOLD": UNFOLD if view.folds else "",
+        "WIDE": with_folded_chart(chart),
+        "NARROW": with_folded_chart(Chart(view, narrow, chart.row_height)),
         "SIZES": sizes,
         "BROAD": "broad" if lifelines > 7 else "",
         "LAST": str(last),
@@ -113,6 +117,27 @@ def render_page(
     template = (ASSETS / "page.html").read_text(encoding="utf-8")
     # Substitute in one pass, so that placeholders in the user's text are not expanded.
     return re.sub(r"\{\{(\w+)\}\}", lambda name: parts[name[1]], template)
+
+
+def with_folded_chart(chart: Chart) -> str:
+    """Return the chart and, if there are folds, its shorter twin. The stylesheet shows one."""
+    if not chart.view.folds:
+        return chart.svg()
+    short = Chart(folded_view(chart.view), chart.pitch, chart.row_height)
+    return f'<div class="unfolded">{chart.svg()}</div><div class="folded">{short.svg()}</div>'
+
+
+def deviation_list(view: TraceView) -> str:
+    """Return the box below the headline, in which each deviation links to its steps."""
+    if not view.deviations_title:
+        return ""
+    numbers = view.step_numbers
+    items = ""
+    for each in view.deviations:
+        links = (f'<button data-step="{row}">step {numbers[row]}</button>' for row in each.rows)
+        items += f"<li>{escape(each.text)} ({', '.join(links)})</li>"
+    title = escape(view.deviations_title.capitalize())
+    return f'<div class="deviations"><p>{title}</p><ul>{items}</ul></div>'
 
 
 def legend(view: TraceView) -> str:
@@ -151,14 +176,23 @@ def idle_nodes_note(view: TraceView) -> str:
 
 
 def step_items(view: TraceView) -> Iterator[str]:
-    """Yield a clickable list item for each step."""
+    """Yield a clickable list item for each step, and one for each fold."""
+    folds = {row: fold for fold in view.folds for row in fold.rows}
+    deviating = {row for each in view.deviations for row in each.rows}
     for index, (number, row) in enumerate(zip(view.step_numbers, view.rows, strict=True)):
         mark = " <i>◆ critical step</i>" if index == view.point_of_no_return else ""
+        if index in deviating:
+            mark += ' <i class="deviation">deviation</i>'
         markup = (
             f"<b>{number if row.steps else ''}</b><span><em>{escape(row.brief)}</em>{mark}</span>"
         )
         title = escape(row.headline)
-        yield f'<li><button data-step="{index}" title="{title}">{markup}</button></li>'
+        fold = folds.get(index)
+        if fold is not None and index == fold.rows[0]:
+            summary = f"<b>…</b><span><em>{escape(fold.text)}</em></span>"
+            yield f'<li class="folded"><button data-fold="{index}">{summary}</button></li>'
+        item = "<li>" if fold is None else '<li class="unfolded">'
+        yield f'{item}<button data-step="{index}" title="{title}">{markup}</button></li>'
 
 
 # ---- data for page.js ----------------------------------------------------------------------------

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from itertools import accumulate
 
@@ -44,6 +44,15 @@ class Arrow:
     full: str
     fields: Table
     is_highlighted: bool = False  # it carries the subject of the violation
+    original: int | None = None  # in a folded chart, its index among all arrows
+
+
+@dataclass(frozen=True, slots=True)
+class Passage:
+    """Some rows, and a sentence about them."""
+
+    rows: Sequence[int]
+    text: str
 
 
 @dataclass(frozen=True, slots=True)
@@ -89,6 +98,9 @@ class TraceView:
     subscribers: tuple[str, ...] = ()
     code: Mapping[str, str] = field(default_factory=dict)  # "TR19 Alg. 6:13": its text
     next_rows: tuple[Row, ...] = ()  # steps that may come next
+    deviations_title: str = ""
+    deviations: tuple[Passage, ...] = ()
+    folds: tuple[Passage, ...] = ()  # the runs of natural steps
 
     @property
     def last(self) -> int:

@@ -63,6 +63,8 @@ class Scene(NamedTuple):
     has_exited: bool = False
     jobs: tuple[str, ...] = ()  # the functions of its executors' jobs, in order of submission
     files: tuple[tuple[str, bytes | None], ...] = ()  # the changed ones; None if deleted
+    next_timer: Timer | None = None  # the one that is due first
+    ports: frozenset[int] = frozenset()  # on which it listens
 
 
 class Current(threading.local):
@@ -166,6 +168,9 @@ class Witness:
     def scene(self) -> Scene:
         """Return what a trace shows of the program after the call that was last watched."""
         waits = map(Waits(self.program, self.names).of, self.unfinished_tasks())
+        timers = (pair for pair in self.timers if not pair[0].handle.cancelled())
+        first = min(timers, key=lambda pair: pair[0].deadline, default=None)
+        sockets = self.program._loop.kernel.sockets.values()
         return Scene(
             waits=tuple(filter(None, waits)),
             is_paused=self.program._loop.is_busy(),
@@ -177,6 +182,8 @@ class Witness:
             has_exited=self.program._loop.stage == ENDED,
             jobs=tuple(job_name(job.call) for job in self.program._loop.jobs),
             files=tuple(disk.written()) if (disk := self.program._loop.disk) else (),
+            next_timer=None if first is None else first[1],
+            ports=frozenset(sock.port for sock in sockets if sock.state == "listening"),
         )
 
 

@@ -20,7 +20,7 @@ from roamcheck.checker.core.presenter.presenter import NodePresenter
 from roamcheck.checker.core.traces.fates import DELIVERIES, discarded_sends
 from roamcheck.checker.core.traces.links import LinkSlots
 from roamcheck.checker.core.traces.queue_changes import queue_changes
-from roamcheck.checker.core.traces.trace import Trace, TraceStep
+from roamcheck.checker.core.traces.trace import Fold, Trace, TraceStep
 from roamcheck.checker.core.wording.changes import SlotChange
 from roamcheck.model.compiler.dialling import sends_of
 from roamcheck.nodes.interface import Close
@@ -125,21 +125,34 @@ def summary(run: Sequence[TraceStep]) -> str:
     return f"{last.label:>4}  {text} (steps {run[0].number}–{last.number})"
 
 
-def folded(trace: Trace, lines: Sequence[Iterable[str]]) -> Iterator[Iterable[str]]:
+def folded(
+    trace: Trace, lines: Sequence[Iterable[str]], natural: Sequence[Fold]
+) -> Iterator[Iterable[str]]:
     """Yield the `lines` of each of `trace.merged_steps`; none for a step that another includes.
 
-    The last step and those of a cycle are the violation, so they keep theirs.
+    The last step and those of a cycle are the violation, so they keep theirs. `natural` are further
+    runs to fold, whatever their steps do.
 
     The merged steps are those displayed, with consecutive ticks as one. The result still has one
     entry for each, so a folded run gives empty ones and then its summary.
     """
     end = trace.length - 1 if trace.loop_start is None else trace.loop_start
     rows = zip(trace.merged_steps, lines, strict=True)
-    for is_folded, group in groupby(
-        rows, lambda row: row[0].number <= end and only_connects(row[0])
-    ):
+    folds = {number: fold for fold in natural for number in fold.steps}
+    deviating = {number for each in trace.deviation_texts for number in each.steps}
+
+    def fold_of(step: TraceStep) -> Fold | bool:
+        if step.number > end or step.number in deviating:
+            return False
+        return folds.get(step.number) or only_connects(step)
+
+    for fold, group in groupby(rows, lambda row: fold_of(row[0])):
         run, texts = zip(*group, strict=True)
-        yield from [*[()] * (len(run) - 1), [summary(run)]] if is_folded else texts
+        if fold:
+            yield from [()] * (len(run) - 1)
+            yield [f"   …  {fold.text}" if isinstance(fold, Fold) else summary(run)]
+        else:
+            yield from texts
 
 
 def served_request(step: TraceStep) -> Post | Close | None:

@@ -18,6 +18,7 @@ message or timer, and its `events` are (node, event, arguments), mostly handler 
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from contextlib import contextmanager
 from dataclasses import replace
 from typing import Any
 
@@ -29,7 +30,8 @@ from roamcheck.checker.core.support.collector import gc_disabled
 from roamcheck.checker.core.traces.connection_events import End
 from roamcheck.checker.core.traces.connection_names import ConnectionNames
 from roamcheck.checker.core.traces.links import LinkSlots
-from roamcheck.checker.core.traces.trace import LinkLine, Trace, TraceStep
+from roamcheck.checker.core.traces.trace import Fold, LinkLine, Trace, TraceStep, note_lines
+from roamcheck.checker.core.verdicts.deviation import DeviationText
 from roamcheck.checker.core.verdicts.failures import INDENT
 from roamcheck.checker.core.wording.changes import OVERLAP, NodeWording, SlotChange
 from roamcheck.checker.core.wording.object_diff import diff_objects
@@ -42,8 +44,11 @@ from roamcheck.nodes.snapshot import Snapshot
 from roamcheck.programs.runtime.describe import segment_text
 from roamcheck.programs.segments import Post, Segment
 
+from .deviations import deviation_texts
 from .folding import folded, served_request
+from .natural_steps import natural_folds
 from .silence import silence_notes
+from .slowness import Advice, slowness_advice
 from .steps import (
     cut_starts,
     holds_program,
@@ -168,13 +173,40 @@ class ProgramPresenter(NodePresenter):
             return [*task_changes(step)]
 
     def join(self, trace: Trace, steps: Sequence[Iterable[str]]) -> str:
-        """Join the lines of all steps, with one line for each run that only opens or closes.
+        """Join the lines of all steps, with one for each run that is natural, opens or closes."""
+        with self.rerunning_trace():
+            if trace.shows_every_step:
+                return super().join(trace, steps)
+            natural = self.natural_folds(trace)
+            text = super().join(trace, [*folded(trace, steps, natural)])
+        hint = note_lines("roamcheck replay --to steps shows the folded steps") if natural else []
+        return "\n".join([text, *hint])
 
-        To tell those apart runs the programs again, so garbage collection is held back.
-        """
-        # After a collection, a step must repeat all inputs of its node.
+    @contextmanager
+    def rerunning_trace(self) -> Iterator[None]:
+        """Hold back garbage collection, after which a step must repeat all inputs of its node."""
         with self.rerunning(), gc_disabled(may_collect=False):
-            return super().join(trace, [*folded(trace, steps)])
+            yield
+
+    def deviation_texts(self, trace: Trace) -> Sequence[DeviationText]:
+        with self.rerunning_trace():
+            return [*deviation_texts(trace)]
+
+    def natural_folds(self, trace: Trace) -> Sequence[Fold]:
+        with self.rerunning_trace():
+            return [*natural_folds(trace)]
+
+    def advice(self, trace: Trace) -> list[Advice]:
+        has_latency = self.network is not None and self.network.latency is not None
+        with self.rerunning_trace():
+            return slowness_advice(trace, has_latency)
+
+    def notes(self, trace: Trace) -> list[str]:
+        return [*(each.note for each in self.advice(trace)), *super().notes(trace)]
+
+    def advised_deviations(self, trace: Trace) -> int | None:
+        levels = (each.deviations for each in self.advice(trace) if each.deviations is not None)
+        return min(levels, default=None)
 
     def tasks(self, trace: Trace, position: int) -> Sequence[Mapping[str, Any]]:
         """Return where each task waits after `position` steps, and for what, as JSON.

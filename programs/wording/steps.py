@@ -104,22 +104,25 @@ def scenes_at(trace: Trace, position: int) -> dict[str, Scene]:
     return {name: lives[name].scene for name in programs_in(trace.model, state, only_up=True)}
 
 
+def timer_name(timer: Timer) -> str:
+    place = f" from {timer.place.line}" if timer.place else ""
+    return f"{timer.seconds:g} s timer{place}"
+
+
 def firing_text(timer: Timer, early: str = "") -> str:
     """Say "the 5 s timer from a.py:7 fires and wakes main". `early` is a remark after "fires"."""
-    place = f" from {timer.place.line}" if timer.place else ""
     wakes = f"{',' * bool(early)} and wakes {timer.wakes}" if timer.wakes else ""
-    return f"the {timer.seconds:g} s timer{place} fires{early}{wakes}"
+    return f"the {timer_name(timer)} fires{early}{wakes}"
 
 
 def is_loop_timeout(step: TraceStep) -> bool:
     """Return whether a step is a timeout of a program, rather than of a plain node.
 
-    EVENTS gives the handler that an action calls. `serves` is the index in the state of the node
-    whose timer fires, or None if the step is a fault or a move.
+    EVENTS gives the handler that an action calls. A user's move of the same name has no "node".
     """
-    if EVENTS.get(step.action) != "timeout" or step.step.serves is None:
+    if EVENTS.get(step.action) != "timeout":
         return False
-    return holds_program(step.before[step.step.serves])
+    return step.arguments.get("node") in programs_in(step.model, step.before)
 
 
 def timeout_scene(step: TraceStep) -> Scene | None:
@@ -136,6 +139,13 @@ def timeout_scene(step: TraceStep) -> Scene | None:
         return after[name].scene
     # A step that raises extends no life. Run its call anyway, to see which timers fired.
     return before[name].failing(HandlerCall(name, "timeout", (step.consumed,))).scene
+
+
+def fired_timer(step: TraceStep) -> Timer | None:
+    """Return the longest of a program's timers that a timeout fires; None for any other step."""
+    if not is_loop_timeout(step) or job_run_by(step) or (scene := timeout_scene(step)) is None:
+        return None
+    return max(scene.fired, key=lambda timer: timer.seconds, default=None)
 
 
 def job_run_by(step: TraceStep) -> str | None:

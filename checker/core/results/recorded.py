@@ -164,7 +164,7 @@ def replay_as_labelled(
                     raise no_violation_error(trace, "the last state is not on a cycle")
     except ReplayMismatch as error:
         raise ReplayMismatch("; ".join([str(error), *corrections]), error.executed) from None
-    return replace(trace, warnings=tuple(corrections))
+    return replace(trace, warnings=tuple(corrections), deviations=header.deviations)
 
 
 def replay_steps(

@@ -242,6 +242,8 @@ class PropertyResult:
             record["waiting"] = [*tasks]
         if trace is not None and (silenced := trace.silenced_timers):
             record["silenced_timers"] = [*silenced]
+        if trace is not None and trace.deviations is not None:
+            record["deviations"] = [each.to_json() for each in trace.deviation_texts]
         if self.failure is not None:
             record["exception"] = str(self.failure)
         if self.excludes_exceptions:

@@ -18,7 +18,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple, Protocol
 
 from roamcheck.checker.core.storage.filenames import TraceFiles
 from roamcheck.checker.core.storage.files import write_text
-from roamcheck.checker.core.support.text import escape_controls
+from roamcheck.checker.core.support.text import ITEM, escape_controls, wrap_lines
 from roamcheck.checker.core.verdicts.failures import INDENT, NO_EXCEPTION, summarize, user_frames
 from roamcheck.checker.core.wording.changes import SlotChange, display_value
 from roamcheck.checker.core.wording.display import display_violation
@@ -42,7 +42,7 @@ from .histories import history_slots, without_histories
 from .links import LinkSlots
 
 if TYPE_CHECKING:
-    from roamcheck.checker.core.verdicts.deviation import Deviation
+    from roamcheck.checker.core.verdicts.deviation import Deviation, DeviationText
 
     from .connection_events import End
     from .connection_names import ConnectionNames
@@ -220,8 +220,8 @@ class Trace:
     seed: int | None = None
     warnings: tuple[str, ...] = ()
     period: float | None = None  # in a widened model, the seconds that the cycle takes
-    # None unless a search by deviations found it. Their step numbers are those of `unfolded`.
-    deviations: tuple[Deviation, ...] | None = None
+    deviations: tuple[Deviation, ...] | None = None  # known only to a search by deviations
+    shows_every_step: bool = False  # whether its text folds nothing
 
     def __post_init__(self) -> None:
         """Give each step what depends on those before it, such as the names of connections."""
@@ -281,6 +281,25 @@ class Trace:
     def silenced_timers(self) -> Sequence[str]:
         """A sentence on each timer that would fire in this execution, if a bound let it."""
         return () if self.violation is None else self.system.presenter.silenced_timers(self)
+
+    @builtins.property
+    def deviation_texts(self) -> Sequence[DeviationText]:
+        """How it differs from the natural run, in words."""
+        return self.system.presenter.deviation_texts(self) if self.deviations else ()
+
+    @builtins.property
+    def deviations_title(self) -> str:
+        """The line above `deviation_texts`; "" if the deviations are not known."""
+        if self.deviations is None:
+            return ""
+        if not self.deviation_texts:
+            return "this is the natural run, in which nothing is late and no fault occurs"
+        return "it deviates from the natural run (nothing late, no faults) only in this:"
+
+    def deviation_lines(self) -> list[str]:
+        if not (title := self.deviations_title):
+            return []
+        return [title, *(f"{ITEM}{each}" for each in self.deviation_texts)]
 
     def waiting_lines(self) -> list[str]:
         """Return who waits for what in a hang."""
@@ -523,7 +542,7 @@ class Trace:
         write_text(Path(path), self.dumps())
 
     def __repr__(self) -> str:
-        return self.system.presenter.explain(self)
+        return "\n".join([*wrap_lines(self.deviation_lines()), self.system.presenter.explain(self)])
 
     def _repr_html_(self) -> str:
         from roamcheck.checker.core.support.html import html_table
@@ -533,7 +552,8 @@ class Trace:
         ]
         footer = [] if self.loop_start is None else [self.repetition]
         footer += [line.removeprefix("   ") for line in self.conclusion()]
-        return html_table(self.system.heading(), ("step", "action", "changes"), rows, footer)
+        heading = [*self.system.heading(), *self.deviation_lines()]
+        return html_table(heading, ("step", "action", "changes"), rows, footer)
 
 
 class TraceSource(Protocol):
@@ -559,6 +579,13 @@ class TraceSource(Protocol):
     def heading(self) -> list[str]: ...
 
     def stored_name(self, name: str) -> str: ...
+
+
+class Fold(NamedTuple):
+    """Consecutive steps that are shown as one line."""
+
+    steps: range  # their numbers
+    text: str
 
 
 class LinkLine(NamedTuple):
@@ -614,6 +641,18 @@ class Presenter(ABC):
     def notes(self, trace: Trace) -> Sequence[str]:
         """Return the remarks below a counterexample."""
         return ()
+
+    def deviation_texts(self, trace: Trace) -> Sequence[DeviationText]:
+        """Return a sentence for each of `trace.deviations` that its steps reach."""
+        return ()
+
+    def natural_folds(self, trace: Trace) -> Sequence[Fold]:
+        """Return the runs of steps between deviations that a reader can skip."""
+        return ()
+
+    def advised_deviations(self, trace: Trace) -> int | None:
+        """Return the K for `check --deviations`, if a note on this counterexample advises one."""
+        return None
 
     def silenced_timers(self, trace: Trace) -> Sequence[str]:
         """Return what a trace owes to the bounds of programs; see `Trace.silenced_timers`."""

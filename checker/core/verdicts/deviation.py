@@ -36,3 +36,18 @@ class Deviation(NamedTuple):
     step: int
     seconds: float = 0.0  # how long it makes something wait, or how long a fault lasts
     postponed: Postponed | None = None  # by a delay or a swap
+
+
+class DeviationText(NamedTuple):
+    """A deviation as a trace tells it."""
+
+    kind: DeviationKind
+    text: str
+    steps: tuple[int, ...]  # the numbers of those that the text mentions
+
+    def __str__(self) -> str:
+        numbers = " and ".join(map(str, self.steps))
+        return f"{self.text} ({'step' if len(self.steps) == 1 else 'steps'} {numbers})"
+
+    def to_json(self) -> dict[str, object]:
+        return {"kind": self.kind.value, "text": self.text, "steps": [*self.steps]}

@@ -25,6 +25,7 @@ from roamcheck.checker.core.storage import jsonlines
 from roamcheck.checker.core.support.hash_seed import RANDOM, sample_hash
 from roamcheck.checker.core.traces.links import LinkSlots
 from roamcheck.checker.core.traces.trace import Trace
+from roamcheck.checker.core.verdicts.deviation import Deviation
 from roamcheck.model.compiler.layout import without_origin
 from roamcheck.model.formats import NETWORK_TRACE, NETWORK_TRACE_1, NETWORK_TRACE_2
 from roamcheck.model.interface import Model, State
@@ -115,6 +116,8 @@ def dumps(trace: Trace, inputs: Mapping[str, Any]) -> str:
         "python": PYTHON,
         "portable_digests": [*map(portable_digest, trace.vectors)],
     }
+    if trace.deviations is not None:
+        header["deviations"] = [*map(deviation_record, trace.deviations)]
     steps = [
         {
             "do": step.action,
@@ -125,6 +128,13 @@ def dumps(trace: Trace, inputs: Mapping[str, Any]) -> str:
         for step in trace.steps
     ]
     return "".join(jsonlines.encode_line(line) + "\n" for line in [header, *steps])
+
+
+def deviation_record(deviation: Deviation) -> dict[str, Any]:
+    record = deviation._asdict()
+    if (postponed := deviation.postponed) is not None:
+        record["postponed"] = postponed._asdict() | {"arguments": dict(postponed.arguments)}
+    return record
 
 
 def lane_count(model: Model) -> int:

@@ -15,6 +15,7 @@ from roamcheck.checker.core.storage.files import FileError
 from roamcheck.checker.core.storage.manifests import reject_newer
 from roamcheck.checker.core.support.hash_seed import hash_seed, is_seed, sample_hash
 from roamcheck.checker.core.traces.trace import TraceStep
+from roamcheck.checker.core.verdicts.deviation import Deviation, DeviationKind, Postponed
 from roamcheck.checker.core.verdicts.verdict import NOT_QUIESCENT
 from roamcheck.model.compiler.layout import without_origin
 from roamcheck.model.formats import NETWORK_TRACE, NETWORK_TRACE_1, NETWORK_TRACE_2
@@ -38,6 +39,7 @@ from .recording import RecordedHeader, RecordedStep, Recording
 
 MAX_LANES = 1_024  # each is a slot per channel, so a damaged file could exhaust the memory
 MAX_TICKS = 1_000_000  # before one step; more than any search takes
+MAX_DELAY = 1e18  # seconds; it only keeps out what cannot be printed
 MOVING_CLOCKS = (
     "the trace predates a correction that changes clock readings (they now differ, as real ones"
     " do), so only its steps are compared"
@@ -59,7 +61,19 @@ HEADER_TYPES: dict[str, tuple[type, ...]] = {
     **dict.fromkeys(TEXT_LISTS, (list, NoneType)),
     "losses": (int, str, NoneType),
     "clocks": (dict, NoneType),
+    "deviations": (list, NoneType),
     "unconfirmed": (dict, NoneType),
+}
+DEVIATION_TYPES: dict[str, tuple[type, ...]] = {
+    "step": (int,),
+    "seconds": (int, float),
+    "postponed": (dict, NoneType),
+}
+POSTPONED_TYPES: dict[str, tuple[type, ...]] = {
+    "action": (str,),
+    "arguments": (dict,),
+    "timer": (str, NoneType),
+    "step": (int, NoneType),
 }
 
 
@@ -256,6 +270,8 @@ def parse_header(location: str, data: Mapping[str, Any]) -> RecordedHeader:
         require("horizon_ticks", any(data.get(key) is not None for key in VERSION_2_KEYS))
     require("initial", data["initial"] >= 0)
     require("loop", data.get("loop") is None or 0 <= data["loop"] < data["length"])
+    deviations = data.get("deviations")
+    require("deviations", all(map(is_deviation, deviations or ())))
     violation = Violation(conjunct, tuple(values.items()))
     # Release 0.1 stored a simulation that was cut off as a violation; it is a plain execution.
     has_violation = bool(data["property"]) and violation != NOT_QUIESCENT
@@ -268,7 +284,28 @@ def parse_header(location: str, data: Mapping[str, Any]) -> RecordedHeader:
         seed=data.get("seed"),
         initial=data["initial"],
         digest=data["digest"],
+        deviations=None if deviations is None else tuple(map(parse_deviation, deviations)),
     )
+
+
+def has_types(data: Any, types: Mapping[str, tuple[type, ...]]) -> bool:
+    return isinstance(data, dict) and all(type(data.get(key)) in types[key] for key in types)
+
+
+def is_deviation(data: Any) -> bool:
+    if not has_types(data, DEVIATION_TYPES) or data.get("kind") not in [*DeviationKind]:
+        return False
+    if data["step"] < 0 or not 0 <= data["seconds"] < MAX_DELAY:
+        return False
+    return data.get("postponed") is None or has_types(data["postponed"], POSTPONED_TYPES)
+
+
+def parse_deviation(data: Mapping[str, Any]) -> Deviation:
+    postponed = None
+    if held := data.get("postponed"):
+        arguments = tuple((key, str(value)) for key, value in held["arguments"].items())
+        postponed = Postponed(held["action"], arguments, held.get("timer"), held.get("step"))
+    return Deviation(DeviationKind(data["kind"]), data["step"], data["seconds"], postponed)
 
 
 def parse_step(location: str, line: str, number: int) -> RecordedStep:

@@ -7,6 +7,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from roamcheck.checker.core.traces.trace import TraceStep
+from roamcheck.checker.core.verdicts.deviation import Deviation
 from roamcheck.model.interface import Model, State
 from roamcheck.nodes.violation import Violation
 
@@ -36,6 +37,7 @@ class RecordedHeader:
     seed: int | None
     initial: int  # which initial state of the model
     digest: str  # of that state
+    deviations: tuple[Deviation, ...] | None = None
 
 
 @dataclass(frozen=True)

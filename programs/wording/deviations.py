@@ -1,0 +1,171 @@
+"""Say in one sentence what each deviation of a trace is, and what it lets happen.
+
+A `Deviation` has only a kind and a position. The words come from the replayed steps, so they use
+the trace's own messages and lines. A trace may end in the middle of a deviation, as when a delayed
+reply never arrives, and a file may have been edited. So nothing here relies on finding a step.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+
+from roamcheck.checker.core.presenter.choices import initial_choices
+from roamcheck.checker.core.traces.elapsed import format_seconds, is_tick
+from roamcheck.checker.core.traces.fates import DELIVERIES
+from roamcheck.checker.core.traces.trace import Trace, TraceStep
+from roamcheck.checker.core.verdicts.deviation import (
+    Deviation,
+    DeviationKind,
+    DeviationText,
+    Postponed,
+)
+from roamcheck.programs.timing import JOB, RESUMING
+
+from .folding import served_request
+from .pending import job_name, message_name, pending_before, request_name
+from .steps import (
+    cut_starts,
+    fired_timer,
+    is_loop_timeout,
+    job_run_by,
+    paused_programs,
+    timer_name,
+)
+
+
+def deviation_texts(trace: Trace) -> Iterator[DeviationText]:
+    for deviation in trace.deviations or ():
+        # A deviation may begin by letting time pass, which its sentence gives as a delay.
+        steps = [s for s in trace.steps if s.number >= deviation.step and not is_tick(s.step)]
+        if deviation.kind is DeviationKind.OVERLAP and (text := overlap(trace, deviation, steps)):
+            yield text
+        elif deviation.step == 0:
+            choices = (f"{each.slot} {each.description}" for each in initial_choices(trace))
+            sentence = "; ".join([*choices, *cut_starts(trace)]) or "the programs start otherwise"
+            yield DeviationText(deviation.kind, sentence, (0,))
+        elif deviation.postponed is not None and deviation.step <= trace.length:
+            yield delay(trace, deviation, deviation.postponed, steps)
+        elif steps:
+            yield DeviationText(deviation.kind, outcome(deviation, steps[0]), (steps[0].number,))
+
+
+def delay(
+    trace: Trace, deviation: Deviation, postponed: Postponed, steps: Sequence[TraceStep]
+) -> DeviationText:
+    """Say "X is delayed by 1 s, so Y first". Y is the last timer that it outlasts, if any."""
+    first = trace.steps[deviation.step - 1]
+    arrival = next((step for step in steps if step.number == postponed.step), None)
+    subject = postponed_name(first, postponed) if arrival is None else input_name(arrival)
+    sentence = f"{subject} is delayed"
+    if deviation.seconds:
+        sentence += f" by {format_seconds(deviation.seconds)}"
+    numbers = [] if arrival is None else [arrival.number]
+    meanwhile = [step for step in steps if arrival is None or step.number < arrival.number]
+    if meanwhile:
+        winner = meanwhile[0]
+        if deviation.kind is DeviationKind.DELAY:
+            timeouts = [step for step in meanwhile if fired_timer(step)]
+            receiver = acting_node(dict(postponed.arguments))
+            rivals = (step for step in meanwhile if receiver_of(step) == receiver)
+            winner = timeouts[-1] if timeouts and deviation.seconds else next(rivals, winner)
+        sentence += f", so {event_text(winner)} first"
+        numbers.insert(0, winner.number)
+    return DeviationText(deviation.kind, sentence, tuple(numbers) or (first.number,))
+
+
+def overlap(trace: Trace, deviation: Deviation, steps: Sequence[TraceStep]) -> DeviationText | None:
+    """Say "Y while a is still busy with X". None if no program pauses in this step."""
+    pause = steps[0] if deviation.step and steps else None
+    paused = paused_programs(trace.model, trace.vectors[0] if pause is None else pause.after)
+    if not paused:
+        return None
+    number = 0 if pause is None else pause.number
+    work = "its start" if pause is None else input_name(pause)
+    second = next((s for s in steps if s.number > number and receiver_of(s) in paused), None)
+    if second is None:
+        return DeviationText(deviation.kind, f"{paused[0]} is still busy with {work}", (number,))
+    clash = f"{event_text(second)} while {receiver_of(second)} is still busy with"
+    sentence = f"{clash} {work}"
+    if deviation.seconds:
+        lateness = format_seconds(deviation.seconds)
+        if pause is not None and fired_timer(pause) and not fired_timer(second):
+            sentence = (
+                f"{input_name(second)} is delayed by {lateness}, and arrives while"
+                f" {receiver_of(second)} is still busy with {work}"
+            )
+        else:
+            sentence = f"{work} is delayed by {lateness}, and {clash} it"
+    return DeviationText(deviation.kind, sentence, (number, second.number))
+
+
+def outcome(deviation: Deviation, step: TraceStep) -> str:
+    """Word a deviation that is one step, or one outcome of a step."""
+    if deviation.kind is DeviationKind.CHOICE and (choices := step.presenter.choices(step)):
+        return "; ".join(f"{choice.slot} {choice.description}" for choice in choices)
+    if deviation.kind is DeviationKind.SPLIT:
+        return f"a write arrives in two parts: {step}"
+    if deviation.kind is DeviationKind.MERGE:
+        return f"several writes arrive as one: {input_name(step)}"
+    if deviation.seconds and step.action.startswith(("crash", "partition")):
+        return f"{step}, and recovery takes {format_seconds(deviation.seconds)}"
+    return str(step)
+
+
+def acting_node(arguments: dict[str, str]) -> str | None:
+    return arguments.get("to") or arguments.get("node") or arguments.get("who")
+
+
+def receiver_of(step: TraceStep) -> str | None:
+    """Return the node that gets a step's input. A dial's is not the node that its label names."""
+    request = served_request(step)
+    return acting_node(step.arguments) if request is None else request.other
+
+
+def event_text(step: TraceStep) -> str:
+    """Return a step as a clause. A headline such as "a: the timer fires and wakes b" is none."""
+    if is_loop_timeout(step) and step.consumed not in RESUMING:
+        return f"{input_name(step)} {'runs' if job_run_by(step) else 'fires'}"
+    if step.action in DELIVERIES or served_request(step):
+        return f"{input_name(step)} arrives"
+    return str(step)
+
+
+def input_name(step: TraceStep) -> str:
+    """Return a noun phrase for what a step consumes."""
+    arguments = step.arguments
+    if step.action in DELIVERIES and step.consumed is not None:
+        return message_name(step, arguments["from"], arguments["to"], step.consumed)
+    if request := served_request(step):
+        return request_name(step, arguments["node"], request)
+    if timer := fired_timer(step):
+        return f"{arguments['node']}'s {timer_name(timer)}"
+    if is_loop_timeout(step) and (job := job_run_by(step)):
+        return job_name(arguments["node"], job)
+    return postponed_name(step, Postponed(step.action, step.step.arguments, str(step.consumed)))
+
+
+def postponed_name(step: TraceStep, postponed: Postponed) -> str:
+    """Name the input of a step that could have been taken in place of `step`."""
+
+    def names(*key: str) -> list[str]:
+        return [each.name for each in pending_before(step) if each[: len(key)] == key]
+
+    match postponed.action, dict(postponed.arguments):
+        case _, {"from": sender, "to": receiver}:
+            # With several connections, the label does not say whose message it is.
+            heads = names("deliver", sender, receiver)
+            return heads[0] if len({*heads}) == 1 else f"a message from {sender} to {receiver}"
+        case "relink", {"node": node} if requests := names("relink", node):
+            return requests[0]
+        case "timeout", {"node": node} if str(postponed.timer).startswith(JOB):
+            jobs = names("timeout", node)
+            return jobs[0] if len({*jobs}) == 1 else f"a job of {node}"
+        case "timeout", {"node": node}:
+            return f"{node}'s {'work' if postponed.timer in RESUMING else 'next timer'}"
+        case "notice", {"node": node, "of": peer}:
+            return f"the end of {node}'s connection to {peer}"
+        case "restart", {"who": node}:
+            return f"the restart of {node}"
+        case "heal", _:
+            return "the end of the partition"
+    return f'the step "{postponed.action}"'

@@ -1,0 +1,64 @@
+"""Name what is under way in a state: the things that can be late, such as a message or a job."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import Any, NamedTuple
+
+from roamcheck.checker.core.traces.links import LinkSlots
+from roamcheck.checker.core.traces.trace import TraceStep
+from roamcheck.model.compiler.dialling import sends_of
+from roamcheck.nodes.interface import Close
+from roamcheck.programs.segments import ANSWERS, Post, Segment
+
+from .steps import lives_around, programs_in
+
+
+class Pending(NamedTuple):
+    action: str  # of the step that completes it
+    node: str  # the sender, or the owner of a job
+    peer: str  # the receiver, or that owner again
+    name: str
+
+
+def message_name(step: TraceStep, sender: str, receiver: str, message: object) -> str:
+    """Return a noun phrase. Segments without data are named by what they mean to a program."""
+    kind = message.kind if isinstance(message, Segment) else None
+    if kind in ANSWERS:
+        return f"{sender}'s answer to the dial of {receiver}"
+    if kind == "confirm":
+        return f"{sender}'s new connection to {receiver}"
+    if kind in ("eof", "close"):
+        return f"{sender}'s close of its connection to {receiver}"
+    return f"{step.presenter.format_message(message)} from {sender} to {receiver}"
+
+
+def request_name(step: TraceStep, node: str, request: Any) -> str:
+    """Name a close, a dial or a datagram that `node` has asked of the network."""
+    if isinstance(request, Close):
+        return message_name(step, node, request.other, Segment("close"))
+    if isinstance(request, Post) and request.segment.kind != "connect":
+        return message_name(step, node, request.other, request.segment)
+    return f"{node}'s dial to {request.other}"
+
+
+def job_name(node: str, function: str) -> str:
+    return f"{node}'s job {function}"
+
+
+def pending_before(step: TraceStep) -> Iterator[Pending]:
+    """Yield the first message of each queue, and all requests and jobs, each in their order."""
+    for (sender, receiver, _), queue in LinkSlots.of(step.model).queues(step.before).items():
+        if queue:
+            name = message_name(step, sender, receiver, queue[0])
+            yield Pending("deliver", sender, receiver, name)
+    slots: dict[str, Any] = {
+        spec.name: value for spec, value in zip(step.model.layout.slots, step.before, strict=True)
+    }
+    lives = lives_around(step)[0]
+    for node in programs_in(step.model, step.before, only_up=True):
+        for entry in slots.get(f"(links of {node})", ()):
+            for request in sends_of(entry):
+                yield Pending("relink", node, request.other, request_name(step, node, request))
+        for function in lives[node].scene.jobs:
+            yield Pending("timeout", node, node, job_name(node, function))

@@ -56,9 +56,15 @@ class JobLimits:
         """Return the options of one random search.
 
         `compare=0` skips the breadth-first search for the length of a shortest counterexample.
+        Deviations are the same for every seed, so only seed 0 explores them.
         """
         return SamplingOptions(
-            self.strategy, examples=self.examples, max_steps=self.max_steps, seed=seed, compare=0
+            self.strategy,
+            examples=self.examples,
+            max_steps=self.max_steps,
+            seed=seed,
+            compare=0,
+            deviates=seed == 0,
         )
 
     def validate(self) -> None:

@@ -336,6 +336,11 @@ class NetworkLayout(NodeLayout):
         self.dials_dropped_here.add((node, peer))
         self.on_disturbed(DIAL_DROPPED, node, peer)
 
+    def see_note(self, monitor: str, note: object) -> None:
+        self.events_seen.add((monitor, "noted"))
+        if is_return(unpack(note)):
+            self.events_seen.add((monitor, NOTED_RETURN))
+
     def dropped_dials(self) -> list[tuple[str, str]]:
         """Return each (node, peer) for which `Network.connections` made an `Open` a no-op."""
         # The recorder also has those of other processes.
@@ -380,8 +385,8 @@ class NetworkLayout(NodeLayout):
             key = node_name, event, self.policy.has_dialling, connection, identity(state), inputs
             if (outcomes := self.reactions.get(key)) is not None:
                 return outcomes  # type: ignore[no-any-return]
-        if event == "noted" and is_return(unpack(arguments[0])):
-            self.events_seen.add((node_name, NOTED_RETURN))
+        if event == "noted":
+            self.see_note(node_name, arguments[0])
         call = HandlerCall(node_name, event, arguments, connection)
         known = self.possible_peers[node_name]
         order = self.send_orders[node_name]

@@ -76,6 +76,7 @@ class LiveWatch:
         self.is_void = False  # the present run
         self.has_news = True  # whether the last watched run has met new code
         self.needs_hook = False
+        self.sees_all_code = False  # whether unwatched steps have the hook too, to notice new code
         self.steps = self.watched_steps = 0
         self.reviewed = 0, 0  # how many of the scan's values and watches `review_scan` has seen
         self.likeliest: list[Watch] = []
@@ -192,9 +193,10 @@ class LiveWatch:
             self.review_scan()
             self.is_watching = self.needs_hook
         executed = len(self.guards.executed)
+        is_hooked = self.is_watching or self.sees_all_code
         try:
             with effects.definition.stubs:
-                result = self.guards.run(handle, effects.refuse) if self.is_watching else handle()
+                result = self.guards.run(handle, effects.refuse) if is_hooked else handle()
         except Exception as error:
             if isinstance(error, ModelError) and not effects.precision.needed:
                 self.is_void |= not self.is_watching  # the guards word it better
@@ -202,9 +204,10 @@ class LiveWatch:
                     self.guards.refusal = self.guards.refusal or f"{where}: {error}"
             self.compare(effects.node, where)
             raise
-        self.compare(effects.node, where)
         if len(self.guards.executed) > executed:
+            self.is_watching = True
             self.watch_until = max(self.watch_until, self.steps + self.watch_length())
+        self.compare(effects.node, where)
         if self.is_watching and is_program_class(type(effects.node)):
             self.inspect(effects)
         return result

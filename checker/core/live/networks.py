@@ -133,6 +133,8 @@ class LiveCompiler(NetworkCompiler):
         # The step tries each timer or action in turn. All but the chosen one count as deferred.
         if event in ("timeout", "act") and not is_same(arguments[0], self.trigger[0]):
             return ()
+        if event == "noted":
+            self.see_note(node_name, arguments[0])
         return self.respond(state, HandlerCall(node_name, event, arguments, connection))
 
     def respond(self, state: NodeState, call: HandlerCall) -> tuple[tuple[NodeState, Any], ...]:

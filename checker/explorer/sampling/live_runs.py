@@ -22,12 +22,14 @@ from roamcheck.checker.core.live.executor import Unrepeatable
 from roamcheck.checker.core.live.observer import Observer, Unobservable
 from roamcheck.checker.core.networks.buildable import BuildableNetwork
 from roamcheck.checker.core.networks.builder import NetworkBuilder
-from roamcheck.checker.core.support.options import COMPARED_STATES
-from roamcheck.checker.core.system.system import ModelBuilder
+from roamcheck.checker.core.results.early import ViolationListener
+from roamcheck.checker.core.results.result import Result
+from roamcheck.checker.core.support.options import COMPARED_STATES, SamplingOptions
+from roamcheck.checker.core.system.system import ModelBuilder, System
 from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
 from roamcheck.checker.core.verdicts.verdict import Unknown
 from roamcheck.model.compiler.set_warnings import set_warnings
-from roamcheck.model.interface import Property, State
+from roamcheck.model.interface import Model, Property, State
 from roamcheck.nodes.errors import HandlerError, RebuildModel
 
 from .following import follow, make_lockstep
@@ -55,6 +57,15 @@ class Sampling:
 
     # For a sweep, which samples only after an exhaustive search has reached `{max_states}`.
     late_start_note = ""
+
+    def begin(
+        self, system: System, options: SamplingOptions, on_violation: ViolationListener | None
+    ) -> None:
+        """Prepare what the search does besides drawing runs. Here, that is nothing."""
+
+    def completed(self, result: Result) -> Result:
+        """Return the result of the drawn runs, with what else the search has found."""
+        return result
 
     def live_runs(
         self, builder: NetworkBuilder, sampler: Sampler, memory: Memory
@@ -124,9 +135,14 @@ def live_runs(builder: ModelBuilder, sampler: Sampler, memory: Memory) -> LiveRu
     """Return what samples the builder's latest model on live objects; None if the graph must."""
     if not isinstance(builder, NetworkBuilder) or not builder.lowering or not builder.compiler:
         return None
-    if [step.action for step in sampler.model.steps] == ["start"]:  # that step raises
+    if fails_to_start(sampler.model):
         return None
     return memory.sampling.live_runs(builder, sampler, memory)
+
+
+def fails_to_start(model: Model) -> bool:
+    """Return whether a node has raised while starting. The model's only step repeats that."""
+    return [step.action for step in model.steps] == ["start"]
 
 
 def has_predictable_code(classes: ClassNodes) -> bool:

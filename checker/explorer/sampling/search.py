@@ -67,7 +67,9 @@ def search_system(
         prepare_database(options.database)
     builder.prepare(Uses(widening=True))
     memory = Memory(sampling_of(system.runtime))
-    return search_with(builder, options, memory, progress=progress, on_violation=on_violation)
+    memory.sampling.begin(system, options, on_violation)
+    result = search_with(builder, options, memory, progress=progress, on_violation=on_violation)
+    return memory.sampling.completed(result)
 
 
 def search_with(
@@ -109,6 +111,8 @@ def search_with(
     if max_states is None:
         is_late = options.seconds is not None and monotonic() >= start_time + options.seconds
         max_states = memory.sampling.compared_states(is_late)
+        if builder.system.learned.has_common_clock:  # its states never repeat
+            max_states = 0
     if result.stats.interrupted or not traces or not max_states:
         return result
     lengths = builder.with_model(partial(shortest_lengths, builder, traces, max_states))
@@ -193,7 +197,11 @@ def search_model(
         sampling=options,
     )
     result = make_result(builder, options.strategy, model, {**undecided, **verdicts}, stats)
-    # For each trace, record the run that found it and its length before `shrink`.
+    return with_discoveries(result, sampler)
+
+
+def with_discoveries(result: Result, sampler: Sampler) -> Result:
+    """Add the run that found each trace, its length then, and the failures that did not replay."""
     discoveries = {
         name: replace(result[name], discovery=Discovery(hit.example, hit.found_length))
         for name, hit in sampler.counterexamples.items()

@@ -444,12 +444,16 @@ def variant_options(cause: Row) -> list[str]:
 
 
 def search_command(row: Row, params: Mapping[str, str], asked: Row) -> str:
-    """Return the command that repeats one random search of a network, and saves its traces."""
+    """Return the command that repeats a random search with a suspicion, and saves its traces."""
+    # `search` gives half of its runs to deviations. In a sweep, only seed 0 does.
+    examples = asked["--examples"] if row["seed"] == 0 else 2 * asked["--examples"]
     options = [
         *(("--set", f"{name}={value}") for name, value in sorted(params.items())),
         *(("--property", name) for name in asked["--property"]),
         *([("--world", row["world"])] if asked["--world"] else []),
-        *((flag, asked[flag]) for flag in ("--strategy", "--examples", "--steps")),
+        ("--strategy", asked["--strategy"]),
+        ("--examples", examples),
+        ("--steps", asked["--steps"]),
         ("--seed", row["seed"]),
     ]
     place = "FILE.py" if row["place"] == asked["network"] else row["place"]

@@ -21,6 +21,7 @@ from roamcheck.model.classes.merging import MergedSnapshot
 from roamcheck.model.classes.table import Derivation, LocalState
 from roamcheck.nodes.class_node import CONSTRUCTION, allocate
 from roamcheck.nodes.outcomes import HandlerCall
+from roamcheck.nodes.runtime import ELAPSE
 from roamcheck.programs.restoring import MANY_INPUTS, count_collections
 from roamcheck.programs.runtime.describe import Scene, Witness
 from roamcheck.programs.runtime.discarded import COPIES
@@ -56,6 +57,7 @@ class Life:
         self.reruns = [] if reruns is None else reruns
         self.state = state
         self.history = history
+        self.before_waits: Life | None = None  # if only time has passed since that life
 
     @staticmethod
     def of(node: MergedSnapshot) -> Life:
@@ -73,6 +75,20 @@ class Life:
     def leads_to(self, node: MergedSnapshot) -> bool:
         """Return whether this life ends in `node`. A final "!" marks one that has raised."""
         return node.digest.removesuffix("!") in (self.state.digest, self.state.unordered_digest)
+
+    def continued_to(self, node: MergedSnapshot) -> Life:
+        """Return a life that ends in `node`: this one, perhaps after a tick, or else the search's.
+
+        A new life after each tick would run all earlier inputs again for its scene.
+        """
+        if self.leads_to(node):
+            return self
+        way = node.variants[0].derivation
+        if way is None or way.previous is not self.state or way.call.event != ELAPSE:
+            return Life.of(node)
+        life = Life(node.variants[0], [*self.history, way], self.reruns)
+        life.before_waits = self.before_waits or self
+        return life
 
     def after(
         self, calls: Sequence[HandlerCall], end: MergedSnapshot, sent: Sequence[tuple[str, Any]]
@@ -101,6 +117,9 @@ class Life:
         Garbage collection is held back, since finalizers would change the program.
         """
         definition = self.state.definition
+        # Time alone changes a scene only by what the bounds of a clock cut off.
+        if self.before_waits is not None and not definition.precision.cuts:
+            return self.before_waits.scene
         with COPIES.uncollected():
             if self.reruns and self.reruns[0].can_continue(self.history):
                 program, witness, done, _ = self.reruns.pop()

@@ -79,7 +79,7 @@ def lives_around(step: TraceStep) -> tuple[Lives, Lives]:
         known = {} if each.previous is None else each.previous.lives[1]
         # Where no known life ends in this state, as at the start, use the search's own way to it.
         before = {
-            name: known[name] if name in known and known[name].leads_to(node) else Life.of(node)
+            name: known[name].continued_to(node) if name in known else Life.of(node)
             for name, node in programs_in(each.model, each.before).items()
         }
         after = dict(before)

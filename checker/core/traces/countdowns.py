@@ -15,6 +15,7 @@ from typing import Any, Protocol
 from roamcheck.model.compiler.branching import NodeAction
 from roamcheck.model.compiler.channels import Timed
 from roamcheck.model.compiler.durations import parse_duration, timer_duration
+from roamcheck.model.compiler.faults.common_clock import countdowns
 from roamcheck.model.compiler.faults.time import has_minimum_delay
 from roamcheck.model.compiler.network_layout import NetworkLayout
 from roamcheck.model.effects import Branch
@@ -71,7 +72,7 @@ def recounted(value: Any, recount: Recount) -> Any:
     """Return the value of a timed slot with other counters."""
     if isinstance(value, NodeState):
         clocks = ((name, *recount(name, *counters)) for name, *counters in value.clocks)
-        return value.with_clocks(tuple(clocks))
+        return value.with_clocks().with_clocks(tuple(clocks))  # equal ones may differ in type
     if isinstance(value, Timed):
         return Timed(value.item, *recount(None, value.earliest, value.latest))
     if isinstance(value, tuple):
@@ -79,6 +80,13 @@ def recounted(value: Any, recount: Recount) -> Any:
     if hasattr(value, "messages"):  # a connection
         return replace(value, messages=recounted(value.messages, recount))
     return value
+
+
+def in_microseconds(value: Any) -> Any:
+    """Mark the counters of any slot as real time, for a model whose tick is a microsecond."""
+    if not any(True for _ in countdowns([value])):
+        return value
+    return recounted(value, lambda _, low, high: (Microseconds(low), Microseconds(high)))
 
 
 def tags_in(value: Any) -> list[int]:

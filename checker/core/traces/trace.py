@@ -249,6 +249,10 @@ class Trace:
         """Format one slot of the state after `position` steps in full."""
         label = self.model.layout.slots[slot].name
         value = self.displayed_vectors[position][slot]
+        if self.system.learned.has_common_clock:  # nobody thinks in its ticks
+            from .countdowns import in_microseconds
+
+            value = in_microseconds(value)
         names = self.connection_names(position)
         holder = LinkSlots.of(self.model).holder(slot)
 

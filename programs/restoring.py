@@ -31,7 +31,7 @@ from __future__ import annotations
 import gc
 import weakref
 from collections import deque
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from functools import cached_property
 from typing import Any, NamedTuple, cast
 
@@ -39,6 +39,7 @@ from roamcheck.model.classes import table
 from roamcheck.model.classes.calls import (
     NodeDefinition,
     NodeFailure,
+    Script,
     ScriptedCall,
     Timers,
     place_of,
@@ -176,6 +177,7 @@ class ProgramTable(table.LocalStateTable):
     """The states and memoized steps of all class nodes in a network that has programs."""
 
     calls = 0  # of handlers, including those that were repeated to restore a program
+    before_step: Callable[[LocalState], None] | None = None  # gets the state; not for repeats
 
     @cached_property
     def by_history(self) -> dict[str, str]:
@@ -209,6 +211,17 @@ class ProgramTable(table.LocalStateTable):
         if key not in state.reactions:
             state.reactions[key] = self.handle(state, call, run_script)
         return state.reactions[key]
+
+    def run_twice(
+        self,
+        definition: NodeDefinition,
+        state: LocalState | None,
+        call: HandlerCall,
+        script: Script,
+    ) -> Ran:
+        if state is not None and self.before_step is not None:
+            self.before_step(state)
+        return super().run_twice(definition, state, call, script)
 
     def run(
         self,

@@ -23,6 +23,7 @@ T = TypeVar("T")
 Chooser = Callable[[Sequence[Any]], int]  # returns the index of one of the options
 MAX_RECORDED_INPUTS = 10_000
 MAX_CACHED_MESSAGES = 5_000
+PAUSE_OPTIONS = range(2)  # a chooser recognizes `pick_overlap` by this very object
 
 
 def first_option(options: Sequence[Any]) -> int:
@@ -79,6 +80,9 @@ class LiveCall(Effects):
 
     def pick(self, count: int) -> int:
         return self.select(range(count))
+
+    def pick_overlap(self) -> int:
+        return self.select(PAUSE_OPTIONS)
 
     def select(self, options: Sequence[T]) -> T:
         """Let the chooser decide, and record its answer so that the call can be repeated."""

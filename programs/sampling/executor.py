@@ -18,25 +18,39 @@ from copy import copy
 from typing import Any
 
 from roamcheck.checker.core.live.direct import DirectExecutor
+from roamcheck.checker.core.live.executor import Unrepeatable
 from roamcheck.checker.core.live.known_states import KnownObjects, SampledState
 from roamcheck.model.classes.calls import Script
 from roamcheck.model.classes.live import Chooser, InputLog, LiveNode
 from roamcheck.model.classes.lowering import ClassNodes
 from roamcheck.model.compiler.durations import model_tick
+from roamcheck.model.compiler.steps import CUTTING
 from roamcheck.model.interface import State
-from roamcheck.nodes.outcomes import HandlerCall
+from roamcheck.model.runtime.live import RandomScripts
+from roamcheck.nodes.outcomes import HandlerCall, Outcome
 from roamcheck.nodes.snapshot import is_snapshot
 from roamcheck.nodes.values.identity import ExactTuple
-from roamcheck.programs.checking.live import ProgramExecutor, ProgramState, ProgramWire
+from roamcheck.programs.checking.live import ProgramExecutor, ProgramState, ProgramWire, is_program
 from roamcheck.programs.timing import PATIENT_CLOCK
 
+from .scripts import OrderedScripts
+
+START_OPTIONS = ("whole", "cut short by a crash")
 START_RATE = 3 / 4  # so many of the runtime's choices are random in a first step
+
+
+class CannotStart(Unrepeatable):
+    """The nodes cannot start with these choices, such as a crash within a start without effects."""
 
 
 class UnfrozenState(ProgramState, SampledState):
     """A state of a live node that is known only by its history, with no copy of its attributes."""
 
     objects: UnfrozenObjects
+
+    def outcomes(self, call: HandlerCall, choose: Chooser | None = None) -> list[Outcome]:
+        with self.objects.scripts.calling(call, is_program(self)):
+            return super().outcomes(call, choose)
 
     def rebuild(self, handled: InputLog | None = None) -> None:
         """Bring an object to this earlier state, by giving it the inputs that it lacks.
@@ -59,8 +73,9 @@ class UnfrozenState(ProgramState, SampledState):
 class UnfrozenObjects(KnownObjects):
     wire_class = ProgramWire
 
-    def __init__(self, classes: ClassNodes, choose: Chooser) -> None:
+    def __init__(self, classes: ClassNodes, choose: Chooser, scripts: OrderedScripts) -> None:
         super().__init__(classes, choose)
+        self.scripts = scripts  # are told which call makes a choice
         self.trailing: dict[str, LiveNode] = {}  # by node, the object that was last rebuilt
 
     def state_of(self, live: LiveNode) -> SampledState:
@@ -74,13 +89,47 @@ class SamplingExecutor(DirectExecutor, ProgramExecutor):
         super().__init__(*arguments, **keywords)
         # The index of the step that lets time pass, if the model has one.
         self.tick = None if model_tick(self.model) is None else len(self.model.steps) - 1
+        self.indices = {(s.action, s.arguments): n for n, s in enumerate(self.model.steps)}
         # How often a choice is random, and not its first option: for those of the runtime, such as
         # cutting a write, and for the user's. Each run sets them.
         self.rates: tuple[float, float] | None = None
 
     def make_objects(self, classes: ClassNodes) -> KnownObjects:
         """Return what creates the live nodes, and resolves their choices in compiled steps."""
-        return UnfrozenObjects(classes, self.choose_by_script)
+        self.random_scripts = self.scripts
+        self.ordered_scripts = OrderedScripts(self.scripts.rng)
+        return UnfrozenObjects(classes, self.choose_by_script, self.ordered_scripts)
+
+    def use(self, scripts: RandomScripts) -> None:
+        self.scripts = self.layout.scripts = scripts
+
+    def start_by_script(self, script: Script) -> State:
+        """Start a run in which each choice takes its first option, unless a script has another."""
+        self.use(self.ordered_scripts)
+        self.ordered_scripts.is_cutting = False
+        layout = self.layout
+        for _ in self.scripts.runs(script):
+            layout.calls = []
+            (slots,) = layout.tried(self.unstarted)
+            if layout.cuts and self.scripts.choose(START_OPTIONS):
+                outcomes = layout.cuts.starts(slots)[0]
+            else:
+                outcomes = [each.outcome() for each in layout.begin_step(slots).start(self.order())]
+            for outcome in layout.tried(outcomes):
+                return layout.state_after(outcome)
+        raise CannotStart
+
+    def order(self) -> list[str]:
+        """Choose the order in which the nodes start, if a monitor or synchronous link can tell."""
+        layout = self.layout
+        if not layout.observers and not layout.policy.synchronous:
+            return self.names
+        rest = [name for name in self.names if layout.has_handler(name, "start")]
+        order = [name for name in self.names if name not in rest]
+        while rest:
+            order += layout.tried((*rest,))
+            rest.remove(order[-1])
+        return order
 
     def start(self) -> State:
         """Start the nodes, with the runtime's choices random more often than in later steps.
@@ -88,6 +137,7 @@ class SamplingExecutor(DirectExecutor, ProgramExecutor):
         One such choice pauses a busy loop, so that the next input overlaps its work. A first step
         offers that only once, so at a low rate hardly any run would have an overlap at start-up.
         """
+        self.use(self.random_scripts)
         rates = self.rates
         if rates is not None:
             self.rates = START_RATE, rates[1]  # constant, so that a replay pauses alike
@@ -108,6 +158,7 @@ class SamplingExecutor(DirectExecutor, ProgramExecutor):
         """
         if index == self.tick and self.is_timeless(state, index):
             return iter(())
+        self.ordered_scripts.is_cutting = CUTTING in self.model.steps[index].arguments
         return super().successors(state, index, script)
 
     def is_timeless(self, state: Any, tick: int) -> bool:

@@ -18,7 +18,6 @@ from collections.abc import Sequence
 from functools import partial
 from typing import Any
 
-from roamcheck.checker.core.live.direct import DirectExecutor
 from roamcheck.checker.core.live.observer import Group, Instance, Observer
 from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
 from roamcheck.model.interface import Property
@@ -26,13 +25,16 @@ from roamcheck.nodes.snapshot import is_snapshot
 from roamcheck.programs.entropy.serving import with_observed_clocks
 from roamcheck.programs.globals.properties import PropertyGlobals
 
+from .executor import SamplingExecutor
+
 STATES_PER_FULL_EVALUATION = 32  # the others are screened
 
 
 class ProgramObserver(Observer):
+    executor: SamplingExecutor
     seeks_errors = True  # whether an exception is news, since `no_exception` has no trace yet
 
-    def __init__(self, executor: DirectExecutor, properties: Sequence[Property]) -> None:
+    def __init__(self, executor: SamplingExecutor, properties: Sequence[Property]) -> None:
         """Sort out which of the `properties` can be screened.
 
         `awaits_rest` has the run call `suspects_at_rest` wherever the nodes may have stopped.

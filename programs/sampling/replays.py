@@ -20,6 +20,7 @@ from roamcheck.model.interface import State
 from roamcheck.nodes.errors import HandlerError
 
 from .observer import ProgramObserver
+from .scripts import ScriptedStart
 
 # The steps that may be executed without success: a fixed number, and more for each of the run's.
 PATIENCE = 6_000
@@ -49,23 +50,35 @@ class LiveRun:
     """
 
     observer: ProgramObserver
-    origin: Any  # the state of the executor's random numbers before the start
+    origin: Any  # a `ScriptedStart`, or the state of the random numbers before the start
     start: State
     taken: Taken = field(default_factory=list)
     turns: list[Turn] = field(default_factory=list)  # one more than `taken` if the last has raised
     failures: Sequence[str] = ()
     is_cut_off: bool = False  # whether an enabled step has raised, or left the bounds
+    has_raised: bool = False  # tells those two apart
+
+    @classmethod
+    def begin(cls, observer: ProgramObserver, origin: Any) -> LiveRun:
+        """Start the nodes. The choices made meanwhile are in no turn; `origin` repeats them."""
+        executor = observer.executor
+        observer.reset()
+        if isinstance(origin, ScriptedStart):
+            run = cls(observer, origin, executor.start_by_script(origin.script))
+        else:
+            executor.rng.setstate(origin)
+            run = cls(observer, origin, executor.start())
+        run.is_cut_off = executor.is_bounded and not executor.is_within_bounds(run.start)
+        if not run.is_cut_off:
+            run.failures = observer.visit(run.start)
+        return run
 
     @classmethod
     def replay(
         cls, observer: ProgramObserver, origin: Any, turns: Sequence[Turn], name: str
     ) -> LiveRun:
         """Take those of the turns that are enabled, until the property `name` fails."""
-        observer.reset()
-        # The choices made while the nodes start are in no turn; the random numbers repeat them.
-        observer.executor.rng.setstate(origin)
-        run = cls(observer, origin, observer.executor.start())
-        run.failures = observer.visit(run.start)
+        run = cls.begin(observer, origin)
         # A turn that raises has no entry in `taken`. Unless that is the failure sought, it is
         # deleted, and the run goes on as if it had been disabled.
         for step, script in turns:
@@ -75,7 +88,7 @@ class LiveRun:
             if step in observer.executor.candidates(run.state):
                 run.take(step, (*script, *FIRST_OPTIONS))
         # A skipped turn must not keep the run from being continued.
-        run.is_cut_off = False
+        run.is_cut_off = run.has_raised = False
         if name not in run.failures:
             del run.turns[len(run.taken) :]
             run.check_rest()
@@ -85,13 +98,17 @@ class LiveRun:
     def state(self) -> State:
         return self.taken[-1][1] if self.taken else self.start
 
+    def node(self, name: str) -> Any:
+        """Return the `NodeState` that a node has now."""
+        return self.state[self.observer.executor.layout.slot[name]]
+
     @property
     def raising_step(self) -> int | None:
         """The step that has ended the run by raising, if any. It has a turn, but no next state."""
         return self.turns[-1].step if len(self.turns) > len(self.taken) else None
 
     def take(self, step: int, script: tuple[int, ...] = ()) -> bool:
-        """Take a step if it is enabled. The choices beyond `script` are random.
+        """Take a step if it is enabled. The executor makes the choices beyond `script`.
 
         Returns whether the run has a new state. It has none if the step raises or leaves the
         model's bounds. The turn records `scripts.taken`, all the choices that were really made.
@@ -100,7 +117,7 @@ class LiveRun:
         try:
             after = next(executor.successors(self.state, step, script), None)
         except HandlerError:
-            self.is_cut_off = True
+            self.is_cut_off = self.has_raised = True
             # An exception is a finding only until the search has a trace for one.
             if self.observer.seeks_errors:
                 self.turns.append(Turn(step, (*executor.scripts.taken,)))

@@ -209,7 +209,7 @@ class NetworkExecutor(Executor):
             name: DirectProperty(layout, kind, *funcs) for name, (kind, funcs) in declared.items()
         }
         self.within = network.constraint and DirectProperty(layout, None, network.constraint)
-        bounds = StateConstraints()
+        bounds = self.bounds = StateConstraints()
         for fault in layout.faults:
             fault.add_bounds(bounds)
         model = replace(

@@ -50,6 +50,7 @@ TYPE_FLAGS = getattr(socket, "SOCK_NONBLOCK", 0) | getattr(socket, "SOCK_CLOEXEC
 PEEK = int(socket.MSG_PEEK)
 RECEIVE_FLAGS = int(PEEK | getattr(socket, "MSG_DONTWAIT", 0))
 SEND_FLAGS = int(getattr(socket, "MSG_NOSIGNAL", 0) | getattr(socket, "MSG_DONTWAIT", 0))
+NO_SPLIT = "no split"  # the first option of a long write
 Connection = tuple[str, int]  # the peer, and this node's number for the connection
 
 
@@ -520,7 +521,7 @@ class Socket(Options):
         if not (is_first or is_last) or self.kernel.is_former():
             return 0
         self.kernel.assume("at most one write of {} arrives in two parts")
-        choices = {"no split": 0}
+        choices = {NO_SPLIT: 0}
         cuts = early_cuts(length, int(segment)) if is_first else []
         for cut in [*cuts, length - 1] if is_last else cuts:
             choices[f"split after byte {cut:,}"] = cut

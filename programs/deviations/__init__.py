@@ -1,0 +1,11 @@
+"""Search by deviations: all executions that differ from the natural run in at most K places.
+
+Real bugs lie a few delays or faults from a normal run. This search compares no states, so it needs
+no bounds that make them finite. Read its modules in this order:
+
+* `plans.py` says what a deviation is, and what it costs.
+* `execution.py` follows one plan, and otherwise the natural schedule of `sampling/schedule.py`.
+* `alternatives.py` lists the plans that have one more deviation.
+* `routine.py` ends an execution that never comes to rest, and `start_up.py` lets servers start.
+* `levels.py` runs the plans, the cheapest first.
+"""

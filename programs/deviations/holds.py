@@ -1,0 +1,68 @@
+"""A delay in progress, and the lengths that are worth trying for it.
+
+Two delays differ only if a timer fires in one and not in the other. Which timers there will be is
+unknown in advance, so each execution with a delay proposes the next longer one.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field
+
+from roamcheck.programs.sampling.events import Event, Rank, Source
+from roamcheck.programs.sampling.schedule import Schedule
+from roamcheck.programs.sampling.timers import Site
+
+from .plans import DELAY_LIMITS, Delay, Take
+
+GROWTH = 4  # of a delay that only outlasts more rounds of the same timers
+NO_TIMER: tuple[str, Site] = ("", ())  # a deadline that is a tick, or a bound of the latency
+
+
+@dataclass
+class Hold:
+    move: Take | Delay
+    source: Source
+    began: int
+    serial: int | None = None  # of the one message that is held, if others may overtake it
+    stalled: str | None = None  # the node whose timers are held
+    outlasted: set[tuple[str, Site]] = field(default_factory=set)  # timers, by node and site
+
+    @classmethod
+    def of(cls, move: Delay, event: Event, now: int) -> Hold:
+        return cls(
+            move,
+            event.source,
+            began=now,
+            serial=event.serial if move.is_overtaken else None,
+            stalled=event.node if event.rank is Rank.TIMER else None,
+        )
+
+    @property
+    def end(self) -> int:
+        return self.began + self.move.length
+
+    def covers(self, event: Event) -> bool:
+        return event.source == self.source and self.serial in (None, event.serial)
+
+    def note_time(self, schedule: Schedule) -> None:
+        """Record the deadlines that the time has just reached."""
+        due = {(timer.node, timer.site) for timer in schedule.timers if timer.due == schedule.now}
+        self.outlasted |= due or {NO_TIMER}
+
+    def longer(self, schedule: Schedule) -> int | None:
+        """Return the next length to try, or None if no more time can pass."""
+        time = next((event for event in schedule.events if event.rank is Rank.TIME), None)
+        if time is None or not schedule.may_take(time):
+            return None
+        ahead = [timer for timer in schedule.timers if timer.due > schedule.now]
+        deadlines = [((t.node, t.site), t.due) for t in ahead if t.node != self.stalled]
+        if all(timer.due > schedule.now + time.wait for timer in ahead):
+            deadlines.append((NO_TIMER, schedule.now + time.wait))
+        # Growth must not skip the longest delay that a level allows.
+        limits = [limit for limit in DELAY_LIMITS if limit > self.move.length]
+        grown = min([GROWTH * self.move.length, *limits])
+        lengths = (
+            max(due - self.began, grown if timer in self.outlasted else 0)
+            for timer, due in deadlines
+        )
+        return min((length for length in lengths if length > self.move.length), default=None)

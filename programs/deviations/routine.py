@@ -1,0 +1,119 @@
+"""Decide when an execution that never comes to rest has shown all that it is going to.
+
+A heartbeat looks like a loop that gives up after fifty attempts, until that one gives up. So a
+timer counts as *endless* only if it still recurs when an execution reaches its bound. The
+executions that branch from that one then end early: they are *calm* once nothing but endless timers
+has fired for a while, and each has had its rounds. The same goes for endless traffic.
+
+Times are in microseconds, and the passing of time counts as no step.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+
+from roamcheck.model.compiler.durations import MICROSECONDS
+from roamcheck.programs.sampling.events import Event, Rank
+from roamcheck.programs.sampling.schedule import STEP_MICROSECONDS, Schedule
+from roamcheck.programs.sampling.timers import Site, Timer
+
+from .plans import Habits
+
+MAX_STEPS = 2_000  # after the last deviation
+HOUR = 3_600 * MICROSECONDS  # ends an execution sooner, once it has MANY_STEPS
+MANY_STEPS = 200
+ROUNDS = 2
+# An endless loop may watch a deadline, such as that of a lease, for which it sets no timer.
+QUIET_SECONDS = 30
+CALM_BOUND = (
+    f"until only endless loops have run for {QUIET_SECONDS} s or {MANY_STEPS} steps, and for at"
+    f" most {MAX_STEPS:,} steps or an hour"
+)
+
+
+class Stretch:
+    """Counts the steps and the rounds of timers since some moment."""
+
+    def __init__(self, began: int) -> None:
+        self.began = began
+        self.steps = 0
+        self.rounds: Counter[tuple[str, Site]] = Counter()  # how often it fired or was cancelled
+
+    def has_repeated(self, timer: Timer) -> bool:
+        return self.rounds[timer.node, timer.site] >= ROUNDS
+
+
+class Routine:
+    """Watches the timers of an execution from its latest deviation on."""
+
+    def __init__(self, schedule: Schedule, habits: Habits) -> None:
+        self.schedule = schedule
+        self.habits = habits
+        self.whole = Stretch(schedule.now)
+        self.quiet = Stretch(schedule.now)  # since any other timer has fired
+        self.last_round: dict[tuple[str, Site], int] = {}
+        self.is_repeating = False  # whether only timers that have had their rounds are at work
+
+    def note(self, event: Event) -> None:
+        """Count the step that has just been taken."""
+        now = self.schedule.now
+        if event.rank is Rank.TIME:
+            due = [timer for timer in self.schedule.timers if timer.due <= now]
+            if due:
+                self.is_repeating = all(map(self.is_routine, due))
+        else:
+            self.whole.steps += 1
+            self.quiet.steps += 1
+            self.is_repeating |= self.habits.is_busy and self.schedule.is_congested
+        for timer in self.schedule.timers.ended:
+            key = timer.node, timer.site
+            if timer.due <= now and timer.site not in self.habits.endless:
+                self.quiet = Stretch(now)
+            if self.last_round.get(key) != now:
+                self.last_round[key] = now
+                self.whole.rounds[key] += 1
+                self.quiet.rounds[key] += 1
+
+    def is_routine(self, timer: Timer) -> bool:
+        return timer.site in self.habits.endless and self.quiet.has_repeated(timer)
+
+    def is_calm(self, event: Event) -> bool:
+        """Return whether the execution may end instead of taking this event."""
+        schedule = self.schedule
+        quiet_time = schedule.now - self.quiet.began
+        if quiet_time < QUIET_SECONDS * MICROSECONDS and self.quiet.steps < MANY_STEPS:
+            return False
+        if self.habits.is_busy and schedule.is_congested:
+            pace = 1 / STEP_MICROSECONDS
+        elif event.rank is Rank.TIME and event.wait > schedule.lag:
+            first = min(schedule.timers, key=lambda timer: timer.due, default=None)
+            if first is None or not self.is_routine(first):
+                return False
+            pace = self.quiet.steps / max(1, quiet_time)
+        else:
+            return False
+        return all(self.is_routine(each) or self.is_distant(each, pace) for each in schedule.timers)
+
+    def is_distant(self, timer: Timer, pace: float) -> bool:
+        """Return whether a timer lies beyond the bound, at so many steps per microsecond."""
+        steps = (timer.due - self.schedule.now - self.schedule.lag) * pace
+        return exceeds_bound(self.whole.steps + steps, timer.due - self.whole.began)
+
+    def is_at_bound(self) -> bool:
+        return exceeds_bound(self.whole.steps, self.schedule.now - self.whole.began)
+
+    def habits_at_bound(self) -> Habits:
+        """Add to the habits what has had its rounds, and shows no sign of ending."""
+        now = self.schedule.now
+        last_quarter = now - (now - self.whole.began) // 4
+        active = {key for key, time in self.last_round.items() if time >= last_quarter}
+        active |= {(timer.node, timer.site) for timer in self.schedule.timers}
+        recurring = {site for node, site in active if self.whole.rounds[node, site] >= ROUNDS}
+        return self.habits._replace(
+            endless=self.habits.endless | recurring,
+            is_busy=self.habits.is_busy or self.schedule.busy_steps > MAX_STEPS // 2,
+        )
+
+
+def exceeds_bound(steps: float, time: int) -> bool:
+    return steps >= MAX_STEPS or (steps >= MANY_STEPS and time > HOUR)

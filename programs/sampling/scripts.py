@@ -1,0 +1,83 @@
+"""Make the choices within a step in a fixed way, and record what else could have been chosen.
+
+A step's *script* is the index of the option that it takes at each choice. Option 0 is the usual
+case: a write arrives whole, and a busy loop does not pause.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
+from typing import NamedTuple
+
+from roamcheck.model.classes.calls import Script
+from roamcheck.model.classes.live import PAUSE_OPTIONS
+from roamcheck.model.runtime.live import RandomScripts, RandomSource
+from roamcheck.nodes.outcomes import HandlerCall
+
+
+class ScriptedStart(NamedTuple):
+    """The origin of a run in which nothing is random: the choices made while the nodes start."""
+
+    script: Script = ()
+
+
+class Choice(NamedTuple):
+    options: Sequence[object]
+    taken: int
+    call: HandlerCall | None  # None if the network chooses, such as how much of a write survives
+
+
+class OrderedScripts(RandomScripts):
+    """Takes the first option wherever a script says nothing, unless that disables the step.
+
+    Scripts are tried in lexicographic order. So the outcomes that are left are those that take a
+    later option at one of the `choices`.
+    """
+
+    def __init__(self, rng: RandomSource) -> None:
+        super().__init__(rng)
+        self.choices: list[Choice] = []  # of the latest step
+        self.call: HandlerCall | None = None  # that is running
+        self.is_program = False  # whether that is a program's
+        self.is_cutting = False  # whether a crash cuts the step short
+
+    @contextmanager
+    def calling(self, call: HandlerCall, is_program: bool) -> Iterator[None]:
+        self.call = call
+        self.is_program = is_program
+        try:
+            yield
+        finally:
+            self.call = None
+
+    def runs(self, first: Script = ()) -> Iterator[None]:
+        untried = [first]
+        while untried:
+            self.script = untried.pop()
+            self.untried = untried
+            self.taken = []
+            self.choices = []
+            yield
+
+    def choose(self, options: Sequence[object], drawn: int | None = None) -> int:
+        if self.is_moot(options):
+            options = options[:1]
+        index = 0
+        if len(self.taken) < len(self.script):
+            index = self.script[len(self.taken)] % len(options)
+        else:
+            self.untried += [(*self.taken, other) for other in range(len(options) - 1, 0, -1)]
+        self.taken.append(index)
+        self.choices.append(Choice(options, index, self.call))
+        return index
+
+    def is_moot(self, options: Sequence[object]) -> bool:
+        """Return whether a choice cannot affect a step that a crash cuts short.
+
+        Such a step first runs the program's call whole, and discards the result. And a loop that
+        pauses does not get to the crash.
+        """
+        if not self.is_cutting or self.call is None or not self.is_program:
+            return False
+        return self.call.cut is None or options is PAUSE_OPTIONS

@@ -6,7 +6,7 @@ import shlex
 import sys
 from collections.abc import Sequence
 from functools import partial
-from typing import Unpack
+from typing import NamedTuple, Unpack
 
 import click
 
@@ -377,11 +377,11 @@ def check_target(
     is_both = len(results) > 1
     costs = cost_record(cost_config, options["max_states"]) if cost_config and result.model else {}
     paths = []
-    commands = [search_command(each, target, options, params) for each in results]
+    commands = [next_command(each, target, options, params) for each in results]
     for each, command in zip(results, commands, strict=True):
         extra = costs | (coverage(each) if options["counts"] else {})
         if command:
-            extra["next_command"] = shlex.join(command)
+            extra["next_command"] = shlex.join(command.words)
         paths.append(reporter.record(each, extra, name_world=has_both))
     if not reporter.lines.quiet:
         if is_both:
@@ -394,30 +394,42 @@ def check_target(
             print_cost(costs["cost"])
         reporter.print_traces(result)
         if command := next(filter(None, commands), None):
-            report.say("to go deeper, sample runs instead:\n" + wrap_command(command))
+            report.say(f"{command.purpose}:\n{wrap_command(command.words)}")
         # Advice is for a person; in a log it is noise.
         if report.is_terminal() and is_violated_by_loss(result):
             report.warn("note: how likely is that? `roamcheck probability` takes a rate of loss")
     return ExitCode.INTERRUPTED if results[-1].stats.interrupted else result.exit_code
 
 
-def search_command(
+class NextCommand(NamedTuple):
+    purpose: str
+    words: list[str]
+
+
+def next_command(
     result: Result, target: str, options: CheckOptions, params: Sequence[str]
-) -> list[str] | None:
-    """Return a command that goes deeper, if there is one and a limit or Ctrl-C ended the check."""
-    stats = result.stats
-    is_stopped = not stats.complete and (stats.interrupted or stats.diagnosis is not None)
-    engine = result.system.runtime.deeper_engine
-    if not is_stopped or not engine or stats.deviations is not None:
-        return None
+) -> NextCommand | None:
+    """Return a command that gets past an unlikely counterexample, a limit or Ctrl-C, if any."""
     values = {
         "--set": params,
         "--property": options["properties"],
         "--world": [result.system.world] if options["world"] else [],
         "--losses": [] if options["losses"] is None else [str(options["losses"])],
     }
-    flags = (word for flag, given in values.items() for value in given for word in (flag, value))
-    return ["roamcheck", engine, target, *flags]
+    flags = [word for flag, given in values.items() for value in given for word in (flag, value)]
+    for name, trace in result.traces.items():
+        level = trace.system.presenter.advised_deviations(trace) if result[name].failed else None
+        if level is not None:
+            words = ["roamcheck", "check", target, *flags, "--deviations", str(level)]
+            if options["first"]:
+                words.append("--first")
+            return NextCommand("to check only the likely executions", words)
+    stats = result.stats
+    is_stopped = not stats.complete and (stats.interrupted or stats.diagnosis is not None)
+    engine = result.system.runtime.deeper_engine
+    if not is_stopped or not engine or stats.deviations is not None:
+        return None
+    return NextCommand("to go deeper, sample runs instead", ["roamcheck", engine, target, *flags])
 
 
 def is_violated_by_loss(result: Result) -> bool:

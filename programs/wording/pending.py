@@ -27,7 +27,7 @@ def message_name(step: TraceStep, sender: str, receiver: str, message: object) -
     if kind in ANSWERS:
         return f"{sender}'s answer to the dial of {receiver}"
     if kind == "confirm":
-        return f"{sender}'s new connection to {receiver}"
+        return f"{sender}'s handshake with {receiver}"
     if kind in ("eof", "close"):
         return f"{sender}'s close of its connection to {receiver}"
     return f"{step.presenter.format_message(message)} from {sender} to {receiver}"

@@ -117,18 +117,18 @@ def early_dial(trace: Trace) -> Advice | None:
             elif "accept" in answers:
                 refused.pop(dial, None)
     for (client, server, port), step in refused.items():
+        # A natural dial waits for a server that will listen, so this one never does.
+        if trace.deviations is not None and all(d.step != step.number for d in trace.deviations):
+            continue
         if (work := start_up_work(trace, step, server, port)) is None:
             continue
         awaited = work.name.replace(f"{server}'s", "its", 1) if work.node == server else work.name
-        fact = (
+        return Advice(
             f"in step {step.number}, {client} dials {server}:{port}, but {server} is not listening"
-            f" yet: it waits for {awaited}. To look past this,"
+            f" yet: it waits for {awaited}. To look past this, let {client} retry a refused dial,"
+            " or check with --deviations 1, where servers start first",
+            deviations=1,
         )
-        retry = f"let {client} retry a refused dial"
-        if work.action == "timeout" and trace.deviations is None:
-            cure = "check with --deviations 1, where servers start first"
-            return Advice(f"{fact} {cure}, or {retry}", 1)
-        return Advice(f"{fact} {retry}")
     return None
 
 

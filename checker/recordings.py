@@ -6,12 +6,12 @@ import os
 from collections.abc import Iterator
 from dataclasses import replace
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Protocol, runtime_checkable
 
 from roamcheck.model import formats
 from roamcheck.model.interface import State
 from roamcheck.model.network import Network
-from roamcheck.nodes.errors import UsageError
+from roamcheck.nodes.errors import ReplayMismatch, UsageError
 
 from .core.loading.factories import as_params
 from .core.networks.stored_settings import LOG_MANIFEST
@@ -23,6 +23,7 @@ from .core.traces.trace import Trace, TraceStep
 from .loader import Target, is_python, load
 
 if TYPE_CHECKING:
+    from .core.traces.stored.network_reader import NetworkRecording
     from .core.traces.stored.recording import Recording
     from .pubsub.config import ScenarioConfig
     from .pubsub.trace_format import Header
@@ -140,7 +141,10 @@ def replay_loaded(system: System, recording: Recording) -> Trace:
     from .core.results.recorded import replay_recording
     from .core.traces.stored import network_reader
 
-    trace = replay_recording(system, recording)
+    if isinstance(recording, network_reader.NetworkRecording) and recording.is_unconfirmed:
+        trace = replay_unconfirmed(system, recording)
+    else:
+        trace = replay_recording(system, recording)
     if isinstance(recording, network_reader.NetworkRecording):
         if is_edited(system, recording):
             warning = "the model has changed since this trace was recorded, but it still replays"
@@ -148,6 +152,19 @@ def replay_loaded(system: System, recording: Recording) -> Trace:
     elif change := protocol_change(system, recording):
         return replace(trace, warnings=(*trace.warnings, f"{change}, but it still replays"))
     return trace
+
+
+@runtime_checkable
+class ConfirmsRuns(Protocol):
+    """A `Runtime` whose searches save a failing run before they confirm it."""
+
+    def confirmed_trace(self, system: NetworkSystem, recording: NetworkRecording) -> Trace: ...
+
+
+def replay_unconfirmed(system: System, recording: NetworkRecording) -> Trace:
+    if not (isinstance(system, NetworkSystem) and isinstance(system.runtime, ConfirmsRuns)):
+        raise ReplayMismatch("the run was recorded with another kind of nodes")
+    return system.runtime.confirmed_trace(system, recording)
 
 
 def protocol_change(system: System, recording: Recording) -> str | None:

@@ -41,6 +41,8 @@ from .wording.outline import outline
 
 if TYPE_CHECKING:
     from roamcheck.checker.core.networks.system import NetworkSystem
+    from roamcheck.checker.core.traces.stored.network_reader import NetworkRecording
+    from roamcheck.checker.core.traces.trace import Trace
     from roamcheck.model.network import Network
     from roamcheck.nodes.objects.references import References
 
@@ -51,6 +53,7 @@ if TYPE_CHECKING:
     from .checking.overlaps_last import OverlapsLast
     from .checking.patience import PatientTimeouts
     from .checking.streams import Sockets
+    from .deviations.gate import DeviationCheck
     from .sampling.runs import ProgramSampling
     from .wording.presenter import ProgramPresenter, ProgramWording
 
@@ -80,6 +83,12 @@ class ProgramRuntime(Runtime):
         from .sampling.runs import ProgramSampling
 
         return ProgramSampling()
+
+    def confirmed_trace(self, system: NetworkSystem, recording: NetworkRecording) -> Trace:
+        """Return the trace of a run that a search has left unconfirmed. Raises ReplayMismatch."""
+        from .sampling.late_confirmation import confirmed_trace
+
+        return confirmed_trace(system, recording)
 
     def lockstep(self) -> type[ProgramLockstep]:
         """Return the class with which the audit compares real programs with the search's states."""
@@ -196,6 +205,12 @@ class ProgramRuntime(Runtime):
         from .checking.overlaps_last import OverlapsLast
 
         return OverlapsLast
+
+    def check_by_deviations(self) -> type[DeviationCheck]:
+        """Return the class that runs `check --deviations`."""
+        from .deviations.gate import DeviationCheck
+
+        return DeviationCheck
 
     def diagnosis(self) -> ProgramDiagnosis:
         """Return what tells why a search does not end, such as a counter that grows in a task."""

@@ -267,7 +267,7 @@ def search_target(
             system,
             sampling,
             progress=lambda progress: show(progress_text(system.name, progress)),
-            on_violation=None if options["first"] else reporter.announce,
+            on_violation=reporter.announce,
         )
     # Measures are the state metrics that Hypothesis maximizes, which `--no-targets` turns off.
     if result.model is not None and not system.builder().measures():

@@ -2,7 +2,7 @@
 
 A step of a program on the guarded model costs about a hundred on live objects. So a failure is
 shrunk on live objects first, and the guarded model takes only the steps that remain. Nothing is
-reported that it has not confirmed.
+a violation until it has. Both take long, so the run is first announced and saved as unconfirmed.
 
 The *guarded model* is the state graph that `check` searches, and *live objects* are real programs
 that only run forward. A live run is repeated from its *origin*, the state of the random numbers,
@@ -24,26 +24,27 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 from contextlib import suppress
-from dataclasses import dataclass, field
+from dataclasses import replace
 from functools import cached_property, partial
 from itertools import chain, repeat
 from math import inf
 from time import monotonic
-from typing import Any, NamedTuple, TypeVar
+from typing import TypeVar
 
 from roamcheck.checker.core.audit.network_lockstep import NetworkLockstep
 from roamcheck.checker.core.live.executor import Unrepeatable
 from roamcheck.checker.core.live.observer import CYCLE_KINDS, STATE_KINDS
 from roamcheck.checker.core.networks.builder import NetworkBuilder
 from roamcheck.checker.core.support.interrupts import check_interrupt
+from roamcheck.checker.core.support.text import plural
+from roamcheck.checker.core.traces.elapsed import is_tick
 from roamcheck.checker.core.traces.lassos import has_unmet_premise
-from roamcheck.checker.core.verdicts.deviation import Deviation
 from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
-from roamcheck.checker.core.verdicts.verdict import Suspected, Unknown
+from roamcheck.checker.core.verdicts.verdict import Suspected, Unconfirmed, Unknown
 from roamcheck.checker.explorer.sampling.following import make_lockstep
 from roamcheck.checker.explorer.sampling.sampler import EXCEPTION, NeedsGraph, Run, Sampler
 from roamcheck.model.classes.live import MAX_RECORDED_INPUTS
-from roamcheck.model.interface import Property, PropertyKind, Step
+from roamcheck.model.interface import Property, PropertyKind
 from roamcheck.nodes.analysis.none_results import TruthyResult
 from roamcheck.nodes.errors import HandlerError, ModelError, RebuildModel
 from roamcheck.nodes.learned import NOTHING_LEARNED, RebuildWith
@@ -52,8 +53,10 @@ from .calm import MIN_STEPS, CalmPhase
 from .chosen_outcomes import ChosenOutcomes
 from .executor import SamplingExecutor
 from .following import Diverges, StepFollower
+from .leads import Calm, Lead, Leads
 from .observer import ProgramObserver
 from .replays import Attempt, LiveRun, LiveShrinker, Turn
+from .stored_leads import encode_lead
 
 T = TypeVar("T")
 # A property is suspected if it is still false in the last quarter of a calm phase that has
@@ -77,71 +80,6 @@ class OutOfTime(Exception):
     """Ends a calm phase or the shrinking, because of the search's time limit."""
 
 
-class Calm(NamedTuple):
-    """The extent of a calm phase in which a property has not settled."""
-
-    steps: int
-    seconds: float
-    awaited_seconds: float  # how long it would have to be to outlast the pending timers
-
-    @classmethod
-    def of(cls, phase: CalmPhase) -> Calm:
-        return cls(phase.length, phase.seconds, phase.awaited_seconds)
-
-    def __str__(self) -> str:
-        """Word the suspicion for the verdict, and admit it if a timer might still have helped."""
-        text = (
-            f"it has not settled after a calm phase of {self.steps:,} steps and"
-            f" {self.seconds:,.1f} s without faults; no cycle was found, so it still might"
-        )
-        if self.seconds < self.awaited_seconds:
-            text += (
-                "; the phase was too short to outlast the pending timers, which takes"
-                f" {self.awaited_seconds:,.1f} s"
-            )
-        return text
-
-
-@dataclass
-class Lead:
-    """A shrunk failure of the property `name`, which outlives a rebuild of the model."""
-
-    name: str
-    origin: Any
-    turns: Sequence[Turn]
-    steps: Sequence[Step]  # to which the turns refer
-    layout: object  # of the model in which it was found
-    sampled_length: int  # of the run, without its calm phase
-    found_length: int  # before shrinking
-    counts: tuple[int, int, int]  # the runs, their steps and the longest, when it was found
-    calm: Calm | None = None  # for a suspicion, the phase that follows the turns
-    deviations: tuple[Deviation, ...] | None = None  # None for a random run
-
-
-@dataclass
-class Leads:
-    """What the attempts of one search have found. To confirm a lead often rebuilds the model."""
-
-    by_seed: dict[int, list[Lead]] = field(default_factory=dict)
-    interrupted_at: float | None = None
-    needs_all_outcomes: bool = False  # of each confirmed step, and not only that of the live run
-
-    @property
-    def is_interrupted(self) -> bool:
-        return self.interrupted_at is not None
-
-    def note_interrupt(self) -> None:
-        """Keep the time of the first Ctrl-C, from which GRACE_SECONDS count."""
-        self.interrupted_at = self.interrupted_at or monotonic()
-
-    def poll_interrupt(self) -> None:
-        """Note a pending Ctrl-C without raising it, so that a short lead is still confirmed."""
-        try:
-            check_interrupt()
-        except KeyboardInterrupt:
-            self.note_interrupt()
-
-
 class ProgramFindings:
     """Judges the runs of `executor`, and passes what is confirmed to `sampler`."""
 
@@ -163,8 +101,8 @@ class ProgramFindings:
     def judge(self, run: LiveRun, seed: int) -> bool:
         """End a run that has been counted, and return whether it has given a lead.
 
-        One that has not failed gets a calm phase, if a liveness property is still open. The run is
-        then shrunk once for each property that fails or does not settle.
+        One that has not failed gets a calm phase, if a liveness property is still open. There is
+        a lead for each property that fails or does not settle.
         """
         unsettled: list[str] = []
         length = len(run.taken)
@@ -181,7 +119,7 @@ class ProgramFindings:
         # A property that has a trace already needs no lead.
         names = [name for name in (*run.failures, *unsettled) if self.indices(name)]
         for name in names:
-            lead = self.shrunk(run, name, length, phase if unsettled else None)
+            lead = self.lead_of(run, name, length, phase if unsettled else None)
             self.leads.by_seed.setdefault(seed, []).append(lead)
         return bool(names)
 
@@ -255,14 +193,14 @@ class ProgramFindings:
 
     # ---- shrinking -------------------------------------------------------------------------------
 
-    def shrunk(self, run: LiveRun, name: str, length: int, phase: CalmPhase | None) -> Lead:
-        """Return the lead for a run that fails the property `name`, as short as time allows.
+    def lead_of(self, run: LiveRun, name: str, length: int, phase: CalmPhase | None) -> Lead:
+        """Return the lead for a random run that fails the property `name`.
 
         `length` is that of its random part. For a suspicion, `phase` is the calm phase that has not
-        settled. A failure that does not repeat stays as it is, for `confirm` to explain.
+        settled.
         """
         sampler = self.sampler
-        lead = Lead(
+        return Lead(
             name,
             origin=run.origin,
             turns=run.turns if phase is None else run.turns[: phase.start],
@@ -272,16 +210,24 @@ class ProgramFindings:
             found_length=len(run.turns),
             counts=(sampler.run_count, sampler.steps, sampler.max_depth),
             calm=None if phase is None else Calm.of(phase),
+            needs_shrinking=True,
         )
+
+    def shrink(self, lead: Lead, observer: ProgramObserver) -> None:
+        """Make a lead as short as time allows. After a rebuild, a second call goes on with that.
+
+        A failure that does not repeat stays as it is, for `confirm` to explain.
+        """
+        sampler = self.sampler
         # Leave time to confirm the lead, and for further runs.
         if sampler.seconds is not None:
             share = max(sampler.seconds_left / 2, MIN_SHRINKING_SHARE * sampler.seconds)
             self.deadline = sampler.elapsed + share
         try:
-            if phase is not None:
-                self.shrink_suspicion(run.observer, lead)
-            elif self.guarded(self.failing, run.observer, lead, lead.turns)[1] is not None:
-                attempt = partial(self.guarded, self.failing, run.observer, lead)
+            if lead.calm is not None:
+                self.shrink_suspicion(observer, lead)
+            elif self.guarded(self.failing, observer, lead, lead.turns)[1] is not None:
+                attempt = partial(self.guarded, self.failing, observer, lead)
                 shrinker = LiveShrinker(lead.turns, attempt, self.nodes_of)
                 try:
                     shrinker.shrink()
@@ -292,7 +238,7 @@ class ProgramFindings:
             pass
         except KeyboardInterrupt:
             self.leads.note_interrupt()
-        return lead
+        lead.needs_shrinking = False
 
     def failing(self, observer: ProgramObserver, lead: Lead, turns: Sequence[Turn]) -> Attempt:
         """Try other turns for a lead. Return the steps spent, and the turns taken if it fails.
@@ -399,34 +345,69 @@ class ProgramFindings:
             raise NeedsGraph from None
 
     def confirm_leads(self, seed: int, observer: ProgramObserver) -> None:
-        """Confirm what the run with this seed has found.
+        """Shrink and confirm what the run with this seed has found.
 
-        Each lead is first marked as unconfirmed, so that the result mentions it even after Ctrl-C.
+        Each lead is first kept as unconfirmed, so that nothing which stops the search can lose it.
         """
         # So `confirm_remaining` skips this seed.
         self.examined.add(seed)
-        leads = self.leads.by_seed.get(seed, ())
+        leads = [lead for lead in self.leads.by_seed.get(seed, ()) if self.indices(lead.name)]
         for lead in leads:
-            self.leave_unconfirmed(lead, "the search was interrupted before that was confirmed")
+            if self.executor.tick is not None and not any(map(is_tick, lead.steps)):
+                self.guarded(self.add_waits, lead, observer)
+            lead.move_to(self.executor.model)
+            self.keep(lead)
         try:
             for lead in leads:
+                if lead.needs_shrinking and not self.leads.is_interrupted:
+                    self.shrink(lead, observer)
+                    self.keep(lead)
                 obstacle = self.confirm(lead, observer)
                 self.unconfirmed.pop(lead.name, None)
                 if obstacle is not None:
-                    self.leave_unconfirmed(lead, obstacle)
+                    self.unconfirmed[lead.name] = self.verdict_of(lead, obstacle)
         except RebuildModel:
             self.leads.poll_interrupt()  # the next attempt would not know of it
             raise
 
-    def leave_unconfirmed(self, lead: Lead, obstacle: str) -> None:
-        """Give the lead's property an `unknown` verdict that says what was seen.
+    def add_waits(self, lead: Lead, observer: ProgramObserver) -> None:
+        """Carry a lead over to the common clock, for which a property has asked since."""
+        moved = replace(lead)  # a rebuild may interrupt this
+        moved.move_to(self.executor.model)
+        run = LiveRun.begin(observer, lead.origin)
+        for turn in moved.turns:
+            run.take_when_due(turn)
+        lead.turns = run.turns
+        lead.steps = moved.steps
+        lead.found_length = max(lead.found_length, len(run.turns))
+
+    def keep(self, lead: Lead) -> None:
+        """Announce a lead's run, and make it the verdict in case the search is interrupted."""
+        self.unconfirmed[lead.name] = self.verdict_of(
+            lead, "the search was interrupted before that was confirmed"
+        )
+        announce = self.sampler.findings.on_unconfirmed
+        if announce is not None and not self.is_goal(lead.name):
+            announce([self.verdict_of(lead, "that is not confirmed yet")])
+
+    def is_goal(self, name: str) -> bool:
+        return name in self.properties and self.properties[name].kind is PropertyKind.REACHABILITY
+
+    def verdict_of(self, lead: Lead, obstacle: str) -> Unconfirmed:
+        """Return an `unknown` verdict that says what was seen, and carries the run.
 
         `obstacle` says why there is no trace. `counts[0]` is the number of the lead's run.
         """
         finding = "fails" if lead.calm is None else "does not settle"
-        self.unconfirmed[lead.name] = Unknown(
-            f"run {lead.counts[0]} {finding} on live objects after {len(lead.turns):,} steps, but"
-            f" {obstacle}"
+        if self.is_goal(lead.name):
+            finding = "reaches it"
+        steps = plural(len(lead.turns), "step")
+        system = self.builder.system
+        return Unconfirmed(
+            f"run {lead.counts[0]} {finding} on live objects after {steps}, but {obstacle}",
+            name=lead.name,
+            stem=system.trace_files.stem or system.name,
+            text=encode_lead(lead, system, self.sampler.model),
         )
 
     def on_confirmed_step(self, total: int, number: int) -> None:
@@ -484,8 +465,7 @@ class ProgramFindings:
         try:
             run = follower.follow(live, checked_from=length)
         except Diverges as diverges:
-            self.reject(name, live, str(diverges))
-            return None
+            return self.reject(name, live, str(diverges))
         if name != NO_EXCEPTION and EXCEPTION in run.violations:  # in another outcome of a step
             sampler.record(run)
             # The exception has its trace now, so a second try does not stop at it.
@@ -514,7 +494,7 @@ class ProgramFindings:
             pass  # the run has not come to rest: a step that a bound holds back is enabled
         else:
             again = "in the guarded model" if fails else "a second time"
-            self.reject(name, live, f"the same steps do not fail {again}")
+            return self.reject(name, live, f"the same steps do not fail {again}")
         return None
 
     def fails_at_once(self, live: LiveRun, name: str) -> bool:
@@ -526,14 +506,8 @@ class ProgramFindings:
         return live.raising_step is not None or (prop is not None and prop.kind in STATE_KINDS)
 
     def replayed(self, lead: Lead, observer: ProgramObserver) -> tuple[LiveRun, int]:
-        """Return the run of a lead, and its length before the calm phase.
-
-        A rebuild may have renumbered the steps, so they are matched by action and arguments.
-        """
-        indices = {(s.action, s.arguments): n for n, s in enumerate(self.executor.model.steps)}
-        keys = [(step.action, step.arguments) for step in lead.steps]
-        turns = [Turn(indices[keys[n]], script) for n, script in lead.turns if keys[n] in indices]
-        live = LiveRun.replay(observer, lead.origin, turns, lead.name)
+        """Return the run of a lead, and its length before the calm phase."""
+        live = LiveRun.replay(observer, lead.origin, lead.turns, lead.name)
         length = len(live.taken)
         # For a suspicion, add calm steps in which the guarded model may find a cycle.
         if lead.calm is not None:
@@ -560,8 +534,8 @@ class ProgramFindings:
                 return end
         return None
 
-    def reject(self, name: str, run: LiveRun, reason: str) -> None:
-        """Record a failure that does not replay. Raises ModelError if the guards see why.
+    def reject(self, name: str, run: LiveRun, reason: str) -> str:
+        """Record and return why a failure does not replay. Raises ModelError if the guards know.
 
         The run is followed again with every node compared, to add the first difference to `reason`.
         The text goes into the sampler's `disagreements`, and the property is no longer sought.
@@ -580,11 +554,12 @@ class ProgramFindings:
         # The user has exempted these from the guards, so one run may affect the next through them.
         if harmless := self.builder.system.network.harmless:
             causes.append(f"all runs share what harmless= names: {', '.join(harmless)}")
+        obstacle = f"does not replay: {'; '.join(causes)}"
         sampler.disagreements[name] = (
-            f"run {sampler.run_count} fails on live objects, but does not replay:"
-            f" {'; '.join(causes)}"
+            f"run {sampler.run_count} fails on live objects, but {obstacle}"
         )
         sampler.pending -= self.indices(name)
+        return obstacle
 
 
 def longest_calm(phase: CalmPhase) -> int:

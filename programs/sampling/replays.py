@@ -14,6 +14,7 @@ from dataclasses import dataclass, field
 from itertools import combinations
 from typing import Any, NamedTuple
 
+from roamcheck.checker.core.live.networks import TIMEOUTS
 from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
 from roamcheck.checker.explorer.sampling.known_steps import Taken
 from roamcheck.model.interface import State
@@ -28,6 +29,16 @@ PATIENCE_PER_STEP = 8
 TOTAL_FACTOR = 3  # how many times that much may be executed in all
 START_COST = 5  # starting the programs takes about as long as this many steps
 FIRST_OPTIONS = (0,) * 100  # for the choices that a script lacks; a loop then does not pause
+
+
+class RandomStart(NamedTuple):
+    """The origin of a random run. The same random numbers choose otherwise at other rates."""
+
+    random_state: tuple[Any, ...]
+    rates: tuple[float, float] | None
+
+
+Origin = ScriptedStart | RandomStart
 
 
 class Turn(NamedTuple):
@@ -50,7 +61,7 @@ class LiveRun:
     """
 
     observer: ProgramObserver
-    origin: Any  # a `ScriptedStart`, or the state of the random numbers before the start
+    origin: Origin
     start: State
     taken: Taken = field(default_factory=list)
     turns: list[Turn] = field(default_factory=list)  # one more than `taken` if the last has raised
@@ -59,14 +70,15 @@ class LiveRun:
     has_raised: bool = False  # tells those two apart
 
     @classmethod
-    def begin(cls, observer: ProgramObserver, origin: Any) -> LiveRun:
+    def begin(cls, observer: ProgramObserver, origin: Origin) -> LiveRun:
         """Start the nodes. The choices made meanwhile are in no turn; `origin` repeats them."""
         executor = observer.executor
         observer.reset()
         if isinstance(origin, ScriptedStart):
             run = cls(observer, origin, executor.start_by_script(origin.script))
         else:
-            executor.rng.setstate(origin)
+            executor.rng.setstate(origin.random_state)
+            executor.rates = origin.rates
             run = cls(observer, origin, executor.start())
         run.is_cut_off = executor.is_bounded and not executor.is_within_bounds(run.start)
         if not run.is_cut_off:
@@ -75,7 +87,7 @@ class LiveRun:
 
     @classmethod
     def replay(
-        cls, observer: ProgramObserver, origin: Any, turns: Sequence[Turn], name: str
+        cls, observer: ProgramObserver, origin: Origin, turns: Sequence[Turn], name: str
     ) -> LiveRun:
         """Take those of the turns that are enabled, until the property `name` fails."""
         run = cls.begin(observer, origin)
@@ -93,6 +105,15 @@ class LiveRun:
             del run.turns[len(run.taken) :]
             run.check_rest()
         return run
+
+    def take_when_due(self, turn: Turn) -> None:
+        """Take a turn from a model with separate clocks, where a timeout needed no wait."""
+        executor = self.observer.executor
+        is_timeout = executor.model.steps[turn.step].action in TIMEOUTS
+        while not self.take(turn.step, (*turn.script, *FIRST_OPTIONS)):
+            may_wait = is_timeout and not self.is_cut_off
+            if not may_wait or executor.tick is None or not self.take(executor.tick):
+                return
 
     @property
     def state(self) -> State:

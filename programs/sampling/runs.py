@@ -30,9 +30,10 @@ from roamcheck.model.interface import State
 from roamcheck.nodes.errors import HandlerError
 
 from .executor import SamplingExecutor
-from .findings import Leads, ProgramFindings
+from .findings import ProgramFindings
+from .leads import Leads
 from .observer import ProgramObserver
-from .replays import LiveRun, Turn
+from .replays import LiveRun, RandomStart, Turn
 from .weights import ProgramPlanner, choice_rates
 
 
@@ -168,7 +169,7 @@ class ProgramRuns(LiveRuns):
         # How often a choice within a step, such as whether to split a write, is random in this run,
         # instead of taking its usual option.
         self.executor.rates = choice_rates(self.rng, self.sampler.max_steps)
-        self.origin = self.rng.getstate()
+        self.origin = RandomStart(self.rng.getstate(), self.executor.rates)
         self.turns: list[Turn] = []
         self.raising: set[int] = set()  # the steps that raise, once an exception is no news
         # Inputs given again to restore nodes, over all runs. `advance` limits this run's share.

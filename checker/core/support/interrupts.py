@@ -55,6 +55,10 @@ def defer_interrupts() -> Iterator[None]:
         _pending.clear()
 
 
+def is_interrupt_pending() -> bool:
+    return _pending.is_set()
+
+
 def check_interrupt() -> None:
     """Raise KeyboardInterrupt if an interrupt is pending."""
     if _pending.is_set():

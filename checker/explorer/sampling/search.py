@@ -11,7 +11,12 @@ from types import ModuleType
 
 from roamcheck.checker.core.engines import auto
 from roamcheck.checker.core.refinement import Refinement
-from roamcheck.checker.core.results.assembly import failure_of, make_result, shortest_traces
+from roamcheck.checker.core.results.assembly import (
+    failure_of,
+    make_result,
+    shortest_traces,
+    stopped_by,
+)
 from roamcheck.checker.core.results.early import Announcer, ViolationListener
 from roamcheck.checker.core.results.replay import has_real_times
 from roamcheck.checker.core.results.result import Discovery, Result
@@ -19,7 +24,7 @@ from roamcheck.checker.core.storage.filenames import safe_stem
 from roamcheck.checker.core.storage.files import require_writable_folder
 from roamcheck.checker.core.storage.manifests import read_manifest, write_manifest
 from roamcheck.checker.core.support.extras import install_hint
-from roamcheck.checker.core.support.interrupts import defer_interrupts
+from roamcheck.checker.core.support.interrupts import defer_interrupts, is_interrupt_pending
 from roamcheck.checker.core.support.options import SamplingOptions
 from roamcheck.checker.core.system.system import ModelBuilder, System, Uses
 from roamcheck.checker.core.traces.trace import Trace
@@ -68,8 +73,19 @@ def search_system(
     builder.prepare(Uses(widening=True))
     memory = Memory(sampling_of(system.runtime))
     memory.sampling.begin(system, options, on_violation)
-    result = search_with(builder, options, memory, progress=progress, on_violation=on_violation)
-    return memory.sampling.completed(result)
+    result = None
+    try:
+        # Ctrl-C may also come during a rebuild, or while the traces are being made.
+        with defer_interrupts():
+            found = search_with(
+                builder, options, memory, progress=progress, on_violation=on_violation
+            )
+            result = memory.sampling.completed(found)
+    except KeyboardInterrupt as interrupt:
+        if result is None:
+            raise
+        return stopped_by(result, interrupt)
+    return result
 
 
 def search_with(
@@ -84,7 +100,8 @@ def search_with(
     refinement = Refinement(builder)
     announcer = None
     if on_violation is not None:
-        announcer = Announcer(builder, Findings(), on_violation, options.strategy, options.seed)
+        findings = Findings(on_unconfirmed=on_violation)
+        announcer = Announcer(builder, findings, on_violation, options.strategy, options.seed)
     start_time = monotonic()
     search = partial(search_model, builder, options, progress, announcer, memory, start_time)
 
@@ -149,7 +166,7 @@ def search_model(
     The model is built again when a step reveals behaviour that it lacks. `start_time` is the
     `monotonic()` time at which the first attempt began.
     """
-    if announcer is not None:
+    if announcer is not None and not options.first:
         announcer.findings.listener = partial(announcer.announce, model)
     sampler = Sampler(
         model,
@@ -174,13 +191,19 @@ def search_model(
     # Without measures there was nothing to maximize, so the report must not claim targets.
     options = options if sampler.measures else replace(options, targets=False)
     seconds = sampler.elapsed  # without shrinking
+
+    def must_stop() -> bool:
+        """The Ctrl-C that has ended the sampling does not also end the shrinking."""
+        return is_interrupt_pending() and not interrupted
+
     verdicts = {}
     for index, name in sampler.names.items():
         if name in sampler.counterexamples:
             found = sampler.counterexamples[name].counterexample
             is_real = partial(has_real_times, builder.system, model, name)
             if name not in ending.shrunk:
-                found = shrink(sampler.graph, index, found, is_real=is_real)
+                sampler.findings.publish()  # the last run's is still unannounced
+                found = shrink(sampler.graph, index, found, is_real=is_real, must_stop=must_stop)
             verdicts[name] = Violated(found)
     undecided = {p.name: sampler.verdict(i, str(options)) for i, p in enumerate(model.properties)}
     undecided |= {name: Unknown(why) for name, why in sampler.disagreements.items()}
@@ -190,7 +213,7 @@ def search_model(
         transitions=sampler.steps,
         depth=sampler.max_depth,
         complete=False,
-        interrupted=interrupted or ending.is_interrupted,
+        interrupted=interrupted or ending.is_interrupted or is_interrupt_pending(),
         seconds=seconds,
         examples=sampler.run_count,
         live_examples=sampler.live_runs,

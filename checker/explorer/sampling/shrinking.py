@@ -29,6 +29,7 @@ def shrink(
     counterexample: Counterexample,
     bfs_budget: int = BFS_BUDGET,
     is_real: Callable[[Counterexample], bool] = lambda _: True,
+    must_stop: Callable[[], bool] = lambda: False,
 ) -> Counterexample:
     """Return a counterexample to the same property that is no longer than the original.
 
@@ -36,10 +37,10 @@ def shrink(
     `bfs_budget` states; if that covers the model, the result is a shortest counterexample.
 
     In a widened model, `is_real` says whether a path has real times. Once the counterexample has,
-    it keeps them.
+    it keeps them. Once `must_stop()`, the shortest so far is returned.
     """
     try:
-        shrinker = _Shrinker(graph, property_index, counterexample, bfs_budget, is_real)
+        shrinker = _Shrinker(graph, property_index, counterexample, bfs_budget, is_real, must_stop)
     except _StopShrinking:  # the counterexample cannot be executed on this graph
         return counterexample
     try:
@@ -77,12 +78,14 @@ class _Shrinker:
         counterexample: Counterexample,
         bfs_budget: int,
         is_real: Callable[[Counterexample], bool],
+        must_stop: Callable[[], bool],
     ) -> None:
         self.graph = graph
         self.property_index = property_index
         self.step_budget = STEP_BUDGET
         self.bfs_budget = bfs_budget
         self.is_real = is_real
+        self.must_stop = must_stop
         self.has_real_run = False
         best = self.execute(
             counterexample.initial, counterexample.steps, len(counterexample.steps), settle=False
@@ -122,7 +125,7 @@ class _Shrinker:
                 self.has_real_run = is_real  # every caller adopts a failing run
         except RebuildModel:  # not worth repeating the search for
             return None
-        if self.step_budget < 0:
+        if self.step_budget < 0 or self.must_stop():
             raise _StopShrinking
         return run if run.violations else None
 
@@ -226,7 +229,7 @@ class _Shrinker:
             next_layer = []
             for node in layer:
                 self.bfs_budget -= 1
-                if self.bfs_budget < 0:
+                if self.bfs_budget < 0 or self.must_stop():
                     raise _StopShrinking
                 for step, target in self._successors(node):
                     if target not in parents:

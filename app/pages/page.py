@@ -18,6 +18,7 @@ from .folding import folded_view
 from .view import Arrow, Topology, TraceView
 
 ASSETS = files(__package__)
+MAX_SETTING = 400  # characters, or about four lines
 CONNECTION_LEGEND = (
     "A bar beside a lifeline is a connection, with its number in this trace; it is dashed from"
     " when the connection ends until the node notices. "
@@ -93,7 +94,7 @@ def render_page(
         "DETAIL": f"<pre>{escape(view.detail)}</pre>"
         if "\n" in view.detail
         else f"<p>{escape(view.detail)}</p>",
-        "SETTING": "<br>".join(filter(None, (escape(view.setting), navigation))),
+        "SETTING": settings_markup(view.setting, navigation),
         "BAD": "bad" if view.is_failure else "",
         "NOTICE": notice and f'<p class="notice" role="alert">{escape(notice)}</p>',
         "SIDE": side,
@@ -117,6 +118,16 @@ def render_page(
     template = (ASSETS / "page.html").read_text(encoding="utf-8")
     # Substitute in one pass, so that placeholders in the user's text are not expanded.
     return re.sub(r"\{\{(\w+)\}\}", lambda name: parts[name[1]], template)
+
+
+def settings_markup(setting: str, navigation: str) -> str:
+    """Fold long settings, since a library's assumptions would push the chart off the screen."""
+    if len(setting) <= MAX_SETTING:
+        return f'<p class="over">{"<br>".join(filter(None, (escape(setting), navigation)))}</p>'
+    return (
+        f'<details><summary>Settings and assumptions</summary><p class="over">{escape(setting)}</p>'
+        f'</details><p class="over">{navigation}</p>'
+    )
 
 
 def with_folded_chart(chart: Chart) -> str:

@@ -103,7 +103,7 @@ def outcome(deviation: Deviation, step: TraceStep) -> str:
     if deviation.kind is DeviationKind.CHOICE and (choices := step.presenter.choices(step)):
         return "; ".join(f"{choice.slot} {choice.description}" for choice in choices)
     if deviation.kind is DeviationKind.SPLIT:
-        return f"a write arrives in two parts: {step}"
+        return f"TCP splits a write of {receiver_of(step)}, so it arrives in two parts"
     if deviation.kind is DeviationKind.MERGE:
         return f"several writes arrive as one: {input_name(step)}"
     if deviation.seconds and step.action.startswith(("crash", "partition")):

@@ -13,6 +13,7 @@ from roamcheck.checker.core.support.text import plural
 from roamcheck.checker.core.traces.elapsed import format_seconds, is_tick
 from roamcheck.checker.core.traces.fates import DELIVERIES
 from roamcheck.checker.core.traces.trace import Fold, Trace, TraceStep
+from roamcheck.checker.core.verdicts.deviation import DeviationKind
 from roamcheck.checker.core.wording.changes import diff_values
 from roamcheck.nodes.interface import NodeState
 from roamcheck.programs.timing import JOB, RESUMING
@@ -49,7 +50,12 @@ def telling_steps(trace: Trace) -> Collection[int]:
     for deviation in trace.deviation_texts:
         shown.update(deviation.steps)
         shown.update([n for n in numbers if n < deviation.steps[0]][-BEFORE_DEVIATION:])
-        shown.update([n for n in numbers if n > deviation.steps[0]][:AFTER_DEVIATION])
+        later = [step for step in events if step.number > deviation.steps[0]]
+        shown.update(step.number for step in later[:AFTER_DEVIATION])
+        if deviation.kind is DeviationKind.FAULT:
+            # Both ends notice it, and then a timer usually begins the recovery.
+            shown.update([step.number for step in later if step.action == "notice"][:2])
+            shown.update([step.number for step in later if noun_of(step) == "timer"][:1])
     if trace.loop_start is not None:
         shown.update(range(trace.loop_start + 1, trace.length))
     for step, following in pairwise(trace.steps):

@@ -15,11 +15,18 @@ from roamcheck.checker.core.traces.links import LinkSlots
 from roamcheck.checker.core.traces.trace import Trace, TraceStep
 from roamcheck.programs.runtime.describe import Timer
 from roamcheck.programs.segments import Post
-from roamcheck.programs.timing import CLOCK, LONG_DELAYS
+from roamcheck.programs.timing import CLOCK, LONG_DELAYS, PATIENT_CLOCK
 
 from .folding import kind_of, served_request, traffic
 from .pending import Pending, pending_before
-from .steps import fired_timer, lives_around, programs_in, timeout_scene, timer_name
+from .steps import (
+    fired_timer,
+    is_loop_timeout,
+    lives_around,
+    programs_in,
+    timeout_scene,
+    timer_name,
+)
 
 # Shorter timeouts do expire in practice, so code that fails on one needs no excuse.
 MIN_SECONDS = 5
@@ -68,7 +75,7 @@ def races(trace: Trace) -> Iterator[Race]:
     Programs may each have their own clock. A thing's wait is counted from the latest of them, so a
     reply that is sent after 30 s of work has not waited at all when a 30 s timeout fires.
     """
-    timeouts = [s.number for s in trace.steps if s.action == "timeout" and s.consumed == CLOCK]
+    timeouts = {s.number for s in trace.steps if s.action == "timeout" and is_loop_timeout(s)}
     links = LinkSlots.of(trace.model)
     clocks: dict[str, float] = defaultdict(float)
     due: dict[Pending, float] = {}
@@ -81,7 +88,9 @@ def races(trace: Trace) -> Iterator[Race]:
             due = {each: due.get(each, now + wait) for each, wait in under_way(step)}
         if step.time is not None:
             now = step.time
-        if step.number not in timeouts or (scene := timeout_scene(step)) is None:
+        if step.number not in timeouts or step.consumed not in (CLOCK, PATIENT_CLOCK):
+            continue
+        if (scene := timeout_scene(step)) is None:
             continue
         node = step.arguments["node"]
         clocks[node] = clocks[node] + scene.seconds if step.time is None else step.time

@@ -17,6 +17,7 @@ from roamcheck import check, load, replay
 from roamcheck.app.pages import export
 from roamcheck.app.pages.server import serve
 from roamcheck.checker.core.storage.files import write_text
+from support.deviating import deviating_trace
 from support.fault_traces import eventful_trace
 
 CHROMIUM = next(filter(None, map(shutil.which, ("chromium", "chromium-browser", "chrome"))), None)
@@ -92,6 +93,23 @@ def test_clicking_nodes_messages_and_steps_shows_details(tab: Any, trace_url: st
     assert "TR19 Alg. 6" in tab.locator("#now pre").inner_text()
     tab.keyboard.press("Escape")
     assert tab.locator("#more").inner_text() == ""
+
+
+def test_natural_steps_unfold_when_one_is_selected(tab: Any, tmp_path: Path) -> None:
+    trace = deviating_trace()
+    trace.save(tmp_path / "trace.jsonl")
+    tab.goto(export.write_page(trace, tmp_path / "trace.jsonl").as_uri())
+    assert "b'<b>' from client to server is delayed" in tab.locator(".deviations").inner_text()
+    rows = tab.locator("ol li:visible")
+    assert rows.count() == 5
+    tab.locator(".wide .folded .m text", has_text="<b>").click()
+    assert tab.locator("#more h2").inner_text() == "b'<b>' from client to server"
+    tab.locator("[data-fold] em").click()
+    assert rows.count() == trace.length + 1
+    tab.locator("#unfold").uncheck()
+    assert rows.count() == 5
+    selected = tab.locator("ol [aria-current]").bounding_box()
+    assert tab.locator("#band").bounding_box()["y"] == selected["y"]
 
 
 def test_markup_in_node_names_is_not_executed(tab: Any, tmp_path: Path) -> None:

@@ -50,11 +50,11 @@ if TYPE_CHECKING:
     from .checking.facts import ProgramFacts
     from .checking.lockstep import ProgramLockstep
     from .checking.nodes import ProgramNodes
-    from .checking.overlaps_last import OverlapsLast
     from .checking.patience import PatientTimeouts
     from .checking.streams import Sockets
+    from .deviations.alternation import AlternatingSampling
     from .deviations.gate import DeviationCheck
-    from .sampling.runs import ProgramSampling
+    from .deviations.interlude import CheckWithInterlude
     from .wording.presenter import ProgramPresenter, ProgramWording
 
 watches.STAND_IN_MODULES.add(ConstantHashes.__module__)  # its patches are no change of state
@@ -78,11 +78,11 @@ class ProgramRuntime(Runtime):
         """An executor's job or a paused loop runs at once. A spinning loop may let a tick pass."""
         return 0 if name.startswith(JOB) else {PAUSED: 0, SPINNING: 1}.get(name)
 
-    def sampling(self) -> ProgramSampling:
-        """Return what draws, shrinks and confirms the random runs of one `search`."""
-        from .sampling.runs import ProgramSampling
+    def sampling(self) -> AlternatingSampling:
+        """Return what draws, shrinks and confirms the runs of one `search`."""
+        from .deviations.alternation import AlternatingSampling
 
-        return ProgramSampling()
+        return AlternatingSampling()
 
     def confirmed_trace(self, system: NetworkSystem, recording: NetworkRecording) -> Trace:
         """Return the trace of a run that a search has left unconfirmed. Raises ReplayMismatch."""
@@ -200,11 +200,11 @@ class ProgramRuntime(Runtime):
         learned |= Learned(clocks={IPV6: FAMILIES_IGNORED})
         return learned | Learned(clocks={FORMER_SOCKETS: 1}) if version == "0.3.0" else learned
 
-    def check(self) -> type[OverlapsLast]:
+    def check(self) -> type[CheckWithInterlude]:
         """Return the class that runs an exhaustive search, and says early if it may not end."""
-        from .checking.overlaps_last import OverlapsLast
+        from .deviations.interlude import CheckWithInterlude
 
-        return OverlapsLast
+        return CheckWithInterlude
 
     def check_by_deviations(self) -> type[DeviationCheck]:
         """Return the class that runs `check --deviations`."""

@@ -104,7 +104,6 @@ def check_system(
     diagnoses &= options.deviations is None  # it explains the number of states
     check = check_class(system.runtime, options)(builder, engine, options, progress)
     check.on_violation = on_violation
-    check.listener = on_violation
     if on_violation is not None and not options.first:
         check.announcer = Announcer(builder, check.findings, on_violation, engine.name)
     if diagnoses:
@@ -158,7 +157,6 @@ class Check:
     earlier: Result | None = None  # what the attempts that ended in an exception have found
     findings: Findings = field(default_factory=Findings)  # the paths of all searches
     on_violation: ViolationListener | None = None
-    listener: ViolationListener | None = None  # for a search that the runtime runs by itself
     announcer: Announcer | None = None  # None if nobody wants violations before the result
     refinement: Refinement | None = None  # of the time scale, if the network is timed
 

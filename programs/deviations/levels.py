@@ -12,12 +12,14 @@ from __future__ import annotations
 
 from collections import Counter
 from functools import partial
+from math import inf
 
 from roamcheck.checker.core.live.executor import Unrepeatable
 from roamcheck.checker.core.support.interrupts import check_interrupt
 from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
 from roamcheck.checker.explorer.sampling.sampler import NeedsGraph, Sampler, StopSampling
 from roamcheck.model.compiler.durations import MICROSECONDS
+from roamcheck.model.compiler.predicates.properties import function_label
 from roamcheck.nodes.errors import HandlerError
 from roamcheck.nodes.learned import Learned
 from roamcheck.programs.sampling.executor import CannotStart
@@ -41,6 +43,7 @@ class DeviationSearch:
 
     def __init__(self, limit: int) -> None:
         self.limit = limit
+        self.steps_left = inf  # for a caller that has other searches to run
         self.latest: Execution | None = None
         self.lead_key = 0  # in `Leads.by_seed`; negative, unlike the seeds of random runs
         self.begin()
@@ -99,13 +102,21 @@ class DeviationSearch:
             limit=self.limit,
             liveness=[prop for prop in runs.findings.watched() if prop.name not in decided],
             ignored=self.ignored,
-            on_step=partial(heed, runs.sampler),
+            on_step=partial(self.heed, runs.sampler),
         )
         while True:
             execution = runs.findings.guarded(execute, self.stack[-1])
             if execution.habits == execution.plan.habits:
                 return execution
             self.stack[-1] = execution.plan._replace(habits=execution.habits)
+
+    def heed(self, sampler: Sampler, _length: int) -> None:
+        """Keep a long execution visible, and within the reach of Ctrl-C and the limits."""
+        check_interrupt()
+        sampler.show_progress()
+        self.steps_left -= 1
+        if sampler.seconds_left <= 0 or self.steps_left < 0:
+            raise StopSampling
 
     def is_outdated(self, execution: Execution, learned: Learned) -> bool:
         """Return whether a rebuild has changed the executions that are done.
@@ -150,7 +161,10 @@ class DeviationSearch:
             doubts = dict.fromkeys(names, DOUBTS[execution.end])
         elif execution.end is End.CUT_OFF:
             exceeded = runs.executor.bounds.exceeded
-            self.bounds |= {name for name, places in exceeded.items() if places} or {"constraint"}
+            names = [name for name, places in exceeded.items() if places]
+            if (constraint := runs.builder.system.network.constraint) is not None:
+                names.append(f"constraint={function_label(constraint)}")
+            self.bounds.update(names)
             # A bound may exclude deviations, but without the natural run nothing has been shown.
             if not execution.plan.moves:
                 doubts |= {p.name: UNJUDGED for p in execution.goals.unmet_since(len(run.taken))}
@@ -180,14 +194,6 @@ class DeviationSearch:
 def urgency(plan: Plan) -> tuple[int, bool]:
     """The deepest plans go first, which keeps the stack small. Of those, short delays do."""
     return plan.cost, sum(plan.delays) <= MICROSECONDS + TOLERANCE
-
-
-def heed(sampler: Sampler, _length: int) -> None:
-    """Keep a long execution visible, and within the reach of Ctrl-C and the time limit."""
-    check_interrupt()
-    sampler.show_progress()
-    if sampler.seconds_left <= 0:
-        raise StopSampling
 
 
 def lead_of(execution: Execution, name: str, sampler: Sampler) -> Lead:

@@ -1,0 +1,102 @@
+"""A breadth-first search of real programs may drown long before the depth of their first bug.
+
+So a check that is not done after a fixed amount of work pauses once, for the executions with up to
+one deviation. It reports what they confirm, and goes on. They never contribute a `holds`.
+
+Work is counted, not timed, so that a result is reproducible. Each step that has to be run counts
+with the size of its node's state, since most of its time goes into freezing that.
+"""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from typing import TYPE_CHECKING
+
+from roamcheck.checker.core.diagnosis.run import log_note
+from roamcheck.checker.core.dispatch import Observer
+from roamcheck.checker.core.results.kept import aborted_search
+from roamcheck.checker.core.results.result import Result
+from roamcheck.checker.core.search.context import SearchContext
+from roamcheck.checker.core.verdicts.verdict import Exploration
+from roamcheck.model.classes.table import LocalState
+from roamcheck.model.effects import BranchLimitExceeded
+from roamcheck.model.interface import Model
+from roamcheck.nodes.errors import RoamcheckError
+from roamcheck.nodes.learned import NOTHING_LEARNED
+from roamcheck.programs.checking.nodes import ProgramNodes
+from roamcheck.programs.checking.overlaps_last import OverlapsLast
+
+if TYPE_CHECKING:
+    from .driver import Driver
+
+WORK_BEFORE_LEVELS = 50_000  # objects, which is about ten seconds
+MAX_STEPS = 100_000  # the first level of a cluster could otherwise hold the search up for an hour
+
+
+class CheckWithInterlude(OverlapsLast):
+    awaits_levels = False
+    work = 0
+    driver: Driver | None = None  # once the levels have run
+    plain_progress: Observer | None = None  # the caller's, which diagnoses nothing
+
+    def diagnosing(self, progress: Observer | None) -> Observer:
+        """Only a check that explains itself has the interlude. A sweep has seeds for that."""
+        self.awaits_levels = self.options.max_depth is None  # executions would go beyond it
+        self.plain_progress = progress
+        return super().diagnosing(progress)
+
+    def run(self) -> Result:
+        result = super().run()
+        return result if self.driver is None else self.driver.added_to(result)
+
+    def confirm_findings(self) -> Result | None:
+        """An aborted check has a result even if only the levels have found something."""
+        kept = super().confirm_findings()
+        if kept is not None or self.driver is None or not self.driver.has_violation:
+            return kept
+        return self.driver.latest
+
+    def explore(
+        self, model: Model, progress: Observer | None, context: SearchContext
+    ) -> Exploration:
+        if self.awaits_levels and self.work >= WORK_BEFORE_LEVELS:
+            self.run_levels()
+        driver = self.driver
+        if driver and (driver.is_interrupted or (self.options.first and driver.has_violation)):
+            return replace(aborted_search(self.findings, model), interrupted=driver.is_interrupted)
+        nodes = self.builder.class_nodes
+        assert isinstance(nodes, ProgramNodes)
+        table = nodes.table
+        table.before_step = self.count_work if self.awaits_levels else None
+        try:
+            exploration = super().explore(model, progress, context)
+        finally:
+            table.before_step = None
+        self.findings.record(model, {}, exploration.counts)
+        return exploration
+
+    def count_work(self, state: LocalState) -> None:
+        self.work += len(state.form)
+        if self.work >= WORK_BEFORE_LEVELS:
+            # To ask for no more steps suspends the search, and has `explore` called again.
+            raise BranchLimitExceeded(NOTHING_LEARNED)
+
+    def run_levels(self) -> None:
+        from .driver import Driver  # a small check needs none of this
+
+        self.builder.verify()  # what changes from here on is not the search's doing
+        self.awaits_levels = False
+        driver = Driver.of_check(self, 1, self.plain_progress)
+        driver.search.steps_left = MAX_STEPS
+        try:
+            driver.take_turn()
+        except RoamcheckError as error:  # the search decides whether the model is to be refused
+            log_note(f"the executions with up to 1 deviation could not be explored: {error}")
+            return
+        self.driver = driver
+        if self.announcer is not None:
+            self.announcer.confirmed |= driver.decided
+        if not driver.has_violation and not driver.is_interrupted:
+            doubtful = [name for name, prop in driver.found.items() if prop.undecided]
+            outcome = f"{', '.join(doubtful)} may fail" if doubtful else "nothing fails"
+            log_note(f"{outcome} in {driver.levels()}; --deviations 1 checks only that far")

@@ -1,0 +1,194 @@
+"""`check --deviations` as a gate, and the part that deviations have in `check` and `search`."""
+
+import json
+from pathlib import Path
+
+import pytest
+from click.testing import CliRunner
+
+from roamcheck import ModelError, UsageError, check, load, replay, search
+from roamcheck.app.commands.check import check as check_command
+from roamcheck.checker.explorer.sampling import sampler
+from roamcheck.checker.explorer.sampling.search import search_system
+from roamcheck.checker.sweeps.rows import JobLimits
+from roamcheck.programs.deviations import interlude
+from roamcheck.programs.globals import live_watch
+
+from .models.gated import (
+    Raising,
+    Server,
+    Timing,
+    Unstartable,
+    at_most_two,
+    collector,
+    has_both,
+    has_one,
+    has_three,
+    in_order,
+    is_reversed,
+    network,
+)
+
+pytestmark = pytest.mark.integration
+MODEL = f"{Path(__file__).parent / 'models' / 'gated.py'}:collector"
+
+
+def test_a_complete_level_passes_within_the_bounds_that_it_names():
+    result = check(network(Server(beats=True), always=[at_most_two]), deviations=1, strict=True)
+    count = sum(result.stats.levels.executions)
+    assert result.ok
+    assert count > 1
+    assert result["at_most_two"].cells()[0] == "holds (bounded)"
+    assert result["no_exception"].bounded
+    assert result.summary().endswith(f"all {count} executions with up to 1 deviation")
+    assert result.stats.levels.calm_bound in str(result)
+
+
+def test_the_command_finds_a_bug_at_its_level_and_saves_a_trace_that_replays(tmp_path):
+    def run(level):
+        options = ["--deviations", level, "--json", "-", "--traces", str(tmp_path)]
+        done = CliRunner().invoke(check_command, [MODEL, *options])
+        return done.exit_code, json.loads(done.stdout)
+
+    code, record = run("0")
+    assert (code, record["deviations"]["executions"], record["bounded"]) == (0, [1], True)
+    code, record = run("1")
+    assert (code, record["deviations"]["completed"]) == (1, 1)
+    assert record["properties"]["at_most_two"]["verdict"] == "holds"
+    assert len(replay(record["properties"]["in_order"]["trace"], MODEL).deviations) == 1
+
+
+def test_an_interrupted_level_does_not_pass(monkeypatch):
+    def interrupt(progress):
+        if progress.task.startswith("level 1, 2 of "):
+            raise KeyboardInterrupt
+
+    monkeypatch.setattr(sampler, "PROGRESS_INTERVAL", 0)
+    result = check(network(always=[at_most_two]), deviations=1, progress=interrupt)
+    assert result.exit_code == 130
+    assert result["at_most_two"].undecided
+    assert result["no_exception"].undecided
+    assert result.stats.levels.completed == 0
+
+
+def test_a_goal_is_reached_or_unknown_and_hides_nothing_behind_it():
+    result = check(network(sometimes=[has_one, has_three], always=[in_order]), deviations=1)
+    assert result["has_one"].ok
+    assert result["has_three"].undecided
+    assert result["in_order"].failed
+
+
+def test_a_premise_that_never_holds_fails_strict_mode():
+    model = network(leads_to=[(is_reversed, has_both)])
+    natural = check(model, deviations=0)
+    assert natural.ok
+    assert not natural.passes_strict
+    assert check(model, deviations=1).passes_strict
+
+
+@pytest.mark.slow
+def test_termination_needs_executions_that_come_to_rest():
+    assert check(network(terminates=True), deviations=0).ok
+    assert check(network(Server(beats=True), terminates=True), deviations=0).exit_code == 3
+
+
+def test_a_bound_of_the_model_is_named():
+    def few(server):
+        return len(server.received) < 2
+
+    result = check(
+        network(
+            always=[in_order],
+            eventually_always=[has_both],
+            when_quiescent=[has_one],
+            constraint=few,
+        ),
+        deviations=0,
+    )
+    assert "constraint=few" in result["in_order"].bounds
+    assert result["has_both"].undecided
+    assert result["has_one"].undecided
+
+
+@pytest.mark.parametrize("kind", [Raising, Unstartable])
+def test_an_exception_fails_the_gate_and_leaves_the_rest_open(kind):
+    result = check(network(kind(), always=[at_most_two]), deviations=1)
+    assert isinstance(result.failure.error, ValueError)
+    assert not result["at_most_two"].ok
+
+
+def test_the_guards_see_code_that_only_a_deviation_reaches(monkeypatch):
+    monkeypatch.setattr(live_watch, "MIN_WATCHED_STEPS", 0)
+    with pytest.raises(ModelError, match="process_time"):
+        check(network(Timing(), always=[at_most_two]), deviations=1)
+
+
+def test_a_property_that_changes_its_node_hides_no_bug():
+    def starts_with_a(server):
+        server.received.sort()
+        return len(server.received) < 2 or server.received[0] == b"a"
+
+    assert check(network(always=[starts_with_a, in_order]), deviations=1)["in_order"].failed
+
+
+def test_what_cannot_have_deviations_is_refused():
+    for target in "roamcheck.examples.classes.two_phase_commit", "broker-migration-far":
+        with pytest.raises(UsageError, match="needs a network with a Program"):
+            check(target, deviations=1)
+    for option in {"max_states": 5}, {"reduce": False}, {"engine": "reference"}, {"audit": 5}:
+        with pytest.raises(UsageError, match="cannot be combined with --deviations"):
+            check(collector(), deviations=1, **option)
+    with pytest.raises(UsageError, match="at least 0"):
+        check(collector(), deviations=-1)
+
+
+def test_the_fixture_records_how_far_a_property_holds(roamcheck, request):
+    roamcheck(collector(), deviations=0).holds("in_order")
+    assert request.node.user_properties.pop() == (
+        "roamcheck-deviations",
+        "in_order: the 1 execution with no deviation",
+    )
+    with pytest.raises(pytest.fail.Exception, match="in_order is violated"):
+        roamcheck(collector(), deviations=1, first=True).holds()
+
+
+# ---- without the option --------------------------------------------------------------------------
+
+
+def test_a_long_check_runs_the_first_levels_and_then_counts_the_same_states(monkeypatch):
+    short = check(collector(), audit=0)
+    assert short.stats.levels is None
+    monkeypatch.setattr(interlude, "WORK_BEFORE_LEVELS", 300)
+    long = check(collector(), audit=0)
+    assert long.stats.levels.completed == 1
+    assert long.stats.extent() == short.stats.extent()
+    assert long["in_order"].trace.deviations
+    assert long["at_most_two"].cells()[0] == "holds"
+
+
+def test_the_first_levels_end_a_check_with_first_only_if_they_find_something(monkeypatch):
+    monkeypatch.setattr(interlude, "WORK_BEFORE_LEVELS", 300)
+    assert check(collector(), first=True)["in_order"].trace.deviations
+    passing = check(collector(), properties="at_most_two", first=True, audit=0)
+    assert passing.ok
+    assert not passing["at_most_two"].bounded
+
+
+def test_search_begins_with_the_first_levels():
+    result = search(collector(), first=True, seed=3)
+    assert len(result["in_order"].trace.deviations) == 1
+    assert result.stats.examples == sum(result.stats.levels.executions)
+
+
+@pytest.mark.parametrize(("examples", "levels"), [(6, 2), (80, 3)])
+def test_deviations_get_at_most_half_of_a_search(examples, levels):
+    stats = search(network(always=[at_most_two]), strategy="swarm", examples=examples).stats
+    assert stats.examples == examples
+    assert len(stats.levels.executions) == levels
+    assert sum(stats.levels.executions) <= examples // 2
+
+
+def test_only_one_seed_of_a_sweep_runs_the_levels():
+    limits = JobLimits(max_states=1, strategy="swarm", examples=4, max_steps=20)
+    results = [search_system(load(collector()), limits.sampling(seed)) for seed in range(2)]
+    assert [result.stats.levels is not None for result in results] == [True, False]

@@ -39,6 +39,13 @@ def no_early_reports(monkeypatch):
         monkeypatch.setattr(f"roamcheck.checker.core.results.early.{name}", float("inf"))
 
 
+@pytest.fixture
+def only_random_runs(monkeypatch):
+    """Keep the deviations in a `search` of programs from finding a bug before its random runs."""
+    begin = "roamcheck.programs.deviations.alternation.AlternatingSampling.begin"
+    monkeypatch.setattr(begin, lambda *_: None)
+
+
 @pytest.fixture(scope="module", autouse=True)
 def small_heap():
     """Exempt what outlives a module, such as imports. A full collection would soon take seconds."""

@@ -60,7 +60,7 @@ class DeviationSearch:
         self.doubts: dict[str, str] = {}  # by property
         self.learned: Learned | None = None  # selects the model in which the natural run ended
         # An execution that fails is run again, to go on beyond the failure.
-        self.is_counted = False
+        self.counted_as: End | None = None
         self.ignored: set[str] = set()
 
     @property
@@ -129,15 +129,20 @@ class DeviationSearch:
         return learned.clocks != self.learned.clocks or (is_lost and learned != self.learned)
 
     def count(self, execution: Execution, runs: ProgramRuns) -> None:
-        if self.is_counted or execution.plan.level < self.level:
+        if execution.plan.level < self.level:
             return
-        self.is_counted = True
         if execution.end is End.IMPOSSIBLE:
             self.known[self.level] -= 1
             return
-        self.done[self.level] += 1
+        if self.counted_as is None:
+            self.done[self.level] += 1
+            runs.count(len(execution.run.taken))
+        elif self.counted_as is End.FAILURE:
+            self.endings[End.FAILURE] -= 1
+        else:
+            return
+        self.counted_as = execution.end
         self.endings[execution.end] += 1
-        runs.count(len(execution.run.taken))
 
     def confirm_leads(self, runs: ProgramRuns) -> bool:
         """Confirm the leads that this build has not seen, and return whether there were any."""
@@ -174,7 +179,7 @@ class DeviationSearch:
     def branch(self, branches: list[Plan]) -> None:
         """Replace a plan by those of its branches that this level needs."""
         plan = self.stack.pop()
-        self.is_counted = False
+        self.counted_as = None
         self.ignored = set()
         if not plan.moves:
             self.root = plan  # with its habits

@@ -20,14 +20,17 @@ from roamcheck.programs.sampling.timers import Site, Timer
 from .plans import Habits
 
 MAX_STEPS = 2_000  # after the last deviation
-HOUR = 3_600 * MICROSECONDS  # ends an execution sooner, once it has MANY_STEPS
+# With slow timers the bound comes sooner, after so many steps and minutes. A timer that has yet to
+# recur is still awaited for an hour.
 MANY_STEPS = 200
+MANY_MINUTES = 10
+HOUR = 3_600 * MICROSECONDS
 ROUNDS = 2
 # An endless loop may watch a deadline, such as that of a lease, for which it sets no timer.
 QUIET_SECONDS = 30
 CALM_BOUND = (
     f"until only endless loops have run for {QUIET_SECONDS} s or {MANY_STEPS} steps, and for at"
-    f" most {MAX_STEPS:,} steps or an hour"
+    f" most {MAX_STEPS:,} steps, or {MANY_STEPS} steps and {MANY_MINUTES} minutes"
 )
 
 
@@ -97,10 +100,17 @@ class Routine:
     def is_distant(self, timer: Timer, pace: float) -> bool:
         """Return whether a timer lies beyond the bound, at so many steps per microsecond."""
         steps = (timer.due - self.schedule.now - self.schedule.lag) * pace
-        return exceeds_bound(self.whole.steps + steps, timer.due - self.whole.began)
+        return self.whole.steps + steps >= MAX_STEPS or timer.due > self.whole.began + HOUR
 
     def is_at_bound(self) -> bool:
-        return exceeds_bound(self.whole.steps, self.schedule.now - self.whole.began)
+        whole = self.whole
+        if whole.steps < MANY_STEPS:
+            return False
+        minutes = (self.schedule.now - whole.began) / MICROSECONDS / 60
+        timers = [*self.schedule.timers]
+        is_long = minutes > MANY_MINUTES and any(map(whole.has_repeated, timers))
+        is_awaiting = any(not whole.has_repeated(t) and t.due <= whole.began + HOUR for t in timers)
+        return whole.steps >= MAX_STEPS or (is_long and not is_awaiting)
 
     def habits_at_bound(self) -> Habits:
         """Add to the habits what has had its rounds, and shows no sign of ending."""
@@ -113,7 +123,3 @@ class Routine:
             endless=self.habits.endless | recurring,
             is_busy=self.habits.is_busy or self.schedule.busy_steps > MAX_STEPS // 2,
         )
-
-
-def exceeds_bound(steps: float, time: int) -> bool:
-    return steps >= MAX_STEPS or (steps >= MANY_STEPS and time > HOUR)

@@ -33,6 +33,8 @@ from roamcheck.nodes.guards.shared_state import COST_PER_CALL, is_boilerplate
 from roamcheck.nodes.guards.watches import Watch, read_opaque, touched
 from roamcheck.nodes.learned import NOTHING_LEARNED, RebuildWith
 from roamcheck.nodes.objects.freezing import freeze
+from roamcheck.nodes.outcomes import HandlerCall
+from roamcheck.nodes.runtime import ELAPSE
 from roamcheck.programs.gaps import note_state
 from roamcheck.programs.kinds import is_program_class
 from roamcheck.programs.runtime.discarded import COPIES
@@ -180,7 +182,7 @@ class LiveWatch:
 
     # ---- steps -----------------------------------------------------------------------------------
 
-    def call(self, effects: LiveCall, handle: Callable[[], T], where: object) -> T:
+    def call(self, effects: LiveCall, handle: Callable[[], T], where: HandlerCall) -> T:
         """Return `handle()`, which is one call of a node, with its stubs.
 
         `effects` is the record of that call, and `where` names it in messages. The globals are
@@ -188,6 +190,8 @@ class LiveWatch:
         kept as the refusal of the model, or voids an unwatched run, unless the step has only asked
         for a more precise clock (`precision.needed`).
         """
+        if where.event == ELAPSE:  # it moves a clock, and runs none of the user's code
+            return handle()
         self.steps += 1
         if self.is_watching and self.steps > self.watch_until:
             self.review_scan()

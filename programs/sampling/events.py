@@ -77,6 +77,9 @@ class EventLister:
         self.executor = executor
         self.layout = executor.layout
         self.timers = timers
+        # With the common clock, these are no candidates until a timer is due.
+        steps = enumerate(executor.model.steps)
+        self.timeout_steps = [index for index, step in steps if step.action in TIMEOUTS]
         self.counter = count(1)
         # By queue and then by serial, what waits in this state, and what did in the previous one.
         self.waiting: dict[Source, dict[int, object]] = {}
@@ -89,7 +92,7 @@ class EventLister:
         if taken is not None:
             for items in self.earlier.values():
                 items.pop(taken.serial, None)
-        steps = sorted(self.executor.candidates(state))
+        steps = sorted({*self.executor.candidates(state), *self.timeout_steps})
         return [event for index in steps for event in self.events_of(index, state, now)]
 
     def serials(self, queue: Source, items: Sequence[object] = (None,)) -> list[int]:

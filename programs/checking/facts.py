@@ -102,9 +102,13 @@ class ProgramFacts(RuntimeFacts):
         validate_keywords(system.network)
         # The network's own come first. `learned` is what the builds have found out about it.
         phrases = *network_assumptions(system.network, system.learned), *self.assumed
-        return [*self.lines(), "assumes:", *(ITEM + each for each in phrases)]
+        return [
+            *self.lines(compares_states=not system.learned.has_common_clock),
+            "assumes:",
+            *(ITEM + each for each in phrases),
+        ]
 
-    def lines(self) -> Iterator[str]:
+    def lines(self, compares_states: bool) -> Iterator[str]:
         """Yield each setting once, beside the programs that have it, and then the releases."""
         # The programs by phrase. The inner dicts serve as ordered sets.
         owners: dict[str, dict[str, None]] = {}
@@ -112,7 +116,7 @@ class ProgramFacts(RuntimeFacts):
             phrases = *setting_phrases(settings), *bound_phrases(bounds)
             phrases += tuple(f"{key}={size}" for key, size in self.sizes[name].items())
             phrases += ("exits_with_main",) * (name in self.exiting)
-            if name in self.by_history:
+            if compares_states and name in self.by_history:
                 phrases += (BY_HISTORY.format(self.by_history[name]),)
             for phrase in phrases:
                 owners.setdefault(phrase, {})[name] = None

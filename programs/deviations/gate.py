@@ -18,6 +18,7 @@ from roamcheck.checker.core.verdicts.findings import NO_COUNTS
 from roamcheck.checker.core.verdicts.stats import Stats
 from roamcheck.checker.core.verdicts.verdict import (
     LIVENESS_KINDS,
+    NO_INITIAL_STATE,
     Exploration,
     Holds,
     HoldsWithin,
@@ -30,6 +31,7 @@ from roamcheck.checker.explorer.sampling.search import with_discoveries
 from roamcheck.model.interface import Model, Property, PropertyKind, StepKind
 from roamcheck.nodes.learned import NOTHING_LEARNED, RebuildWith
 from roamcheck.programs.sampling.runs import ProgramRuns
+from roamcheck.programs.timing import LONG_DELAYS
 
 from .driver import ENGINE, Driver, found_verdicts
 from .execution import End
@@ -73,6 +75,8 @@ class Gate(Driver):
 
     def result_of(self, sampler: Sampler, ending: Ending) -> Result:
         model = sampler.model
+        if self.is_complete and not self.evidence.has_states:
+            self.obstacle = NO_INITIAL_STATE.why
         verdicts = {prop.name: self.verdict(prop) for prop in model.properties}
         if NO_EXCEPTION in self.search.doubts:
             verdicts[NO_EXCEPTION] = Unknown(self.search.doubts[NO_EXCEPTION])
@@ -87,6 +91,7 @@ class Gate(Driver):
             bounds=" and ".join([f"deviations={self.search.limit}", *sorted(self.search.bounds)]),
             deviations=self.search.limit,
             levels=self.levels(),
+            notes=(*longer_delays(self.search.limit),),
         )
         # With this, a `holds` gets the same warnings as after a search of states.
         exploration = Exploration(
@@ -119,8 +124,6 @@ class Gate(Driver):
             return Unknown(why)
         if not self.is_complete:
             return HoldsWithin(str(self.levels()))
-        if not self.evidence.has_states:
-            return Unknown("no initial state is inside the bounds")
         is_declared = prop.name != NO_EXCEPTION
         has_end = search.endings[End.REST] or search.endings[End.CALM]
         if kind is PropertyKind.QUIESCENT and is_declared and not has_end:
@@ -133,3 +136,9 @@ class Gate(Driver):
         if kind is PropertyKind.LEADS_TO and prop.name not in self.evidence.triggered:
             return Holds("its premise never holds")
         return Holds()
+
+
+def longer_delays(limit: int) -> Iterator[str]:
+    """Say which timeouts no delay was long enough to fire, which a count does not suggest."""
+    if 0 < limit <= len(LONG_DELAYS):
+        yield f"a delay of more than {LONG_DELAYS[limit - 1]} s needs --deviations {limit + 1}"

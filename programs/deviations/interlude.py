@@ -4,7 +4,7 @@ So a check that is not done after a fixed amount of work pauses once, for the ex
 one deviation. It reports what they confirm, and goes on. They never contribute a `holds`.
 
 Work is counted, not timed, so that a result is reproducible. Each step that has to be run counts
-with the size of its node's state, since most of its time goes into freezing that.
+the objects of its node, which are frozen, and the watched globals, which cost half as much.
 """
 
 from __future__ import annotations
@@ -29,7 +29,7 @@ from roamcheck.programs.checking.overlaps_last import OverlapsLast
 if TYPE_CHECKING:
     from .driver import Driver
 
-WORK_BEFORE_LEVELS = 50_000  # objects, which is about ten seconds
+WORK_BEFORE_LEVELS = 80_000  # objects, which is five to ten seconds
 MAX_STEPS = 100_000  # the first level of a cluster could otherwise hold the search up for an hour
 
 
@@ -76,7 +76,7 @@ class CheckWithInterlude(OverlapsLast):
         return exploration
 
     def count_work(self, state: LocalState) -> None:
-        self.work += len(state.form)
+        self.work += len(state.form) + len(state.definition.guards.shared.scan.watches) // 2
         if self.work >= WORK_BEFORE_LEVELS:
             # To ask for no more steps suspends the search, and has `explore` called again.
             raise BranchLimitExceeded(NOTHING_LEARNED)

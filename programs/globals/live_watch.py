@@ -49,6 +49,7 @@ T = TypeVar("T")
 STEPS_PER_WATCHED_STEP = 32
 WATCHED_STEPS_PER_INSPECTION = 32
 MIN_WATCHED_STEPS = 300  # of a watched run, after its last new code
+HOOKED_WATCHED_STEPS = 8  # instead, if the hook stays on, and so notices any further new code
 # The functions of `external.py` that no stub replaces, and that raise no audit event.
 UNSERVED = frozenset(
     {"times", "generate_time_safe"}
@@ -96,7 +97,7 @@ class LiveWatch:
         shared.accept_imports()
         self.review_scan()
         is_due = self.watched_steps * STEPS_PER_WATCHED_STEP <= self.steps
-        self.is_watching = self.has_news or self.needs_hook or is_due
+        self.is_watching = is_due or ((self.has_news or self.needs_hook) and not self.sees_all_code)
         executed = len(guards.executed)
         void_length = 0
         while True:
@@ -117,6 +118,8 @@ class LiveWatch:
 
         It grows with the search, so that code which only late steps reach is seen in the end.
         """
+        if self.sees_all_code:
+            return HOOKED_WATCHED_STEPS
         return max(MIN_WATCHED_STEPS, self.steps // STEPS_PER_WATCHED_STEP)
 
     def attempt(self, execute: Callable[[], T]) -> T | None:
@@ -195,7 +198,7 @@ class LiveWatch:
         self.steps += 1
         if self.is_watching and self.steps > self.watch_until:
             self.review_scan()
-            self.is_watching = self.needs_hook
+            self.is_watching = self.needs_hook and not self.sees_all_code
         executed = len(self.guards.executed)
         is_hooked = self.is_watching or self.sees_all_code
         try:
@@ -212,7 +215,7 @@ class LiveWatch:
             self.is_watching = True
             self.watch_until = max(self.watch_until, self.steps + self.watch_length())
         self.compare(effects.node, where)
-        if self.is_watching and is_program_class(type(effects.node)):
+        if is_hooked and is_program_class(type(effects.node)):
             self.inspect(effects)
         return result
 
@@ -243,7 +246,8 @@ class LiveWatch:
         """
         node = effects.node
         position = effects.name, frozenset(map(task_position, COPIES.tasks_of(node).values()))
-        if position not in self.positions or not self.watched_steps % WATCHED_STEPS_PER_INSPECTION:
+        is_due = self.is_watching and not self.watched_steps % WATCHED_STEPS_PER_INSPECTION
+        if position not in self.positions or is_due:
             self.positions.add(position)
             # This finds the sets, whose members then get a constant hash.
             freeze(node, effects.references, ignore=type(node).ignore, lenient=True)

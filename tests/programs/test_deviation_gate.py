@@ -12,7 +12,6 @@ from roamcheck.checker.explorer.sampling import sampler
 from roamcheck.checker.explorer.sampling.search import search_system
 from roamcheck.checker.sweeps.rows import JobLimits
 from roamcheck.programs.deviations import interlude
-from roamcheck.programs.globals import live_watch
 
 from .models.gated import (
     Raising,
@@ -108,6 +107,7 @@ def test_a_bound_of_the_model_is_named():
     assert "constraint=few" in result["in_order"].bounds
     assert result["has_both"].undecided
     assert result["has_one"].undecided
+    assert check(network(constraint=has_three), deviations=0).exit_code == 3
 
 
 @pytest.mark.parametrize("kind", [Raising, Unstartable])
@@ -117,8 +117,7 @@ def test_an_exception_fails_the_gate_and_leaves_the_rest_open(kind):
     assert not result["at_most_two"].ok
 
 
-def test_the_guards_see_code_that_only_a_deviation_reaches(monkeypatch):
-    monkeypatch.setattr(live_watch, "MIN_WATCHED_STEPS", 0)
+def test_the_guards_see_code_that_only_a_deviation_reaches():
     with pytest.raises(ModelError, match="process_time"):
         check(network(Timing(), always=[at_most_two]), deviations=1)
 

@@ -21,6 +21,8 @@ from .models.sampled import NETWORKS, Pinger, Store, grows, pings
 
 QUICK = ("crash", "tcp")
 
+pytestmark = pytest.mark.usefixtures("only_random_runs")
+
 
 def sample(network, **options):
     return search(network, **{"examples": 5, "compare": 0, "strategy": "random", **options})

@@ -13,7 +13,7 @@ from roamcheck.programs.globals.live_watch import LiveWatch
 from roamcheck.programs.globals.variables import Container
 from roamcheck.programs.runtime.discarded import COPIES
 
-pytestmark = pytest.mark.integration
+pytestmark = [pytest.mark.integration, pytest.mark.usefixtures("only_random_runs")]
 slow = pytest.mark.slow
 
 # The guarded model takes the first steps of some runs, so the body begins after those.

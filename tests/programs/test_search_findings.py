@@ -14,7 +14,7 @@ from roamcheck.programs import restoring
 from roamcheck.programs.sampling import findings, following, replays, runs
 from support.commands import press_ctrl_c
 
-pytestmark = pytest.mark.integration
+pytestmark = [pytest.mark.integration, pytest.mark.usefixtures("only_random_runs")]
 STARTS = []
 
 

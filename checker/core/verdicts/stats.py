@@ -133,7 +133,7 @@ class Stats:
             )
             if 0 < self.live_examples < self.examples:
                 states = f"{self.live_examples:,} of the runs {states}"
-            limit = " (the limit of --steps)" if self.depth >= self.sampling.max_steps else ""
+            limit = " (the limit of --steps)" if self.depth == self.sampling.max_steps else ""
             return (
                 f"{self.examples:,} run{'s' * (self.examples != 1)} {self.sampling}:"
                 f" {self.transitions:,} steps, the longest run {self.depth}{limit}, {states}"
@@ -153,6 +153,7 @@ class Stats:
             return [
                 *lines,
                 f"bounded by {self.bounds}: executions beyond that were not explored",
+                *self.notes,
                 f"bound on calm: {self.levels.calm_bound}",
                 f"executions ended: {endings or 'none'}",
             ]

@@ -83,9 +83,10 @@ def time_check(case: Case, tool: str = "roamcheck", launch: Launcher = run_roamc
 
 
 def time_search(case: Sampling, launch: Launcher) -> Record:
-    """Time `roamcheck search`, which exits with 3 if it finds no violation."""
-    run = launch("search", case.model, [*case.options.split(), "--json", "-"], 3)
-    return {"steps": json.loads(run.output)["steps"], **run.costs()}
+    """Time `search`, which exits with 3 if it finds no violation, or `check --deviations`."""
+    exit_code, key = (3, "steps") if case.command == "search" else (0, "transitions")
+    run = launch(case.command, case.model, [*case.options.split(), "--json", "-"], exit_code)
+    return {"steps": json.loads(run.output)[key], **run.costs()}
 
 
 def verify_check(case: Case, result: Record, tool: str) -> None:

@@ -39,10 +39,11 @@ class Case:
 
 @dataclass(frozen=True)
 class Sampling:
-    """One `roamcheck search` command that finds no violation."""
+    """One command that runs executions instead of storing states, and finds no violation."""
 
     model: str  # for a hunt, which has none, its `--protocol` option
     options: str
+    command: str = "search"
 
 
 RAFT = "benchmarks/models/raft.py"
@@ -79,6 +80,9 @@ CASES: dict[str, Case | Sampling] = {
     ),
     "program-locks": Case("tests/programs/models/lock_service.py", "overlaps=1", 2_467),
     "program-upload": Case("benchmarks/models/upload.py", "", 1_853),
+    "program-deviations": Sampling(
+        "tests/programs/models/lock_service.py", "--set overlaps=1 --deviations 2", "check"
+    ),
     "paxos-small": Case("examples/paxos.py", "", 16_668, naive=True),
     "history": Case("benchmarks/models/history.py", "", 34_940, naive=True),
     "window-wide": Case(

@@ -24,7 +24,8 @@ from roamcheck.checker.core.results.result import PropertyResult, Result
 from roamcheck.checker.core.support.interrupts import defer_interrupts
 from roamcheck.checker.core.system.system import System, Uses
 from roamcheck.checker.core.verdicts.findings import Findings
-from roamcheck.checker.core.verdicts.stats import Levels, Stats
+from roamcheck.checker.core.verdicts.levels import Levels
+from roamcheck.checker.core.verdicts.stats import Stats
 from roamcheck.checker.core.verdicts.verdict import Progress, Unknown, Verdict, Violated
 from roamcheck.checker.explorer.sampling.live_runs import Ending, Memory, fails_to_start
 from roamcheck.checker.explorer.sampling.sampler import (

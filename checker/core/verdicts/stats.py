@@ -15,34 +15,7 @@ from .verdict import SYMMETRY, Exploration, Growth
 
 if TYPE_CHECKING:
     from .diagnosis import Diagnosis
-
-
-@record(frozen=True, slots=True)
-class Levels:
-    """What a search by deviations has covered. Level K has the executions with K deviations."""
-
-    completed: int | None  # the highest level that is complete, as are all below it
-    executions: tuple[int, ...]  # by level
-    endings: Mapping[str, int]  # how many of them ended in each way
-    calm_bound: str  # in words, where an execution ends if it does not come to rest
-
-    def __str__(self) -> str:
-        total = sum(self.executions)
-        if self.completed is None:
-            return f"{plural(total, 'execution')}, and no complete level"
-        covered = sum(self.executions[: self.completed + 1])
-        counted = "the 1 execution" if covered == 1 else f"all {covered:,} executions"
-        most = f"up to {plural(self.completed, 'deviation')}" if self.completed else "no deviation"
-        further = f", and {total - covered:,} with more" if total > covered else ""
-        return f"{counted} with {most}{further}"
-
-    def to_json(self) -> dict[str, Any]:
-        return {
-            "completed": self.completed,
-            "executions": [*self.executions],
-            "endings": dict(self.endings),
-            "calm_bound": self.calm_bound,
-        }
+    from .levels import Levels
 
 
 @record(frozen=True, slots=True)
@@ -149,14 +122,8 @@ class Stats:
         """Return the counts, the collision odds and the reductions as lines of text."""
         lines = [f"{self.extent()}; {self.seconds:.2f} s"]
         if self.levels is not None and self.deviations is not None:
-            endings = ", ".join(f"{count:,} {how}" for how, count in self.levels.endings.items())
-            return [
-                *lines,
-                f"bounded by {self.bounds}: executions beyond that were not explored",
-                *self.notes,
-                f"bound on calm: {self.levels.calm_bound}",
-                f"executions ended: {endings or 'none'}",
-            ]
+            lines.append(f"bounded by {self.bounds}: executions beyond that were not explored")
+            return [*lines, *self.notes, *self.levels.ending_lines()]
         if self.levels is not None:
             lines.append(f"{'among them' if self.sampling else 'also explored'}: {self.levels}")
         if self.sampling is not None:

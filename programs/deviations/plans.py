@@ -66,6 +66,7 @@ class Habits(NamedTuple):
     """What only the end of an execution shows, and the executions that branch from it inherit."""
 
     endless: frozenset[Site] = frozenset()  # the timers that keep recurring
+    leftovers: frozenset[str] = frozenset()  # the lines that set long timers which expire anyway
     is_busy: bool = False  # whether messages keep flowing, with no wait for a timer
     late_ports: frozenset[Port] | None = None  # that open after their first dial; None if unknown
 

@@ -5,6 +5,9 @@ timer counts as *endless* only if it still recurs when an execution reaches its 
 executions that branch from that one then end early: they are *calm* once nothing but endless timers
 has fired for a while, and each has had its rounds. The same goes for endless traffic.
 
+Any other timer is awaited, unless it is a *leftover*: a library's long timer that has expired in
+the first execution too, as aiohttp's five minutes for a request do on every WebSocket.
+
 Times are in microseconds, and the passing of time counts as no step.
 """
 
@@ -17,19 +20,20 @@ from roamcheck.programs.sampling.events import Event, Rank
 from roamcheck.programs.sampling.schedule import STEP_MICROSECONDS, Schedule
 from roamcheck.programs.sampling.timers import Site, Timer
 
-from .plans import Habits
+from .plans import DELAY_LIMITS, Habits
 
 MAX_STEPS = 2_000  # after the last deviation
 # With slow timers the bound comes sooner, after so many steps and minutes. A timer that has yet to
 # recur is still awaited for an hour.
-MANY_STEPS = 200
+MANY_STEPS = 100
 MANY_MINUTES = 10
 HOUR = 3_600 * MICROSECONDS
 ROUNDS = 2
 # An endless loop may watch a deadline, such as that of a lease, for which it sets no timer.
 QUIET_SECONDS = 30
+QUIET_STEPS = 200
 CALM_BOUND = (
-    f"until only endless loops have run for {QUIET_SECONDS} s or {MANY_STEPS} steps, and for at"
+    f"until only endless loops have run for {QUIET_SECONDS} s or {QUIET_STEPS} steps, and for at"
     f" most {MAX_STEPS:,} steps, or {MANY_STEPS} steps and {MANY_MINUTES} minutes"
 )
 
@@ -55,6 +59,7 @@ class Routine:
         self.whole = Stretch(schedule.now)
         self.quiet = Stretch(schedule.now)  # since any other timer has fired
         self.last_round: dict[tuple[str, Site], int] = {}
+        self.leftovers: set[str] = set()
         self.is_repeating = False  # whether only timers that have had their rounds are at work
 
     def note(self, event: Event) -> None:
@@ -72,6 +77,8 @@ class Routine:
             key = timer.node, timer.site
             if timer.due <= now and timer.site not in self.habits.endless:
                 self.quiet = Stretch(now)
+                if timer.is_of_library and timer.duration > DELAY_LIMITS[-1]:
+                    self.leftovers.add(timer.site[0])
             if self.last_round.get(key) != now:
                 self.last_round[key] = now
                 self.whole.rounds[key] += 1
@@ -84,7 +91,7 @@ class Routine:
         """Return whether the execution may end instead of taking this event."""
         schedule = self.schedule
         quiet_time = schedule.now - self.quiet.began
-        if quiet_time < QUIET_SECONDS * MICROSECONDS and self.quiet.steps < MANY_STEPS:
+        if quiet_time < QUIET_SECONDS * MICROSECONDS and self.quiet.steps < QUIET_STEPS:
             return False
         if self.habits.is_busy and schedule.is_congested:
             pace = 1 / STEP_MICROSECONDS
@@ -95,7 +102,11 @@ class Routine:
             pace = self.quiet.steps / max(1, quiet_time)
         else:
             return False
-        return all(self.is_routine(each) or self.is_distant(each, pace) for each in schedule.timers)
+        timers = (timer for timer in schedule.timers if not self.is_leftover(timer))
+        return all(self.is_routine(timer) or self.is_distant(timer, pace) for timer in timers)
+
+    def is_leftover(self, timer: Timer) -> bool:
+        return timer.site[0] in self.habits.leftovers and timer.duration > DELAY_LIMITS[-1]
 
     def is_distant(self, timer: Timer, pace: float) -> bool:
         """Return whether a timer lies beyond the bound, at so many steps per microsecond."""
@@ -121,5 +132,6 @@ class Routine:
         recurring = {site for node, site in active if self.whole.rounds[node, site] >= ROUNDS}
         return self.habits._replace(
             endless=self.habits.endless | recurring,
+            leftovers=self.habits.leftovers | self.leftovers,
             is_busy=self.habits.is_busy or self.schedule.busy_steps > MAX_STEPS // 2,
         )

@@ -70,7 +70,7 @@ class CalmPhase:
         """
         awaited = (
             duration * (AWAITED_ROUNDS if duration <= 2 * self.longest_fired[node] else 2)
-            for node, _, _, duration in self.schedule.timers
+            for node, _, _, duration, _ in self.schedule.timers
             if duration < LONGEST_SECONDS * MICROSECONDS
         )
         return max(awaited, default=0) / MICROSECONDS
@@ -92,9 +92,10 @@ class CalmPhase:
             if self.properties and self.length >= MIN_STEPS and not self.unsettled():
                 return
             has_moved = self.schedule.advance()
-            for node, _, due, duration in self.schedule.timers.ended:
-                if due <= self.schedule.now:
-                    self.longest_fired[node] = max(self.longest_fired[node], duration)
+            for timer in self.schedule.timers.ended:
+                if timer.due <= self.schedule.now:
+                    longest = self.longest_fired[timer.node]
+                    self.longest_fired[timer.node] = max(longest, timer.duration)
             # With no step left, the properties of final states apply. But a run that is cut off has
             # not come to rest: its next step raised, or left the model's bounds.
             if not has_moved and not self.run.is_cut_off:

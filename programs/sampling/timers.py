@@ -8,11 +8,13 @@ from __future__ import annotations
 
 from collections.abc import Hashable, Iterator
 from math import ceil
+from types import FunctionType, MethodType
 from typing import Any, NamedTuple
 
 from roamcheck.model.compiler.durations import MICROSECONDS, timer_range
 from roamcheck.model.compiler.faults.common_clock import LONGEST_SECONDS
 from roamcheck.model.interface import State
+from roamcheck.nodes.analysis.origins import Origin, origin_of
 from roamcheck.programs.checking.live import ProgramCompiler, is_program
 from roamcheck.programs.runtime.time.clock import Clock
 from roamcheck.programs.runtime.time.timeline import MICROSECOND
@@ -28,6 +30,7 @@ class Timer(NamedTuple):
     site: Site
     due: int
     duration: int
+    is_of_library: bool = False  # whether its callback is code of an installed package
 
 
 class PendingTimers:
@@ -53,13 +56,12 @@ class PendingTimers:
             if self.read_from.get(name) is not value:
                 self.read_from[name] = value
                 self.by_node[name] = {
-                    key: known.get(key) or Timer(name, site, now + wait, wait)
-                    for key, site, wait in self.read(value, now)
+                    key: known.get(key, timer) for key, timer in self.read(name, value, now)
                 }
                 self.ended += [known[key] for key in known if key not in self.by_node[name]]
 
-    def read(self, value: Any, now: int) -> Iterator[tuple[Hashable, Site, int]]:
-        """Yield a key that outlasts a step, the site and the time left of each timer of a node."""
+    def read(self, node: str, value: Any, now: int) -> Iterator[tuple[Hashable, Timer]]:
+        """Yield each timer of a node as if it were new, with a key that outlasts a step."""
         timers = self.layout.timers(value)
         has_common_clock = self.layout.learned.has_common_clock
         if CLOCK in timers or PATIENT_CLOCK in timers:
@@ -69,19 +71,21 @@ class PendingTimers:
                 # which numbers the input that led to it.
                 site = timer.place, *timer.functions
                 wait = ceil((timer.deadline - clock.time.now) / MICROSECOND)
-                yield (timer.deadline, timer.era, site), site, wait
+                key = timer.deadline, timer.era, site
+                yield key, Timer(node, site, now + wait, wait, calls_library(timer.handle))
             # With the setting `tick`, the clock also advances between timers.
             if not has_common_clock and clock.tick is not None and clock.is_ticking():
-                yield clock.time.now, (), clock.tick // MICROSECOND
+                wait = clock.tick // MICROSECOND
+                yield clock.time.now, Timer(node, (), now + wait, wait)
         elif is_program(value.node):
             return
         elif has_common_clock:
             for name, wait, _ in value.clocks:
-                yield (name, now + wait), (name,), wait
+                yield (name, now + wait), Timer(node, (name,), now + wait, wait)
         else:
             for name, duration in timers.items():
-                least = min(timer_range(name, duration)[0], LONGEST_SECONDS)
-                yield name, (name,), round(least * MICROSECONDS)
+                wait = round(min(timer_range(name, duration)[0], LONGEST_SECONDS) * MICROSECONDS)
+                yield name, Timer(node, (name,), now + wait, wait)
 
     def time_left(self, node: str, value: Any, name: str, now: int) -> int:
         """Return how long it is until the model's timer `name` of a node is due."""
@@ -91,3 +95,9 @@ class PendingTimers:
         if name in (CLOCK, PATIENT_CLOCK):
             return max(0, min((timer.due for timer in known.values()), default=now) - now)
         return max(0, known[name].due - now) if name in known else 0
+
+
+def calls_library(handle: Any) -> bool:
+    callback = handle._callback
+    function = callback.__func__ if type(callback) is MethodType else callback
+    return type(function) is FunctionType and origin_of(function.__globals__) is Origin.LIBRARY

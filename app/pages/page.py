@@ -193,7 +193,7 @@ def step_items(view: TraceView) -> Iterator[str]:
     for index, (number, row) in enumerate(zip(view.step_numbers, view.rows, strict=True)):
         mark = " <i>◆ critical step</i>" if index == view.point_of_no_return else ""
         if index in deviating:
-            mark += ' <i class="deviation">deviation</i>'
+            mark = f' <i class="deviation">{"◆ " if mark else ""}deviation</i>'
         markup = (
             f"<b>{number if row.steps else ''}</b><span><em>{escape(row.brief)}</em>{mark}</span>"
         )

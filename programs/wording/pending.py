@@ -13,6 +13,8 @@ from roamcheck.programs.segments import ANSWERS, Post, Segment
 
 from .steps import lives_around, programs_in
 
+MAX_QUOTED = 32  # characters; a longer message would bury the sentence, and the steps show it
+
 
 class Pending(NamedTuple):
     action: str  # of the step that completes it
@@ -30,7 +32,8 @@ def message_name(step: TraceStep, sender: str, receiver: str, message: object) -
         return f"{sender}'s handshake with {receiver}"
     if kind in ("eof", "close"):
         return f"{sender}'s close of its connection to {receiver}"
-    return f"{step.presenter.format_message(message)} from {sender} to {receiver}"
+    text = step.presenter.format_message(message)
+    return f"{text if len(text) <= MAX_QUOTED else 'a message'} from {sender} to {receiver}"
 
 
 def request_name(step: TraceStep, node: str, request: Any) -> str:

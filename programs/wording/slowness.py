@@ -9,6 +9,7 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Iterator
+from math import inf
 from typing import NamedTuple
 
 from roamcheck.checker.core.traces.links import LinkSlots
@@ -126,19 +127,26 @@ def early_dial(trace: Trace) -> Advice | None:
             elif "accept" in answers:
                 refused.pop(dial, None)
     for (client, server, port), step in refused.items():
-        # A natural dial waits for a server that will listen, so this one never does.
-        if trace.deviations is not None and all(d.step != step.number for d in trace.deviations):
-            continue
         if (work := start_up_work(trace, step, server, port)) is None:
             continue
         awaited = work.name.replace(f"{server}'s", "its", 1) if work.node == server else work.name
-        return Advice(
+        note = (
             f"in step {step.number}, {client} dials {server}:{port}, but {server} is not listening"
-            f" yet: it waits for {awaited}. To look past this, let {client} retry a refused dial,"
-            " or check with --deviations 1, where servers start first",
-            deviations=1,
+            f" yet: it waits for {awaited}. To look past this, let {client} retry a refused dial"
         )
+        if can_wait(trace, step, work):
+            return Advice(f"{note}, or check with --deviations 1, where servers start first", 1)
+        return Advice(note)
     return None
+
+
+def can_wait(trace: Trace, dial: TraceStep, work: Pending) -> bool:
+    """Return whether the natural run would hold a dial back until the server's `work` is done."""
+    if trace.deviations is not None:
+        return any(deviation.step == dial.number for deviation in trace.deviations)
+    # It cannot if the client gives up while the server sleeps.
+    timers = {each.node: wait for each, wait in under_way(dial) if each.action == CLOCK}
+    return work.action != CLOCK or timers[work.node] < timers.get(dial.arguments["node"], inf)
 
 
 def start_up_work(trace: Trace, dial: TraceStep, server: str, port: int) -> Pending | None:

@@ -72,6 +72,13 @@ def test_the_advised_level_passes(settings, fact):
     assert check(hello(**settings), deviations=level).ok
 
 
+@pytest.mark.parametrize("deviations", [None, 1])
+def test_a_client_that_cannot_outwait_the_start_needs_a_retry(deviations):
+    model = hello(start="sleep", timeout=0.5, patient=True)
+    (note,) = check(model, first=True, deviations=deviations)["no_exception"].trace.notes
+    assert note.endswith("To look past this, let client retry a refused dial")
+
+
 def test_a_timeout_within_one_deviation_is_cured_by_a_latency():
     (note,) = failure(timeout=5).notes
     assert "latency=0.25" in note

@@ -101,6 +101,13 @@ def place_of(error: BaseException) -> str:
     return f"{type(error).__name__} at {location}"
 
 
+def member_key(value: Any, references: References) -> str:
+    """Order set members by their frozen forms, which hold no addresses or hashes."""
+    if is_atomic(value):
+        return repr(value)
+    return repr(untraced(partial(freeze, lenient=True), value, references).form)
+
+
 class ScriptedCall(Effects, ScriptedOrders):
     """One run of a handler on the live object `node`, with its choices fixed by `script`.
 
@@ -159,10 +166,7 @@ class ScriptedCall(Effects, ScriptedOrders):
         return self.pick(count)
 
     def sort_key(self, value: Any) -> str:
-        """Order set members by their frozen forms, which hold no addresses or hashes."""
-        if is_atomic(value):
-            return repr(value)
-        return repr(untraced(partial(freeze, lenient=True), value, self.references).form)
+        return member_key(value, self.references)
 
     def run(self, call: HandlerCall, is_guarded: bool = False, has_stubs: bool = False) -> Any:
         """Run the constructor, handler or query (`timers` or `actions`) that `call` names.

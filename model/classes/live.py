@@ -6,7 +6,7 @@ generator for example, a new object is built by running the recorded inputs agai
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, nullcontext, suppress
 from functools import partial
 from typing import Any, NamedTuple, TypeVar
@@ -100,6 +100,7 @@ class LiveNode:
 
     observes_send_order = False  # if so, `broadcast` does not sort a set of names
     records_all = False
+    sets: Mapping[type, type] = {}  # replace those in messages, if their orders are explored
 
     def __init__(self, definition: NodeDefinition, uses_stubs: bool) -> None:
         self.definition = definition
@@ -155,8 +156,7 @@ class LiveNode:
     def dispatch(self, effects: LiveCall, call: HandlerCall) -> Any:
         is_new = call.event in CONSTRUCTION
         packed = (self.definition.arguments,) if is_new else call.arguments
-        # `sets={}` gives ordinary sets: only the checker explores iteration orders.
-        arguments = [self.definition.packer.for_handler(value, sets={}) for value in packed]
+        arguments = [self.definition.packer.for_handler(value, self.sets) for value in packed]
         run = RUNNERS.get(call.event) or (run_handler if call.cut is None else run_cut_handler)
         result = run(effects, self.node, call, arguments)
         return True if is_new else result

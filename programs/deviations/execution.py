@@ -19,6 +19,7 @@ from roamcheck.programs.sampling.observer import ProgramObserver
 from roamcheck.programs.sampling.replays import LiveRun
 from roamcheck.programs.sampling.schedule import Schedule
 from roamcheck.programs.sampling.scripts import ScriptedStart
+from roamcheck.programs.sampling.timers import Timer
 
 from .alternatives import USUAL, Alternatives
 from .goals import Goals
@@ -78,6 +79,7 @@ class Execution:
         self.alternatives = Alternatives(plan, limit, self.schedule, self.start_up)
         self.holds: list[Hold] = []
         self.refused: set[EventKey] = set()  # the events that have proved disabled in this state
+        self.starved: Timer | None = None
         self.failing_when_calm: list[str] = []  # the properties that would fail at rest
         if not self.moves:
             self.alternatives.vary(start, choices, before=())
@@ -95,6 +97,7 @@ class Execution:
             return End.LOST
         if end in (End.CALM, End.STEP_BOUND) and not self.start_up.has_waited_in_vain:
             self.failing_when_calm = self.run.observer.suspects_at_rest(self.run.state)
+            self.starved = self.routine.starved()
             self.goals.settle(self.on_step)
             return self.mishap() or (End.UNSETTLED if self.goals.suspected else end)
         return end

@@ -35,6 +35,10 @@ DOUBTS = {
     End.EXCEPTION: "an exception ended some executions early",
 }
 UNJUDGED = "an execution had to end before this was met"
+STARVED = (
+    "an execution reached the bound on steps before the timer of {node} from {site} fired; slow"
+    " down the faster loops, or list them in dormant_timers"
+)
 NEVER_QUIESCENT = "it fails at the end of an execution whose timers keep it from coming to rest"
 
 
@@ -161,9 +165,11 @@ class DeviationSearch:
         """Record what the verdict must say about an execution that has shown no failure."""
         run = execution.run
         doubts = dict.fromkeys(execution.goals.unjudged, UNJUDGED)
+        everything = [NO_EXCEPTION, *runs.findings.properties]
         if execution.end in DOUBTS:
-            names = [NO_EXCEPTION, *runs.findings.properties]
-            doubts = dict.fromkeys(names, DOUBTS[execution.end])
+            doubts = dict.fromkeys(everything, DOUBTS[execution.end])
+        elif (timer := execution.starved) is not None:
+            doubts = dict.fromkeys(everything, STARVED.format(node=timer.node, site=timer.site[0]))
         elif execution.end is End.CUT_OFF:
             exceeded = runs.executor.bounds.exceeded
             names = [name for name, places in exceeded.items() if places]

@@ -13,10 +13,10 @@ Times are in microseconds, and the passing of time counts as no step.
 
 from __future__ import annotations
 
-from collections import Counter
+from collections import Counter, defaultdict
 
 from roamcheck.model.compiler.durations import MICROSECONDS
-from roamcheck.programs.sampling.events import Event, Rank
+from roamcheck.programs.sampling.events import Event, Rank, Source
 from roamcheck.programs.sampling.schedule import STEP_MICROSECONDS, Schedule
 from roamcheck.programs.sampling.timers import Site, Timer
 
@@ -29,7 +29,8 @@ MANY_STEPS = 100
 MANY_MINUTES = 10
 HOUR = 3_600 * MICROSECONDS
 ROUNDS = 2
-# An endless loop may watch a deadline, such as that of a lease, for which it sets no timer.
+# An endless loop may watch a deadline, such as that of a lease, for which it sets no timer. One
+# that `may_poll` gets MANY_MINUTES instead.
 QUIET_SECONDS = 30
 QUIET_STEPS = 200
 CALM_BOUND = (
@@ -59,6 +60,7 @@ class Routine:
         self.whole = Stretch(schedule.now)
         self.quiet = Stretch(schedule.now)  # since any other timer has fired
         self.last_round: dict[tuple[str, Site], int] = {}
+        self.sent_at: defaultdict[Source, set[int]] = defaultdict(set)  # the times of its messages
         self.leftovers: set[str] = set()
         self.is_repeating = False  # whether only timers that have had their rounds are at work
 
@@ -72,6 +74,7 @@ class Routine:
         else:
             self.whole.steps += 1
             self.quiet.steps += 1
+            self.note_traffic()
             self.is_repeating |= self.habits.is_busy and self.schedule.is_congested
         for timer in self.schedule.timers.ended:
             key = timer.node, timer.site
@@ -84,6 +87,18 @@ class Routine:
                 self.whole.rounds[key] += 1
                 self.quiet.rounds[key] += 1
 
+    def note_traffic(self) -> None:
+        """A loop may send only in every fifth round. Such rounds count by themselves."""
+        for event in self.schedule.events:
+            if event.rank in (Rank.JOB, Rank.MESSAGE):
+                self.sent_at[event.source].add(self.schedule.now)
+                self.is_repeating &= len(self.sent_at[event.source]) > ROUNDS
+
+    def starved(self) -> Timer | None:
+        """At the end, return a timer of ordinary length that faster ones have kept from firing."""
+        timers = (timer for timer in self.schedule.timers if timer.duration <= DELAY_LIMITS[-1])
+        return next((timer for timer in timers if timer.site not in self.habits.endless), None)
+
     def is_routine(self, timer: Timer) -> bool:
         return timer.site in self.habits.endless and self.quiet.has_repeated(timer)
 
@@ -91,7 +106,9 @@ class Routine:
         """Return whether the execution may end instead of taking this event."""
         schedule = self.schedule
         quiet_time = schedule.now - self.quiet.began
-        if quiet_time < QUIET_SECONDS * MICROSECONDS and self.quiet.steps < QUIET_STEPS:
+        may_poll = any(timer.may_poll for timer in schedule.timers)
+        seconds = 60 * MANY_MINUTES if may_poll else QUIET_SECONDS
+        if quiet_time < seconds * MICROSECONDS and self.quiet.steps < QUIET_STEPS:
             return False
         if self.habits.is_busy and schedule.is_congested:
             pace = 1 / STEP_MICROSECONDS

@@ -7,11 +7,11 @@ Hence the natural run first waits for every port, and is repeated if one of them
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Sequence
 
 from roamcheck.programs.checking.live import is_program
 from roamcheck.programs.runtime.overlaps import finds_port_closed
-from roamcheck.programs.sampling.events import Event, EventKey
+from roamcheck.programs.sampling.events import Event, EventKey, Rank
 from roamcheck.programs.sampling.replays import LiveRun
 from roamcheck.programs.segments import Segment
 
@@ -28,8 +28,12 @@ class StartUp:
         self.opened: set[Port] = set()
         self.early: set[EventKey] = set()  # at the present point
 
-    def update(self, events: Iterable[Event]) -> None:
-        self.early = {event.key for event in events if self.is_early(event)}
+    def update(self, events: Sequence[Event]) -> None:
+        early = [event for event in events if self.is_early(event)]
+        # A client's timeout waits too, unless others are waiting for that node to listen.
+        clients = {event.source[0] for event in early} - {event.node for event in early}
+        timers = [event for event in events if event.rank is Rank.TIMER and event.node in clients]
+        self.early = {event.key for event in (*early, *timers)}
 
     @property
     def opened_late(self) -> frozenset[Port]:

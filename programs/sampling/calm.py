@@ -70,7 +70,7 @@ class CalmPhase:
         """
         awaited = (
             duration * (AWAITED_ROUNDS if duration <= 2 * self.longest_fired[node] else 2)
-            for node, _, _, duration, _ in self.schedule.timers
+            for node, _, _, duration, *_ in self.schedule.timers
             if duration < LONGEST_SECONDS * MICROSECONDS
         )
         return max(awaited, default=0) / MICROSECONDS

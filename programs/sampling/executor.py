@@ -31,9 +31,11 @@ from roamcheck.nodes.outcomes import HandlerCall, Outcome
 from roamcheck.nodes.snapshot import is_snapshot
 from roamcheck.nodes.values.identity import ExactTuple
 from roamcheck.programs.checking.live import ProgramExecutor, ProgramState, ProgramWire, is_program
+from roamcheck.programs.kinds import is_program_class
 from roamcheck.programs.timing import PATIENT_CLOCK
 
 from .scripts import OrderedScripts
+from .set_orders import OrderChoosingNode
 
 START_OPTIONS = ("whole", "cut short by a crash")
 START_RATE = 3 / 4  # so many of the runtime's choices are random in a first step
@@ -77,6 +79,9 @@ class UnfrozenObjects(KnownObjects):
         super().__init__(classes, choose)
         self.scripts = scripts  # are told which call makes a choice
         self.trailing: dict[str, LiveNode] = {}  # by node, the object that was last rebuilt
+
+    def wrapper_of(self, kind: type) -> type[LiveNode]:
+        return LiveNode if is_program_class(kind) else OrderChoosingNode
 
     def state_of(self, live: LiveNode) -> SampledState:
         """Treat each state as new. To recognize one of a program costs more than many steps."""

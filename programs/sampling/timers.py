@@ -14,7 +14,7 @@ from typing import Any, NamedTuple
 from roamcheck.model.compiler.durations import MICROSECONDS, timer_range
 from roamcheck.model.compiler.faults.common_clock import LONGEST_SECONDS
 from roamcheck.model.interface import State
-from roamcheck.nodes.analysis.origins import Origin, origin_of
+from roamcheck.nodes.analysis.origins import Origin, module_origin, origin_of, top_level
 from roamcheck.programs.checking.live import ProgramCompiler, is_program
 from roamcheck.programs.runtime.time.clock import Clock
 from roamcheck.programs.runtime.time.timeline import MICROSECOND
@@ -31,6 +31,7 @@ class Timer(NamedTuple):
     due: int
     duration: int
     is_of_library: bool = False  # whether its callback is code of an installed package
+    may_poll: bool = False  # whether the user's code has set it, in a program that reads its clock
 
 
 class PendingTimers:
@@ -72,7 +73,9 @@ class PendingTimers:
                 site = timer.place, *timer.functions
                 wait = ceil((timer.deadline - clock.time.now) / MICROSECOND)
                 key = timer.deadline, timer.era, site
-                yield key, Timer(node, site, now + wait, wait, calls_library(timer.handle))
+                may_poll = clock.is_read() and is_users(timer.functions)
+                is_of_library = calls_library(timer.handle)
+                yield key, Timer(node, site, now + wait, wait, is_of_library, may_poll)
             # With the setting `tick`, the clock also advances between timers.
             if not has_common_clock and clock.tick is not None and clock.is_ticking():
                 wait = clock.tick // MICROSECOND
@@ -95,6 +98,11 @@ class PendingTimers:
         if name in (CLOCK, PATIENT_CLOCK):
             return max(0, min((timer.due for timer in known.values()), default=now) - now)
         return max(0, known[name].due - now) if name in known else 0
+
+
+def is_users(functions: tuple[str, ...]) -> bool:
+    """Return whether the innermost of these dotted names is outside the installed packages."""
+    return not functions or module_origin(top_level(functions[0])) is not Origin.LIBRARY
 
 
 def calls_library(handle: Any) -> bool:

@@ -90,10 +90,13 @@ class LiveObjects(ObjectLayer):
         arguments = node.args, tuple(node.kwargs.items())
         self.wire.record(f"the arguments of {name}", arguments, definition.arguments)
         with reporting_failures(HandlerCall(name, "__init__")):
-            live = LiveNode(definition, uses_stubs=True)
+            live = self.wrapper_of(definition.kind)(definition, uses_stubs=True)
         live.observes_send_order = definition.observes_send_order
         live.records_all = True
         return self.state_of(live)
+
+    def wrapper_of(self, kind: type) -> type[LiveNode]:
+        return LiveNode
 
     def state_of(self, live: LiveNode) -> LiveState:
         """Return the state that an object has just reached."""

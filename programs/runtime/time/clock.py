@@ -6,7 +6,7 @@ order of their deadlines. So the node has one timer for all of them, whose timeo
 Without `latency`, the program moves its own clock: to the next deadline, or by one `tick`. With it,
 the model is *timed*: its ticks move all clocks together, and a timeout only releases what is due.
 The same goes for the *common clock* of single executions, with or without `latency`. It jumps to
-the `next_stop` of any node, and without `latency` also past the deadlines of a node that is delayed.
+the `next_stop` of any node, and without `latency` also past the deadlines of a delayed node.
 
 * The time moves only in `elapse`, never while the program's code runs, nor beyond `bounds.end`.
 * A state holds only what `compared` returns. Below the level ABSOLUTE that lacks the time itself,
@@ -226,6 +226,9 @@ class Clock:
         first = self.timers.next_timer()
         deadline = math.inf if first is None else first.deadline
         stop = now
+        if self.tick is None and not self.is_timed and self.readings.may_be_read():
+            text = "the clock of {} is read only when some timer is due (tick adds times between)"
+            self.precision.assume(self.name, text)
         if first is None and (self.is_read() if self.tick else self.readings.is_observed()):
             stop = self.last_run + int(min(self.time.horizon, YEAR))
         if self.tick is not None and (first is not None or stop > now):

@@ -1,0 +1,53 @@
+"""Let a plain node among programs iterate its sets in any order, as it does in `check`.
+
+A live object has ordinary sets, whose one order would hide the others. So before each handler the
+node is copied with sets that ask for their order, which makes that one more choice of the step.
+"""
+
+from __future__ import annotations
+
+from contextlib import suppress
+from typing import Any
+
+from roamcheck.model.classes.calls import RUNNERS, member_key
+from roamcheck.model.classes.live import LiveCall, LiveNode
+from roamcheck.nodes.objects.freezing import UnsupportedState, freeze
+from roamcheck.nodes.objects.thawing import thaw
+from roamcheck.nodes.outcomes import HandlerCall
+from roamcheck.nodes.values.sets import CHOICE_SETS, ORDERS, ScriptedOrders
+
+
+class LiveOrders(ScriptedOrders):
+    def __init__(self, effects: LiveCall) -> None:
+        super().__init__()
+        self.effects = effects
+
+    def pick_order(self, count: int) -> int:
+        return self.effects.pick(count) if count > 1 else 0
+
+    def sort_key(self, member: Any) -> str:
+        return member_key(member, self.effects.references)
+
+
+class OrderChoosingNode(LiveNode):
+    sets = CHOICE_SETS
+
+    def dispatch(self, effects: LiveCall, call: HandlerCall) -> Any:
+        if call.event in RUNNERS:  # a constructor or a query
+            return super().dispatch(effects, call)
+        effects.unguarded(self.replace_sets)
+        effects.node = self.node
+        outer = ORDERS.value
+        ORDERS.value = LiveOrders(effects)
+        try:
+            return super().dispatch(effects, call)
+        finally:
+            ORDERS.value = outer
+
+    def replace_sets(self) -> None:
+        """A node that cannot be copied keeps its ordinary sets, as in `check`."""
+        references = self.definition.references
+        with suppress(UnsupportedState):
+            frozen = freeze(self.node, references)
+            if frozen.is_thawable:
+                self.node = thaw(frozen.form, references, CHOICE_SETS)

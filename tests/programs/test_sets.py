@@ -4,6 +4,7 @@ import asyncio
 import weakref
 from abc import ABC
 from dataclasses import dataclass, field
+from unittest.mock import MagicMock
 
 import pytest
 
@@ -152,3 +153,20 @@ def test_tasks_and_futures_however_they_are_made(method):
 def test_an_order_that_cannot_be_fixed_is_refused():
     with pytest.raises(ModelError, match="set of functions or other objects, use a list or a dict"):
         check(Network({"node": Waiter("closures")}, at_last=[all_ended]))
+
+
+update = MagicMock()
+
+
+class Stubbed(Program):
+    async def main(self):
+        await asyncio.sleep(1)
+
+    def store(self):
+        for key in {"a", "b"}:
+            update(key)
+
+
+def test_the_search_for_sets_does_not_change_a_mock():
+    assert check(Network({"a": Stubbed()})).ok
+    assert not update.mock_calls

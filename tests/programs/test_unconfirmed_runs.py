@@ -2,7 +2,6 @@
 
 import asyncio
 import json
-from itertools import count
 
 import pytest
 
@@ -15,7 +14,7 @@ from roamcheck.programs.sampling.replays import LiveShrinker
 from support.commands import press_ctrl_c
 from support.commands import roamcheck as command
 
-pytestmark = pytest.mark.integration
+pytestmark = [pytest.mark.integration, pytest.mark.usefixtures("only_random_runs")]
 MODEL = """
 import asyncio
 from roamcheck import Network, Program
@@ -111,14 +110,14 @@ class Drawing(Program):
     is_done = False
 
     async def main(self):
-        self.drawn = [self.choose([0, 1]) for _ in range(4)]
+        self.drawn = [self.choose("abcde") for _ in range(2)]
         await asyncio.sleep(1)
         self.side = self.choose("abc")
         self.is_done = True
 
 
 def lucky(a):
-    return not a.is_done or any(a.drawn)
+    return not a.is_done or a.drawn != ["a", "a"]
 
 
 def drawing(**options):
@@ -135,14 +134,12 @@ def test_the_choices_of_the_start_outlive_a_rebuild(seed):
 
 
 def test_a_failure_outlives_a_finer_tick(monkeypatch):
-    calls = count()
-
-    def shrink(_):
-        if not next(calls):
-            raise RebuildWith(Learned(durations=frozenset({250_000})))
+    def confirm(*_):
+        monkeypatch.undo()
+        raise RebuildWith(Learned(durations=frozenset({250_000})))
 
     unhindered = sampled(drawing(latency=0.5))["lucky"]
-    monkeypatch.setattr(LiveShrinker, "shrink", shrink)
+    monkeypatch.setattr(ProgramFindings, "confirm", confirm)
     found = sampled(drawing(latency=0.5))["lucky"]
     assert found.discovery.example == unhindered.discovery.example
     assert found.trace.length > unhindered.trace.length

@@ -5,6 +5,8 @@ import json
 import pytest
 
 from roamcheck import Inject, Network, Node, Program, search
+from roamcheck.checker.explorer.sampling.shrinking import _Shrinker
+from support.commands import press_ctrl_c
 from support.commands import roamcheck as command
 
 
@@ -72,3 +74,14 @@ def test_an_assertion_about_another_property_samples_on(roamcheck):
     stopped().violated("unsorted")
     with pytest.raises(pytest.fail.Exception, match="unsorted is violated"):
         stopped().holds("unsorted")
+
+
+def test_ctrl_c_ends_the_shrinking_and_keeps_the_violation(monkeypatch):
+    def lacks_three(log):
+        return len(log.got) < 2 or 3 not in log.got
+
+    monkeypatch.setattr(_Shrinker, "delete_chunk", lambda _: press_ctrl_c())
+    result = search(logs(lacks_three), strategy="random", first=True)
+    found = result["lacks_three"]
+    assert result.stats.interrupted
+    assert found.trace.length == found.discovery.length

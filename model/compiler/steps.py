@@ -432,3 +432,9 @@ class StepFactory:
         yield from self.with_dynamic_footprint(
             steps, flag, lambda is_half_open: footprint if is_half_open else disabled
         )
+
+
+class FlippedName(str):
+    """A timer's name as the other of its two fairness keys."""
+
+    __slots__ = ()

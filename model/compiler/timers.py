@@ -7,7 +7,6 @@ from dataclasses import replace
 from functools import cache
 from typing import Protocol, runtime_checkable
 
-from roamcheck.model.compiler.faults.timer_resets import FlippedName
 from roamcheck.model.interface import Disabled, Footprint, Step, StepKind
 from roamcheck.nodes.errors import HandlerError
 from roamcheck.nodes.interface import NodeState
@@ -17,7 +16,7 @@ from roamcheck.nodes.snapshot import node_class
 from .execution import Outcome
 from .layout import Accesses, Channel, NodeLayout
 from .network_layout import NetworkLayout
-from .steps import Cost, SlotValues, StepFactory
+from .steps import Cost, FlippedName, SlotValues, StepFactory
 
 
 def expire(layout: NodeLayout, slots: SlotValues, node: str, timer: str) -> list[Outcome]:

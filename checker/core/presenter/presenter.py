@@ -28,9 +28,8 @@ from roamcheck.checker.core.wording.readable import fold, node_attributes, reada
 from roamcheck.model.compiler.budget import FaultBudget, NetworkBudget, key_label
 from roamcheck.model.compiler.channels import End, Ended, Opening, payload
 from roamcheck.model.compiler.execution import Event
-from roamcheck.model.compiler.faults.timer_resets import FlippedName
 from roamcheck.model.compiler.layout import LANE
-from roamcheck.model.compiler.steps import DELIVER_TOGETHER
+from roamcheck.model.compiler.steps import DELIVER_TOGETHER, FlippedName
 from roamcheck.model.compiler.validation import BUDGETS
 from roamcheck.model.interface import Model, State, Step, Value, extend, step_input
 from roamcheck.model.network import Network

@@ -104,9 +104,3 @@ def is_unchanged(before: Any, after: Any) -> bool:
     if isinstance(before, NodeState):
         return is_same(before.with_clocks(), after.with_clocks())
     return is_same(before, after)
-
-
-class FlippedName(str):
-    """A timer's name as the other of its two fairness keys."""
-
-    __slots__ = ()

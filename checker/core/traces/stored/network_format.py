@@ -18,14 +18,13 @@ from collections.abc import Mapping
 from dataclasses import is_dataclass
 from enum import Enum
 from hashlib import sha256
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from roamcheck import __version__
 from roamcheck.checker.core.storage import jsonlines
 from roamcheck.checker.core.support.hash_seed import RANDOM, sample_hash
 from roamcheck.checker.core.traces.links import LinkSlots
 from roamcheck.checker.core.traces.trace import Trace
-from roamcheck.checker.core.verdicts.deviation import Deviation
 from roamcheck.model.compiler.layout import without_origin
 from roamcheck.model.formats import NETWORK_TRACE, NETWORK_TRACE_1, NETWORK_TRACE_2
 from roamcheck.model.interface import Model, State
@@ -33,6 +32,9 @@ from roamcheck.model.text import digest_text
 from roamcheck.nodes.snapshot import Digested
 from roamcheck.nodes.values.identity import SCALARS, canonical
 from roamcheck.nodes.violation import Violation
+
+if TYPE_CHECKING:
+    from roamcheck.checker.core.verdicts.deviation import Deviation
 
 PYTHON = f"{sys.version_info.major}.{sys.version_info.minor}"
 VERSION_2_KEYS = frozenset({"lanes", "clocks", "horizon_ticks"})

@@ -4,12 +4,14 @@ from __future__ import annotations
 
 from abc import ABC, abstractmethod
 from dataclasses import dataclass
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from roamcheck.checker.core.traces.trace import TraceStep
-from roamcheck.checker.core.verdicts.deviation import Deviation
 from roamcheck.model.interface import Model, State
 from roamcheck.nodes.violation import Violation
+
+if TYPE_CHECKING:
+    from roamcheck.checker.core.verdicts.deviation import Deviation
 
 
 @dataclass(frozen=True, slots=True)

@@ -281,6 +281,8 @@ class Execution:
         self.holds.remove(hold)
         is_last = hold.move.point == self.plan.moves[-1].point
         is_holding = any(map(hold.covers, self.schedule.events))
+        if not is_holding:
+            self.log.withdraw(hold.covers)
         if is_last and is_holding and not self.routine.is_at_bound():
             self.alternatives.lengthen(hold)
         self.disturb()

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 
 from roamcheck.checker.core.verdicts.deviation import Deviation, DeviationKind, Postponed
 from roamcheck.model.compiler.durations import MICROSECONDS
@@ -25,6 +25,10 @@ class DeviationLog:
             entry = entry._replace(postponed=Postponed(key.action, key.arguments, key.timer))
             self.waiting[len(self.entries)] = postponed, self.schedule.now
         self.entries.append(entry)
+
+    def withdraw(self, is_gone: Callable[[Event], bool]) -> None:
+        """Stop counting the delay of events that will never come, as on a closed connection."""
+        self.waiting = {index: wait for index, wait in self.waiting.items() if not is_gone(wait[0])}
 
     def note(self, taken: Event) -> None:
         """After a step, update how late the postponed events are."""

@@ -40,7 +40,7 @@ VALUES = examples(f"""
     --protocols aodv --step 1 --interactive --to mermaid --model MODEL --of MODEL --trace run.jsonl
     --port 1 --no-browser --times 2 --spread 9ms --fault delay=1ms --peers PEERS --tasks --for 9
     --timeout 0.000001 --audit 9 --strict --stubs --secret-file SECRET --html report.html
-    --steps-only --pages --variant alg6 --example cafe --plot plot.svg --all-scenarios
+    --steps-only --pages --variant alg6 --example cafe --plot plot.svg --all-scenarios --deviations 1
 """)
 PROTOCOL = "protocol readings reading mutant"
 ASSUMPTIONS = "in-flight bounce client-links radio notice repeats periods"
@@ -96,7 +96,7 @@ SERVER = "roamcheck.app.pages.server.serve"
 FORMS = [
     *forms_for_both_inputs(
         "check MODEL",
-        refused=f"enumerate periods {BOUNDS}",
+        refused=f"enumerate periods deviations {BOUNDS}",
         warned="at-most yes",
         reaches={
             ENGINE: TUNING,
@@ -118,7 +118,7 @@ FORMS = [
         f"check {ENUMERATE}",
         required="enumerate",
         refused=f"engine checkpoint resume max-memory debug counts cost first set periods"
-        f" strict audit {SPARK}",
+        f" strict audit deviations {SPARK}",
         warned="tell open pages",
         reaches={
             **ENUMERATOR,

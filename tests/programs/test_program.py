@@ -315,6 +315,7 @@ async def kept_later(self):
 
 @pytest.mark.parametrize("find", [check, partial(search, strategy="random", examples=5)])
 @pytest.mark.parametrize(("script", "length"), [(kept_from_the_start, 0), (kept_later, 2)])
+@pytest.mark.usefixtures("only_random_runs")  # deviations add a step for each wait
 def test_a_kept_task_s_exception_is_a_violation_once_nothing_can_happen(find, script, length):
     result = find(alone(Script(script), always=[lambda p: not p.log]), properties="<lambda>")
     found = result["no_exception"]

@@ -40,7 +40,8 @@ VALUES = examples(f"""
     --protocols aodv --step 1 --interactive --to mermaid --model MODEL --of MODEL --trace run.jsonl
     --port 1 --no-browser --times 2 --spread 9ms --fault delay=1ms --peers PEERS --tasks --for 9
     --timeout 0.000001 --audit 9 --strict --stubs --secret-file SECRET --html report.html
-    --steps-only --pages --variant alg6 --example cafe --plot plot.svg --all-scenarios --deviations 1
+    --steps-only --pages --variant alg6 --example cafe --plot plot.svg --all-scenarios
+    --deviations 1
 """)
 PROTOCOL = "protocol readings reading mutant"
 ASSUMPTIONS = "in-flight bounce client-links radio notice repeats periods"

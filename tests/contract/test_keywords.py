@@ -47,6 +47,7 @@ VALUES = {
     "debug": True,
     "strict": True,
     "audit": 9,
+    "deviations": 1,
     "strategy": "random",
     "examples": 7,
     "steps": 2,
@@ -60,7 +61,10 @@ VALUES = {
     "keep_runs": True,
 }
 SPARK = ("master", "conf", "partitions")
-REFUSED = {"scenario": ("params", "periods"), "network": (*ScenarioOptions.__annotations__,)}
+REFUSED = {
+    "scenario": ("params", "periods", "deviations"),
+    "network": (*ScenarioOptions.__annotations__, "deviations"),  # it has no program
+}
 BASE = {"search": {"strategy": "swarm", "examples": 30}, "simulate": {"runs": 5}}
 NEEDS = {
     "resume": {"checkpoint": "saved"},

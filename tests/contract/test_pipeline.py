@@ -16,6 +16,7 @@ SEARCH = "search --strategy swarm --examples 30"
 SIMULATE = "simulate --runs 30 --moves 0.02"
 FORMS = {
     "text": "every step has been replayed",
+    "steps": "every step has been replayed",
     "html": "<html",
     "svg": "<svg",
     "shiviz": '{"b1":',

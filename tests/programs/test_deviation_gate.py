@@ -10,7 +10,6 @@ from roamcheck import ModelError, UsageError, check, load, replay, search
 from roamcheck.app.commands.check import check as check_command
 from roamcheck.checker.explorer.sampling import sampler
 from roamcheck.checker.explorer.sampling.search import search_system
-from roamcheck.checker.sweeps.rows import JobLimits
 from roamcheck.programs.deviations import interlude
 
 from .models.gated import (
@@ -188,6 +187,9 @@ def test_deviations_get_at_most_half_of_a_search(examples, levels):
 
 
 def test_only_one_seed_of_a_sweep_runs_the_levels():
+    pytest.importorskip("pyarrow")  # the newest Python is tested without the extras
+    from roamcheck.checker.sweeps.rows import JobLimits
+
     limits = JobLimits(max_states=1, strategy="swarm", examples=4, max_steps=20)
     results = [search_system(load(collector()), limits.sampling(seed)) for seed in range(2)]
     assert [result.stats.levels is not None for result in results] == [True, False]

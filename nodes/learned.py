@@ -22,12 +22,14 @@ ClockSetting = Literal[
     "order",
     "observed",
     "common",
+    "short waits",
     "ids",
     "former sockets",
     "ipv6",
 ]
 OBSERVED_CLOCKS: tuple[str, ClockSetting] = "", "observed"  # a property has read a clock
 COMMON_TIME: tuple[str, ClockSetting] = "", "common"
+SHORT_WAITS: tuple[str, ClockSetting] = "", "short waits"  # of the common clock
 FORMER_SOCKETS: tuple[str, ClockSetting] = "", "former sockets"  # of all nodes
 
 
@@ -96,6 +98,7 @@ class Learned:
 
 NOTHING_LEARNED = Learned()
 COMMON_CLOCK = Learned(clocks={COMMON_TIME: 1})
+ANY_DELAYS = Learned(clocks={COMMON_TIME: 1, SHORT_WAITS: 1})
 
 
 class RebuildWith(RebuildModel):

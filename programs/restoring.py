@@ -386,7 +386,7 @@ def may_mix_histories(definition: NodeDefinition, program: Node) -> bool:
     loop = COPIES.hold(program).loop
     if loop is None or loop.disk:  # there is no loop if the program could not be built
         return False
-    return not (loop.clock.readings.may_be_read() or loop.clock.readings.is_observed())
+    return not (loop.clock.readings.may_be_read() or loop.clock.precision.is_observed)
 
 
 def caveat_sources(program: Node) -> object:

@@ -21,6 +21,7 @@ from roamcheck.programs.sampling.schedule import Schedule
 from roamcheck.programs.sampling.scripts import Choice
 
 from .holds import Hold
+from .lengths import Lengthening
 from .plans import Delay, Move, Plan, Point, Take
 from .start_up import StartUp
 
@@ -30,14 +31,14 @@ UNLIKELY = 2
 
 
 class Alternatives:
-    """Collects in `plans` those up to the level `limit`."""
+    """Collects in `plans` those up to the level `limit`, and the delays that await a length."""
 
     def __init__(self, plan: Plan, limit: int, schedule: Schedule, start_up: StartUp) -> None:
         self.plan = plan
         self.limit = limit
         self.schedule = schedule
         self.start_up = start_up
-        self.plans: list[Plan] = []
+        self.plans: list[Plan | Lengthening] = []
         self.room = limit - plan.level
         self.surcharge = 0  # for a deviation in yet another round of the same timers
 
@@ -45,8 +46,11 @@ class Alternatives:
     def has_room(self) -> bool:
         return self.room >= USUAL + self.surcharge
 
+    def extended(self, *moves: Move, cost: int) -> Plan:
+        return self.plan.extended(*moves, cost=cost and cost + self.surcharge)
+
     def offer(self, *moves: Move, cost: int) -> None:
-        plan = self.plan.extended(*moves, cost=cost and cost + self.surcharge)
+        plan = self.extended(*moves, cost=cost)
         if plan.level <= self.limit:
             self.plans.append(plan)
 
@@ -101,14 +105,17 @@ class Alternatives:
         for is_overtaken in (False, True) if natural.is_unordered else (False,):
             move = Delay(point, length=0, is_overtaken=is_overtaken)
             hold = Hold.of(move, natural, self.schedule.now)
-            length = hold.longer(self.schedule) if all(map(hold.covers, ready)) else 0
-            if length is not None:
-                self.offer(move._replace(length=length), cost=USUAL)
+            if all(map(hold.covers, ready)):  # to hold it for no time is the natural schedule
+                self.lengthen(hold, cost=USUAL)
+            else:
+                self.offer(move, cost=USUAL)
 
-    def lengthen(self, hold: Hold) -> None:
-        """Offer the next longer form of the plan's last deviation, which is about to end."""
-        if (length := hold.longer(self.schedule)) is not None:
-            self.offer(hold.move._replace(length=length), cost=FREE)
+    def lengthen(self, hold: Hold, cost: int) -> None:
+        """Offer the next longer form of a delay that would end now."""
+        plan = self.extended(hold.move, cost=cost)
+        if plan.level <= self.limit:
+            position = len(self.schedule.run.taken)
+            self.plans.append(Lengthening(plan, position, *hold.longer(self.schedule)))
 
     # ---- within a step ---------------------------------------------------------------------------
 

@@ -37,7 +37,7 @@ from roamcheck.checker.explorer.sampling.sampler import (
 from roamcheck.checker.explorer.sampling.search import decisive_properties, with_discoveries
 from roamcheck.checker.explorer.sampling.weights import constant
 from roamcheck.model.interface import Model
-from roamcheck.nodes.learned import COMMON_CLOCK
+from roamcheck.nodes.learned import ANY_DELAYS
 from roamcheck.programs.sampling.leads import Leads
 from roamcheck.programs.sampling.runs import ProgramRuns
 
@@ -75,7 +75,7 @@ class Driver:
         builder = system.builder()
         assert isinstance(builder, NetworkBuilder)
         builder.prepare(Uses(merged_dicts=False))  # which forgets what another search has learned
-        builder.system = builder.system.with_learned(COMMON_CLOCK)
+        builder.system = builder.system.with_learned(ANY_DELAYS)
         self.builder = builder
         self.search = DeviationSearch(limit)
         self.first = first

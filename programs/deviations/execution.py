@@ -12,6 +12,7 @@ from enum import StrEnum
 
 from roamcheck.checker.core.verdicts.deviation import DeviationKind
 from roamcheck.model.classes.calls import Script
+from roamcheck.model.compiler.faults.common_clock import MARGIN
 from roamcheck.model.compiler.steps import CUTTING
 from roamcheck.model.interface import Property
 from roamcheck.programs.sampling.events import ENVIRONMENT, Event, EventKey, Rank
@@ -21,9 +22,10 @@ from roamcheck.programs.sampling.schedule import Schedule
 from roamcheck.programs.sampling.scripts import ScriptedStart
 from roamcheck.programs.sampling.timers import Timer
 
-from .alternatives import USUAL, Alternatives
+from .alternatives import FREE, USUAL, Alternatives
 from .goals import Goals
 from .holds import Hold
+from .lengths import Reactions
 from .log import DeviationLog
 from .plans import START, Delay, Habits, Move, Plan, Point, Prolong, Take
 from .routine import Routine
@@ -77,7 +79,9 @@ class Execution:
         self.goals = Goals(self.schedule, liveness)
         self.log = DeviationLog(self.schedule, start.kinds)
         self.alternatives = Alternatives(plan, limit, self.schedule, self.start_up)
+        self.reactions = Reactions(self.schedule)
         self.holds: list[Hold] = []
+        self.released_at: int | None = None  # the steps before the last deviation has ended
         self.refused: set[EventKey] = set()  # the events that have proved disabled in this state
         self.starved: Timer | None = None
         self.failing_when_calm: list[str] = []  # the properties that would fail at rest
@@ -125,7 +129,14 @@ class Execution:
         habits = self.plan.habits
         if habits.late_ports is None:
             habits = habits._replace(late_ports=self.start_up.opened_late)
-        return [plan._replace(habits=habits) for plan in self.alternatives.plans]
+        plans = [
+            each if isinstance(each, Plan) else self.reactions.longer(each)
+            for each in self.alternatives.plans
+        ]
+        if self.released_at is not None:
+            plans += self.reactions.bisections(self.plan, self.released_at)
+        limit = self.alternatives.limit
+        return [plan._replace(habits=habits) for plan in plans if plan and plan.level <= limit]
 
     # ---- the natural schedule --------------------------------------------------------------------
 
@@ -136,7 +147,8 @@ class Execution:
         if self.moves and self.moves[0].point.number == self.point.number:
             return self.make(self.moves.popleft(), event)
         if (hold := self.expiring_hold(event)) is not None:
-            self.release(hold)
+            if not self.wait_out(hold):
+                self.release(hold)
             return None
         if not self.moves:
             self.goals.watch()
@@ -207,7 +219,8 @@ class Execution:
         self.refused.clear()
         self.routine.note(event)
         self.log.note(event)
-        if event.rank is Rank.TIME:
+        self.reactions.note(event)
+        if event.step == self.executor.tick:
             for hold in self.holds:
                 hold.note_time(self.schedule)
         return True
@@ -277,14 +290,26 @@ class Execution:
         is_over = event.rank is Rank.TIME and self.schedule.now + event.wait > hold.end
         return hold if is_over else None
 
+    def wait_out(self, hold: Hold) -> bool:
+        """Let some of the time pass that a delay lasts beyond its last deadline, if any can."""
+        left = hold.end - self.schedule.now
+        if left < MARGIN or self.routine.is_at_bound():
+            return False
+        return any(map(hold.covers, self.schedule.events)) and self.take(
+            self.schedule.short_wait(left)
+        )
+
     def release(self, hold: Hold) -> None:
         self.holds.remove(hold)
         is_last = hold.move.point == self.plan.moves[-1].point
         is_holding = any(map(hold.covers, self.schedule.events))
         if not is_holding:
             self.log.withdraw(hold.covers)
-        if is_last and is_holding and not self.routine.is_at_bound():
-            self.alternatives.lengthen(hold)
+        if is_last:
+            self.released_at = len(self.run.taken)
+            is_bisecting = self.plan.span is not None and self.plan.span.longer is not None
+            if is_holding and not is_bisecting and not self.routine.is_at_bound():
+                self.alternatives.lengthen(hold, cost=FREE)
         self.disturb()
 
     def disturb(self) -> None:

@@ -36,6 +36,7 @@ from roamcheck.programs.timing import LONG_DELAYS
 from .driver import ENGINE, Driver, found_verdicts
 from .execution import End
 from .levels import DeviationSearch
+from .plans import Habits
 from .scrutiny import Evidence, ScrutinizedRuns
 
 
@@ -91,7 +92,7 @@ class Gate(Driver):
             bounds=" and ".join([f"deviations={self.search.limit}", *sorted(self.search.bounds)]),
             deviations=self.search.limit,
             levels=self.levels(),
-            notes=(*longer_delays(self.search.limit),),
+            notes=(*longer_delays(self.search.limit), *unawaited_timers(self.search.root.habits)),
         )
         # With this, a `holds` gets the same warnings as after a search of states.
         exploration = Exploration(
@@ -142,3 +143,9 @@ def longer_delays(limit: int) -> Iterator[str]:
     """Say which timeouts no delay was long enough to fire, which a count does not suggest."""
     if 0 < limit <= len(LONG_DELAYS):
         yield f"a delay of more than {LONG_DELAYS[limit - 1]} s needs --deviations {limit + 1}"
+
+
+def unawaited_timers(habits: Habits) -> Iterator[str]:
+    if habits.leftovers:
+        places = ", ".join(sorted(habits.leftovers))
+        yield f"only the natural run awaits a library's long timer from {places}"

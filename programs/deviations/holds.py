@@ -1,18 +1,20 @@
 """A delay in progress, and the lengths that are worth trying for it.
 
-Two delays differ only if a timer fires in one and not in the other. Which timers there will be is
-unknown in advance, so each execution with a delay proposes the next longer one.
+Unless a program reads its clock, two delays differ only if a timer fires in one and not in the
+other. Which timers there will be is unknown in advance, so each execution with a delay proposes the
+next longer one.
 """
 
 from __future__ import annotations
 
 from dataclasses import dataclass, field
 
+from roamcheck.model.compiler.faults.common_clock import MARGIN
 from roamcheck.programs.sampling.events import Event, Rank, Source
 from roamcheck.programs.sampling.schedule import Schedule
 from roamcheck.programs.sampling.timers import Site
 
-from .plans import DELAY_LIMITS, Delay, Take
+from .plans import DELAY_LIMITS, LONGEST_DELAY, Delay, Take
 
 GROWTH = 4  # of a delay that only outlasts more rounds of the same timers
 NO_TIMER: tuple[str, Site] = ("", ())  # a deadline that is a tick, or a bound of the latency
@@ -47,22 +49,30 @@ class Hold:
     def note_time(self, schedule: Schedule) -> None:
         """Record the deadlines that the time has just reached."""
         due = {(timer.node, timer.site) for timer in schedule.timers if timer.due == schedule.now}
-        self.outlasted |= due or {NO_TIMER}
+        self.outlasted |= due
+        # The bounds of a latency recur for as long as messages do. A tick is the user's own choice.
+        if not due and schedule.executor.layout.net.latency is not None:
+            self.outlasted.add(NO_TIMER)
 
-    def longer(self, schedule: Schedule) -> int | None:
-        """Return the next length to try, or None if no more time can pass."""
+    def longer(self, schedule: Schedule) -> tuple[int | None, int | None]:
+        """Return the next length that a timer suggests, and the next that a clock could notice.
+
+        The latter lies before any timer that has yet to fire. Both are None if no time can pass.
+        """
         time = next((event for event in schedule.events if event.rank is Rank.TIME), None)
-        if time is None or not schedule.may_take(time):
-            return None
+        if not schedule.may_take(time or schedule.short_wait(MARGIN)):
+            return None, None
         ahead = [timer for timer in schedule.timers if timer.due > schedule.now]
-        deadlines = [((t.node, t.site), t.due) for t in ahead if t.node != self.stalled]
-        if all(timer.due > schedule.now + time.wait for timer in ahead):
-            deadlines.append((NO_TIMER, schedule.now + time.wait))
+        deadlines = [
+            ((t.node, t.site), t.due - self.began) for t in ahead if t.node != self.stalled
+        ]
+        ends = [due - MARGIN for timer, due in deadlines if timer not in self.outlasted]
+        if time is not None and all(timer.due > schedule.now + time.wait for timer in ahead):
+            deadlines.append((NO_TIMER, schedule.now + time.wait - self.began))
         # Growth must not skip the longest delay that a level allows.
         limits = [limit for limit in DELAY_LIMITS if limit > self.move.length]
         grown = min([GROWTH * self.move.length, *limits])
-        lengths = (
-            max(due - self.began, grown if timer in self.outlasted else 0)
-            for timer, due in deadlines
-        )
-        return min((length for length in lengths if length > self.move.length), default=None)
+        lengths = (max(due, grown if timer in self.outlasted else 0) for timer, due in deadlines)
+        by_timer = min((length for length in lengths if length > self.move.length), default=None)
+        by_clock = min(*ends, *limits, LONGEST_DELAY, by_timer or LONGEST_DELAY)
+        return by_timer, by_clock if by_clock > self.move.length else None

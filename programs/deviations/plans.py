@@ -21,6 +21,7 @@ from roamcheck.programs.timing import LONG_DELAYS
 DELAY_LIMITS = tuple(seconds * MICROSECONDS for seconds in LONG_DELAYS)
 # A timer of 10 s is no long delay, even if readings of the clock have moved it a little.
 TOLERANCE = 1_000
+LONGEST_DELAY = 100_000 * MICROSECONDS  # of those that no timer suggests; more than a day
 Port = tuple[str, int]  # a node, and a port number
 
 
@@ -71,10 +72,37 @@ class Habits(NamedTuple):
     late_ports: frozenset[Port] | None = None  # that open after their first dial; None if unknown
 
 
+class Trial(NamedTuple):
+    """A length of a delay, and a hash of the programs' reaction to it; see `lengths.py`."""
+
+    length: int
+    reaction: int
+
+
+class Span(NamedTuple):
+    """The nearest lengths that have been tried. There is a `longer` one during a bisection."""
+
+    shorter: Trial
+    longer: Trial | None = None
+    forks: int = 0  # how often the bisection has gone on in both halves
+
+
 class Plan(NamedTuple):
     moves: tuple[Move, ...] = ()
     cost: int = 0  # without what long delays add
     habits: Habits = Habits()
+    span: Span | None = None  # around the length of the last deviation
+
+    @property
+    def length(self) -> int:
+        """That of the last deviation."""
+        assert not isinstance(self.moves[-1], Prolong)
+        return self.moves[-1].length
+
+    def with_length(self, length: int, span: Span | None = None) -> Plan:
+        *earlier, last = self.moves
+        assert not isinstance(last, Prolong)
+        return self._replace(moves=(*earlier, last._replace(length=length)), span=span)
 
     @property
     def delays(self) -> list[int]:

@@ -148,7 +148,7 @@ class PropertyGlobals:
     def may_be_read(self, node: Any, values: Iterable[object]) -> bool:
         """Return whether a property that reads these values of a node may see more of it."""
         # An error is excused only during `start_up`, so no later state may reuse that result.
-        if is_program(node) and (node._loop.start_up or node._loop.clock.readings.is_observed()):
+        if is_program(node) and (node._loop.start_up or node._loop.clock.precision.is_observed):
             return True
         if not is_program(node) or not node._loop.globals:
             return False

@@ -14,7 +14,14 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Mapping
 from typing import TYPE_CHECKING, Any, NamedTuple, cast
 
-from roamcheck.nodes.learned import COMMON_TIME, NOTHING_LEARNED, Caveats, ClockSetting, Learned
+from roamcheck.nodes.learned import (
+    COMMON_TIME,
+    NOTHING_LEARNED,
+    OBSERVED_CLOCKS,
+    Caveats,
+    ClockSetting,
+    Learned,
+)
 
 if TYPE_CHECKING:
     from roamcheck.model.classes.calls import NodeDefinition
@@ -56,6 +63,7 @@ class Precision(Caveats):
         # that could notice. Each key begins with a node.
         self.readings: dict[tuple[object, ...], str] = {}  # the uses that need a `tick`, in words
         self.comparisons: dict[tuple[object, ...], set[bool]] = {}  # the outcomes at each place
+        self.reading_count = 0  # on a common clock, of those that could notice a delay
         self.kinds_read: dict[str, set[bool]] = {}  # by node; True stands for the wall clock
         self.endless: set[str] = set()  # the nodes whose absolute time never stops
         self.assumed: dict[str, set[str]] = {}  # the nodes that have relied on each assumption
@@ -72,6 +80,11 @@ class Precision(Caveats):
     def moves_clocks(self) -> bool:
         """Whether a step of the model moves all clocks together, so that no timeout does."""
         return self.tick is not None or self.has_common_clock
+
+    @property
+    def is_observed(self) -> bool:
+        """Whether a property is known to read the clock of some program."""
+        return OBSERVED_CLOCKS in (self.limits or ())
 
     def assume(self, node: str, assumption: str) -> None:
         """Have the verdict state an assumption. "{}" in it stands for the nodes that rely on it."""

@@ -17,7 +17,7 @@ from roamcheck.checker.core.traces.elapsed import seconds_taken
 from roamcheck.model.classes.calls import Script
 from roamcheck.model.compiler.channels import payload
 from roamcheck.model.compiler.dialling import sends_of
-from roamcheck.model.compiler.durations import MICROSECONDS
+from roamcheck.model.compiler.durations import MICROSECONDS, WAIT
 from roamcheck.model.compiler.steps import CUTTING, DELIVER_TOGETHER, Arguments
 from roamcheck.model.interface import State
 from roamcheck.nodes.values.identity import distinct
@@ -78,8 +78,10 @@ class EventLister:
         self.layout = executor.layout
         self.timers = timers
         # With the common clock, these are no candidates until a timer is due.
-        steps = enumerate(executor.model.steps)
+        steps = [*enumerate(executor.model.steps)]
         self.timeout_steps = [index for index, step in steps if step.action in TIMEOUTS]
+        # Only a delay takes these, so they are listed in no state. The shortest comes first.
+        self.short_waits = [i for i, step in steps if step.action == WAIT and i != executor.tick]
         self.counter = count(1)
         # By queue and then by serial, what waits in this state, and what did in the previous one.
         self.waiting: dict[Source, dict[int, object]] = {}
@@ -92,7 +94,9 @@ class EventLister:
         if taken is not None:
             for items in self.earlier.values():
                 items.pop(taken.serial, None)
-        steps = sorted({*self.executor.candidates(state), *self.timeout_steps})
+        steps = sorted(
+            {*self.executor.candidates(state), *self.timeout_steps} - {*self.short_waits}
+        )
         return [event for index in steps for event in self.events_of(index, state, now)]
 
     def serials(self, queue: Source, items: Sequence[object] = (None,)) -> list[int]:

@@ -10,10 +10,11 @@ busy for long, each step counts as a millisecond, and whatever is due by then ta
 from __future__ import annotations
 
 from roamcheck.model.classes.calls import Script
+from roamcheck.model.compiler.faults.common_clock import longest_wait, next_wait, time_passed
 from roamcheck.nodes.errors import HandlerError
 from roamcheck.programs.checking.live import is_program
 
-from .events import Event, EventLister, Rank
+from .events import Event, EventKey, EventLister, Rank
 from .replays import LiveRun
 from .timers import PendingTimers
 
@@ -60,7 +61,7 @@ class Schedule:
         if not self.run.take(event.step, script or event.script):
             return False
         # In a model without a step for time, a timer moves its node's clock.
-        passed = event.wait if self.executor.tick in (None, event.step) else 0
+        passed = event.wait if self.executor.tick is None or event.rank is Rank.TIME else 0
         self.now += passed
         self.busy_steps = 0 if passed > self.lag else self.busy_steps + 1
         self.lag = max(0, self.lag - passed)
@@ -70,6 +71,15 @@ class Schedule:
         self.timers.update(self.run.state, self.now, fired)
         self.events = sorted(self.lister.events(self.run.state, self.now, event), key=self.priority)
         return True
+
+    def short_wait(self, microseconds: int) -> Event:
+        """Return the longest short wait that takes no more than this. It may be disabled."""
+        steps = self.executor.model.steps
+        deadline = next_wait(self.run.state)
+        waits = {i: time_passed(deadline, longest_wait(steps[i])) for i in self.lister.short_waits}
+        index = max((i for i, wait in waits.items() if wait <= microseconds), key=waits.__getitem__)
+        key = EventKey(steps[index].action, steps[index].arguments)
+        return Event(Rank.TIME, key, index, source=key, node=None, wait=waits[index])
 
     def may_take(self, event: Event) -> bool:
         """Return False if an event is certainly disabled. No program runs.

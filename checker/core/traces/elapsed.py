@@ -21,9 +21,10 @@ def seconds_taken(step: Step, before: State) -> float:
     """Return how much time passes in a step from the state `before`."""
     if step.action != WAIT:
         return tick_seconds(step)
-    from roamcheck.model.compiler.faults.common_clock import next_wait  # few checks need it
+    # Few checks need it.
+    from roamcheck.model.compiler.faults.common_clock import longest_wait, next_wait, time_passed
 
-    return next_wait(before) / MICROSECONDS
+    return time_passed(next_wait(before), longest_wait(step)) / MICROSECONDS
 
 
 def is_tick(step: Step) -> bool:

@@ -347,7 +347,7 @@ class Trace:
         for step in self.steps:
             if step.elapsed and not is_tick(step.step):
                 merged.append(self.wait_before(step))
-            is_repeat = merged and merged[-1].index == step.index and is_tick(step.step)
+            is_repeat = merged and is_tick(merged[-1].step) and is_tick(step.step)
             if is_repeat and merged[-1].number != self.loop_start:
                 merged[-1] = merged[-1].followed_by(step)
             else:

@@ -6,12 +6,15 @@ timer of 0.250488 s takes 31,311 of them. Neither suits a run that should look l
 
 This is timed mode with a tick of one microsecond, whose step skips the ticks in which nothing comes
 due. The state decides how many those are, so the step has no argument, and replays like any other.
+
+A delay may also end between two deadlines. For that, a model can have optional *short waits*, one
+for each power of ten. None reaches the next deadline, so together they can stop anywhere before it.
 """
 
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Iterator
-from functools import cached_property
+from functools import cached_property, partial
 from typing import Any
 
 from roamcheck.model.compiler.channels import Arrival, Ended, Timed
@@ -39,7 +42,7 @@ from roamcheck.model.interface import (
 )
 from roamcheck.model.network import Network
 from roamcheck.nodes.interface import NodeState
-from roamcheck.nodes.learned import Learned
+from roamcheck.nodes.learned import SHORT_WAITS, Learned
 from roamcheck.nodes.violation import Violation
 
 from .time import Ticks, Time
@@ -47,6 +50,21 @@ from .time import Ticks, Time
 TOGETHER = "all clocks advance together, from one deadline to the next"
 NOTHING_AHEAD = Disabled("a timer or message is counting down")
 LONGEST_SECONDS = 10**9  # stands for infinity, since without a latency even such a timer fires
+MARGIN = 1_000  # the microseconds before a deadline at which a short wait stops
+LONGEST_WAITS = tuple(MARGIN * 10**power for power in range(9))
+AT_MOST = "at most"  # the argument of a short wait, in seconds
+
+
+def longest_wait(step: Step) -> int | None:
+    """Return the microseconds of a short wait, or None for the step to the next deadline."""
+    return round(float(dict(step.arguments)[AT_MOST]) * MICROSECONDS) if step.arguments else None
+
+
+def time_passed(deadline: int, longest: int | None) -> int:
+    """Return how long a wait takes, given the result of `next_wait` and of `longest_wait`."""
+    if longest is None:
+        return deadline
+    return min(longest, max(0, deadline - MARGIN)) if deadline else longest
 
 
 def next_wait(values: Iterable[Value]) -> int:
@@ -86,8 +104,8 @@ class CommonClock(Time):
     def steps(self, factory: StepFactory) -> Iterator[Step]:
         slots = tuple(sorted(self.layout.slot[name] for name in self.timed_slots))
 
-        def wait(context: StepContext) -> Disabled | None:
-            ticks = Ticks(next_wait(context.values()))
+        def wait(longest: int | None, context: StepContext) -> Disabled | None:
+            ticks = Ticks(time_passed(next_wait(context.values()), longest))
             if not ticks.count:
                 return NOTHING_AHEAD
             for slot in slots:
@@ -95,14 +113,16 @@ class CommonClock(Time):
                     context.send(slot, ticks)
             return None
 
-        yield Step(
+        step = partial(
+            Step,
             WAIT,
-            (),
-            StepKind.PROTOCOL,
-            act=wait,
             footprint=Footprint(reads=slots, appends=slots),
             constraints=tuple(self.deadlines(factory, slots)),
         )
+        for longest in LONGEST_WAITS if SHORT_WAITS in self.layout.learned.clocks else ():
+            arguments = ((AT_MOST, str(longest / MICROSECONDS)),)
+            yield step(arguments, StepKind.MAY, act=partial(wait, longest))
+        yield step((), StepKind.PROTOCOL, act=partial(wait, None))
 
 
 class UnboundedDelays(CommonClock):

@@ -78,6 +78,7 @@ class Clock:
             self.bounds.end = EPOCH + nanoseconds(bounds.clock_limit)
         self.is_still = False
         self.is_patient = patient and not self.is_timed
+        self.readings.is_patient = self.is_patient
         if patient and self.is_timed:
             self.precision.warnings.setdefault(
                 "patient", f"{self.name}.patient has no effect: with latency, durations decide"
@@ -214,7 +215,7 @@ class Clock:
         )
 
     def is_read(self) -> bool:
-        return self.readings.may_be_read() or self.readings.is_observed()
+        return self.readings.may_be_read() or self.precision.is_observed
 
     def next_stop(self) -> float:
         """Return when the node's timer is due on a common clock; infinity if it has none.
@@ -227,9 +228,9 @@ class Clock:
         deadline = math.inf if first is None else first.deadline
         stop = now
         if self.tick is None and not self.is_timed and self.readings.may_be_read():
-            text = "the clock of {} is read only when some timer is due (tick adds times between)"
+            text = "the clock of {} shows only some lengths of a delay (tick adds more)"
             self.precision.assume(self.name, text)
-        if first is None and (self.is_read() if self.tick else self.readings.is_observed()):
+        if first is None and (self.is_read() if self.tick else self.precision.is_observed):
             stop = self.last_run + int(min(self.time.horizon, YEAR))
         if self.tick is not None and (first is not None or stop > now):
             tick = now + self.tick - (now - EPOCH) % self.tick  # so that nodes share their stops

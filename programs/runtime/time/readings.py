@@ -29,7 +29,7 @@ from types import FrameType
 from typing import Any, Protocol
 
 from roamcheck.nodes.class_node import CURRENT, Effects, Node
-from roamcheck.nodes.learned import OBSERVED_CLOCKS, ClockSetting
+from roamcheck.nodes.learned import ClockSetting
 from roamcheck.nodes.objects.freezing import freeze
 from roamcheck.programs.runtime.frames import is_any_named, running_functions
 from roamcheck.programs.runtime.precision import Precision
@@ -37,7 +37,7 @@ from roamcheck.programs.runtime.precision import Precision
 from .detection import names_stand_in, watch
 from .stand_ins import Instant, Moment, bare, in_unit, nanoseconds, revealed, stamp
 from .timeline import EPOCH, LATEST, MICROSECOND, SECOND, UPTIME, YEAR, Timeline
-from .uses import LIBRARY, Uses, caller, module_of, place_of
+from .uses import LIBRARY, Uses, caller, is_harmless, module_of, place_of
 
 RELATIVE, PHASE, ABSOLUTE, PLAIN = range(4)
 MILLISECOND = 1_000 * MICROSECOND
@@ -86,6 +86,7 @@ class Readings:
         self.latest = EPOCH  # of the readings, and the deadlines computed from them
         self.is_exposed = False  # whether code outside asyncio has got a stand-in
         self.found: set[Moment] | None = None  # during `rank_readings`
+        self.is_patient = False  # if so, the user has said that no delay shows on this clock
         self.dormant_functions: tuple[str, ...] = ()  # the setting `dormant_timers`
         # With the absolute time, each reading adds a microsecond to all later ones.
         self.drift = 0
@@ -100,10 +101,6 @@ class Readings:
         if self.precision.has_common_clock:
             return self.drift > 0
         return self.is_exposed or not self.has_stand_ins
-
-    def is_observed(self) -> bool:
-        """Return whether a property is known to read the clock of some program."""
-        return OBSERVED_CLOCKS in (self.precision.limits or ())
 
     def phase(self) -> int | None:
         """Return the fraction of the current second, if states hold just that of the time."""
@@ -154,6 +151,8 @@ class Readings:
         is_exact = self.time.is_on_time or self.is_dormant(frame)
         reading = self.read(unit, is_wall, is_exact)
         self.hand_out(is_wall)
+        if self.precision.has_common_clock and not self.is_patient and not is_harmless(frame):
+            self.precision.reading_count += 1
         if as_date or not self.has_stand_ins:  # what becomes of it cannot be seen
             if is_wall:
                 self.uses.assume_wall_clock()  # the verdict says that it is never set back

@@ -16,7 +16,7 @@ from os.path import basename
 from traceback import clear_frames, walk_tb
 from typing import TYPE_CHECKING, Any, NamedTuple, TypeVar
 
-from roamcheck.nodes.analysis.origins import OWN_PROGRAMS
+from roamcheck.nodes.analysis.origins import OWN_PROGRAMS, short_path
 from roamcheck.nodes.class_node import (
     CONSTRUCTION,
     Effects,
@@ -78,10 +78,11 @@ class NodeFailure(HandlerError):
 
     @cached_property
     def place(self) -> str:
-        return place_of(self.error)
+        # This is a key, which traces store as `excluded_failures`, so it must not change.
+        return place_of(self.error, file_name=basename)
 
 
-def place_of(error: BaseException) -> str:
+def place_of(error: BaseException, file_name: Callable[[str], str] = short_path) -> str:
     """Return the exception's type, and its innermost line outside the standard library.
 
     Where the stack overflows depends on the checker's own frames. So the line of a
@@ -93,7 +94,7 @@ def place_of(error: BaseException) -> str:
         package = module.partition(".")[0]
         is_checker = package == "roamcheck" and not module.startswith(OWN_PROGRAMS)
         if not is_checker and package not in sys.stdlib_module_names:
-            locations.append(f"{basename(frame.f_code.co_filename)}:{line}")
+            locations.append(f"{file_name(frame.f_code.co_filename)}:{line}")
     location = locations[-1] if locations else "?"
     if isinstance(error, RecursionError):
         deeper_half = set(locations[len(locations) // 2 :])

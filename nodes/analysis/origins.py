@@ -180,10 +180,40 @@ def is_user_code(definition: Any) -> bool:
     return name in sys.stdlib_module_names or module_origin(name) is Origin.USER
 
 
+@cache
+def short_path(path: str) -> str:
+    """Return what messages call a file: "server.py" if it is the user's, and never otherwise.
+
+    A library's file has a folder, as in "uvicorn/server.py" or "site-packages/six.py".
+    """
+    root = library_root(path)
+    if root is None:
+        return os.path.basename(path)
+    parts = path.removeprefix(root).split(os.sep)
+    if len(parts) == 1:  # a module outside any package
+        parts = path.split(os.sep)[-2:]
+    return "/".join(parts)
+
+
+def library_root(path: str) -> str | None:
+    """Return the folder that a library's file is imported from, with a separator at its end."""
+    for marker in (f"{os.sep}site-packages{os.sep}", f"{os.sep}dist-packages{os.sep}"):
+        if marker in path:
+            return path.rpartition(marker)[0] + marker
+    if path.startswith(STANDARD_LIBRARY):
+        return STANDARD_LIBRARY
+    for folder in sys.path:  # as after `pip install --target`
+        root = os.path.join(folder, "")
+        relative = path.removeprefix(root)
+        if relative != path and relative.replace(os.sep, "/") in recorded_hashes(folder):
+            return root
+    before, own, _ = path.rpartition(os.path.join("roamcheck", "server", ""))  # `OWN_PROGRAMS`
+    return before if own and __file__.startswith(before) else None
+
+
 def location(code: CodeType, line: int | None) -> str:
-    """Return "model.py:7", or "package/module.py:7" for an installed library."""
-    _, installed, path = code.co_filename.rpartition(f"-packages{os.sep}")
-    return f"{path if installed else os.path.basename(path)}:{line or code.co_firstlineno}"
+    """Return "model.py:7", or "package/module.py:7" for a library."""
+    return f"{short_path(code.co_filename)}:{line or code.co_firstlineno}"
 
 
 def format_places(places: Iterable[str]) -> str:

@@ -5,7 +5,6 @@ from __future__ import annotations
 import gc
 from collections.abc import Collection, Iterable, Iterator
 from functools import lru_cache
-from os.path import basename
 from types import FrameType
 from typing import Any, NamedTuple
 
@@ -14,7 +13,7 @@ from roamcheck.nodes.analysis.origins import (
     Origin,
     module_origin,
     origin_of,
-    top_level,
+    short_path,
 )
 
 # The prefixes of the attributes of coroutines, asynchronous generators and generators.
@@ -64,15 +63,8 @@ def is_users(frame: FrameType) -> bool:
 
 
 def line_of(frame: FrameType) -> Line:
-    """Return a frame's line.
-
-    Its file is "model.py", or in a library's package "redis/client.py".
-    """
-    file = basename(frame.f_code.co_filename)
-    # A module is in a package if its name has a dot, or if it is the package's `__init__`.
-    if not is_users(frame) and "." in module_of(frame) + "." * (file == "__init__.py"):
-        file = f"{top_level(module_of(frame))}/{file}"
-    return Line(frame.f_code.co_name, file, frame.f_lineno or frame.f_code.co_firstlineno)
+    code = frame.f_code
+    return Line(code.co_name, short_path(code.co_filename), frame.f_lineno or code.co_firstlineno)
 
 
 def place_in(frames: Iterable[FrameType]) -> Place | None:

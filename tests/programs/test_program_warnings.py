@@ -44,8 +44,11 @@ def test_ordinary_library_code_gets_no_warning(library, tmp_path):
 @pytest.mark.parametrize(
     ("body", "start"),
     [
-        ("installed.table(1)", "changes to the results of functools.cache at installed.py:7"),
-        ("installed.shard(1)", "hash() is used at installed.py:14"),
+        (
+            "installed.table(1)",
+            "changes to the results of functools.cache at site-packages/installed.py:7",
+        ),
+        ("installed.shard(1)", "hash() is used at site-packages/installed.py:14"),
         ("self.result = [*{1, 2}]", "a set may be iterated at subject.py:10"),
     ],
 )

@@ -14,7 +14,6 @@ import ast
 from collections.abc import Iterator
 from dis import get_instructions
 from inspect import getattr_static, unwrap
-from pathlib import PurePath
 from types import FunctionType
 
 from roamcheck.model.compiler.network_compiler import NetworkCompiler
@@ -23,7 +22,7 @@ from roamcheck.model.compiler.predicates.properties import (
     nodes_of_class,
     required_parameters,
 )
-from roamcheck.nodes.analysis.origins import Origin, origin_of
+from roamcheck.nodes.analysis.origins import Origin, location, origin_of
 from roamcheck.nodes.analysis.syntax_trees import Function, parse_functions
 from roamcheck.nodes.guards.lint import Mentions, returned_values
 from roamcheck.nodes.snapshot import node_class
@@ -39,7 +38,7 @@ def lost_conditions(compiler: NetworkCompiler, func: PropertyFunction) -> Iterat
         if function.code is entry:
             found += uncalled_methods(compiler, func, function)
         for place, problem in found:
-            yield f"at {PurePath(function.code.co_filename).name}:{place.lineno}, {problem}"
+            yield f"at {location(function.code, place.lineno)}, {problem}"
 
 
 def mistakes(function: Function, helpers: list[Function]) -> Iterator[tuple[ast.expr, str]]:

@@ -14,12 +14,17 @@ import warnings
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager
 from functools import partial
-from os.path import basename
 from threading import get_ident
 from types import FrameType
 from typing import Any
 
-from roamcheck.nodes.analysis.origins import OWN_PROGRAMS, Origin, module_origin, origin_of
+from roamcheck.nodes.analysis.origins import (
+    OWN_PROGRAMS,
+    Origin,
+    module_origin,
+    origin_of,
+    short_path,
+)
 from roamcheck.nodes.class_node import CURRENT
 from roamcheck.nodes.runtime import RUNTIME_PACKAGES
 
@@ -94,7 +99,7 @@ def show_warning(
     if (output := receiver()) is None:
         original(message, category, filename, lineno, *rest)
     else:
-        output.receive(f"{basename(filename)}:{lineno}: {category.__name__}: {message}\n")
+        output.receive(f"{short_path(filename)}:{lineno}: {category.__name__}: {message}\n")
 
 
 def may_emit(record: logging.LogRecord) -> bool:

@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from os.path import basename
 from typing import Literal
 
+from roamcheck.nodes.analysis.origins import short_path
 from roamcheck.nodes.records import record
 
 MAX_SHOWN = 8  # JSON lists all
@@ -61,7 +61,7 @@ class Unreached:
         if self.file is None:
             return self.text
         span = "" if self.last_line in (None, self.line) else f"-{self.last_line}"
-        return f"{basename(self.file)}:{self.line}{span}: {self.text}"
+        return f"{short_path(self.file)}:{self.line}{span}: {self.text}"
 
 
 def unreached_lines(unreached: Sequence[Unreached]) -> Iterator[str]:

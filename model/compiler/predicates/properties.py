@@ -23,7 +23,7 @@ from roamcheck.model.interface import Predicate, Property, PropertyKind
 from roamcheck.model.network import Network
 from roamcheck.model.text import stable_str
 from roamcheck.nodes.analysis.annotations import KnownByName, resolved_parameters
-from roamcheck.nodes.analysis.origins import is_roamcheck
+from roamcheck.nodes.analysis.origins import is_roamcheck, location
 from roamcheck.nodes.class_node import NO_EXCEPTION, Node
 from roamcheck.nodes.errors import ModelError
 from roamcheck.nodes.guards.reachability import Scan
@@ -139,8 +139,7 @@ def lambda_location(net: Network, name: str) -> str | None:
     for func in funcs:
         function = getattr(func, "func", func)  # unwrap a `functools.partial`
         if function.__name__ == "<lambda>":
-            code = unwrap(function).__code__
-            return f"{code.co_filename.rpartition('/')[2]}:{code.co_firstlineno}"
+            return location(unwrap(function).__code__, None)
     return None
 
 

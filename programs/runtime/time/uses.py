@@ -17,10 +17,9 @@ import struct
 import sys
 import time
 from collections.abc import Iterable
-from os.path import basename
 from types import FrameType
 
-from roamcheck.nodes.analysis.origins import GENERAL_PACKAGES
+from roamcheck.nodes.analysis.origins import GENERAL_PACKAGES, location
 from roamcheck.programs.runtime.precision import Precision
 
 CHECKER = tuple(f"roamcheck.{name}." for name in ("nodes", "programs", "model", "checker", "app"))
@@ -59,7 +58,7 @@ def place_of(frame: FrameType) -> str:
             and module.partition(".")[0] not in STANDARD_PACKAGES
             and outer.f_code.co_filename != "<string>"  # as the `__init__` of a dataclass
         ):
-            return f"{basename(outer.f_code.co_filename)}:{outer.f_lineno}"
+            return location(outer.f_code, outer.f_lineno)
         outer = outer.f_back
     return "a task of asyncio"
 

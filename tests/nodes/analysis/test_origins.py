@@ -1,10 +1,14 @@
 """A library is recognized by its installer's record, also outside site-packages."""
 
+import http.server
 import os
+from unittest.mock import Mock
 
 import pytest
 
-from roamcheck.nodes.analysis.origins import Origin, origin_of
+from roamcheck.model.classes.calls import NodeFailure, place_of
+from roamcheck.nodes.analysis.origins import Origin, origin_of, short_path
+from roamcheck.server import event_loop
 
 EMPTY_FILE = "sha256=47DEQpj8HBSa-_TImW-5JCeuQeRkm5NMpJWZG3hSuFU,0"
 INSTALLED = {"single": "single.py", "lib": "lib/__init__.py", "lib.part": "lib/part.py"}
@@ -46,3 +50,26 @@ def test_an_edited_library_is_the_users(target):
     file.write_text("COUNT = 0\n")
     os.utime(file, (1, 1))
     assert origin("single", file) is Origin.USER
+
+
+def test_only_the_users_files_are_named_without_a_folder(target, monkeypatch):
+    monkeypatch.syspath_prepend(target)
+    names = {
+        target / "part.py": "part.py",
+        target / "lib/added.py": "added.py",
+        target / "lib/part.py": "lib/part.py",
+        target / "single.py": f"{target.name}/single.py",
+        "/env/site-packages/websockets/asyncio/server.py": "websockets/asyncio/server.py",
+        "/env/dist-packages/server.py": "dist-packages/server.py",
+        "/src/my-packages/server.py": "server.py",
+        http.server.__file__: "http/server.py",
+        event_loop.__file__: "roamcheck/server/event_loop.py",
+    }
+    assert {path: short_path(str(path)) for path in names} == names
+
+
+def test_a_failure_is_shown_with_its_package_and_stored_as_before():
+    with pytest.raises(KeyError) as caught:
+        exec(compile("{}[0]", "/env/site-packages/lib/server.py", "exec"), {"__name__": "lib"})
+    assert place_of(caught.value) == "KeyError at lib/server.py:1"
+    assert NodeFailure.place.func(Mock(error=caught.value)) == "KeyError at server.py:1"

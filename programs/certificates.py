@@ -1,8 +1,8 @@
-"""TLS contexts that are created but never used.
+"""The certificates of TLS contexts, which no handshake needs.
 
-An HTTP client builds one even for `http://`. Parsing the authorities' certificates takes longer
-than all else that a step does, and a program is restored by repeating its steps. TLS itself is
-refused, so the certificates are loaded only if the program asks about them.
+An HTTP client builds a context even for `http://`. Parsing the authorities' certificates takes
+longer than all else that a step does, and a program is restored by repeating its steps. TLS passes
+as plain bytes (`tls.py`), so the certificates are loaded only if the program asks about them.
 """
 
 from __future__ import annotations

@@ -37,6 +37,7 @@ from .runtime.readers import READERS, reader_layout
 from .runtime.refusals import REFUSED_FUNCTIONS
 from .runtime.time.functions import TIME_STUBS
 from .timing import JOB, PATIENT_CLOCK, PAUSED, SPINNING
+from .tls import TLS_READERS, TLS_STUBS
 from .wording.outline import outline
 
 if TYPE_CHECKING:
@@ -69,8 +70,8 @@ class ProgramRuntime(Runtime):
     )
     served = (*SERVED, *FILE_FUNCTIONS)
     stubs = ENVIRONMENT | TIME_STUBS | REFUSED_FUNCTIONS | ORDERED_FUNCTIONS | DISK_STUBS
-    stubs |= EXECUTOR_STUBS | CERTIFICATE_STUBS
-    readers = READERS | DISK_READERS | CONTEXT_READERS
+    stubs |= EXECUTOR_STUBS | CERTIFICATE_STUBS | TLS_STUBS
+    readers = READERS | DISK_READERS | CONTEXT_READERS | TLS_READERS
     patient_timers = (PATIENT_CLOCK,)
     run_cut = staticmethod(run_cut_step)  # runs a step that a crash may cut short
 

@@ -2,7 +2,7 @@
 
 There are three barriers, because no single one sees everything:
 
-* `RefusingLoop` overrides the methods of the loop that need a process, a pipe or TLS.
+* `RefusingLoop` overrides the methods of the loop that need a process or a pipe.
 * `REFUSED_FUNCTIONS` are stubs for functions that block, or start another loop.
 * The audit hook of `guards/barrier.py` sees each real socket, thread and process, under whatever
   name it is reached, and even if C code asks for it.
@@ -33,7 +33,7 @@ from roamcheck.nodes.progress import PROGRESS
 THREAD = "threads are not modelled; use asyncio.to_thread or an executor, or stub the call"
 PROCESS = "subprocesses are not modelled; make it another Program, or stub the call"
 PIPE = "pipes and Unix sockets are not modelled; use TCP, or stub the call"
-TLS = "TLS is not modelled; turn it off for the check"
+TLS = "TLS is modelled only on an event loop; pass ssl= to asyncio, or stub the call"
 BLOCKING = "it blocks the event loop; await its counterpart in asyncio"
 JOB_WAITS = "an executor job runs in one piece, so it cannot wait; use asyncio, or stub the call"
 OTHER_LOOP = "a Program already runs in an event loop; await the coroutine"
@@ -75,7 +75,7 @@ FILE_RULES: dict[str, Callable[[FrameType | None, tuple[Any, ...]], None]] = {}
 FUNCTIONS = {
     **dict.fromkeys(("time.sleep", "select.select", "threading.Condition.wait"), BLOCKING),
     "os.pipe": PIPE,
-    **dict.fromkeys(("ssl.SSLContext.wrap_bio", "ssl.SSLContext.wrap_socket"), TLS),
+    "ssl.SSLContext.wrap_socket": TLS,
     "concurrent.futures.ProcessPoolExecutor.submit": PROCESS,
     "asyncio.run": OTHER_LOOP,
     "asyncio.Runner.run": OTHER_LOOP,
@@ -241,16 +241,3 @@ class RefusingLoop:
     create_unix_server = refusing_method("create_unix_server", PIPE)
     run_forever = refusing_method("run_forever", OTHER_LOOP)
     run_until_complete = refusing_method("run_until_complete", OTHER_LOOP)
-    start_tls = refusing_method("start_tls", TLS)
-    _make_ssl_transport = refusing_method("connect_accepted_socket", TLS)
-
-    # The transport is made only once a peer answers, and a server's has no calling line by then.
-    def create_connection(self, *arguments: Any, **options: Any) -> Any:
-        if options.get("ssl"):
-            refuse("loop.create_connection", TLS)
-        return super().create_connection(*arguments, **options)  # type: ignore[misc]
-
-    def create_server(self, *arguments: Any, **options: Any) -> Any:
-        if options.get("ssl"):
-            refuse("loop.create_server", TLS)
-        return super().create_server(*arguments, **options)  # type: ignore[misc]

@@ -11,6 +11,8 @@ from collections.abc import Callable, Collection, Container, Iterable, Mapping, 
 from contextlib import AbstractContextManager, nullcontext
 from typing import Any, Protocol, runtime_checkable
 
+from roamcheck.nodes.inspection import stored_attribute
+
 from .learned import Learned
 
 # A runtime adds its own code to these, so that stack frames can be attributed.
@@ -115,7 +117,8 @@ PLAIN_RUNTIME = Runtime()
 
 def runtime_of(kind: object) -> Runtime:
     """Return the runtime of a node class, which may be a frozen one."""
-    return getattr(kind, "__runtime__", PLAIN_RUNTIME)
+    runtime: Runtime = stored_attribute(kind, "__runtime__", PLAIN_RUNTIME)
+    return runtime
 
 
 def shared_runtime(runtimes: Iterable[Runtime]) -> Runtime:

@@ -19,6 +19,7 @@ from weakref import ProxyTypes
 from roamcheck.model.classes.savepoint import Savepoint
 from roamcheck.model.runtime.containers import CONTAINERS, content_of, refill
 from roamcheck.nodes.class_node import Node
+from roamcheck.nodes.inspection import is_a
 from roamcheck.nodes.objects.freezing import freeze
 from roamcheck.nodes.objects.references import References
 from roamcheck.nodes.values.identity import SCALARS, attributes
@@ -46,7 +47,7 @@ class DataSavepoint(Savepoint):
 
     def save_content(self, value: Any) -> Iterator[Any]:
         """Yield a container's members, and arrange to refill it only if they have changed."""
-        if not isinstance(value, CONTAINERS):
+        if not is_a(value, CONTAINERS):
             yield from super().save_content(value)
             return
         content = content_of(value)
@@ -79,13 +80,13 @@ class DurableValue(DataSavepoint):
 
     def skips(self, value: object) -> bool:
         """A reference back to the program does not make its other attributes durable."""
-        return super().skips(value) or isinstance(value, Node)
+        return super().skips(value) or is_a(value, Node)
 
     def save(self, value: Any) -> Iterator[Any]:
         """Return an object's parts, and note their number and whether C code hides others."""
         # The last base is `object`, which holds nothing.
         is_built_in = any(base.__flags__ & IS_BUILT_IN for base in type(value).__mro__[:-1])
-        if is_built_in and not isinstance(value, TRANSPARENT) and not callable(value):
+        if is_built_in and not is_a(value, TRANSPARENT) and not callable(value):
             self.hidden.append(value)
         parts = [*super().save(value)]
         self.sizes.append(len(parts))

@@ -7,6 +7,7 @@ from enum import Enum
 from typing import Any
 
 from roamcheck.nodes.errors import ModelError
+from roamcheck.nodes.inspection import is_a
 from roamcheck.nodes.objects.forms import former_form
 from roamcheck.nodes.objects.freezing import Form, UnsupportedState, digest, freeze
 from roamcheck.nodes.objects.references import References
@@ -55,7 +56,7 @@ class Packer:
 
         A Packet holds a frozen copy. `noun` names the value in error messages.
         """
-        if is_atomic(message) or isinstance(message, Packet):
+        if is_atomic(message) or is_a(message, Packet):
             return message
         try:
             frozen = freeze(message, self.references, copies_containers=True)
@@ -97,11 +98,11 @@ def is_immutable(value: Any, constants: Container[int] = ()) -> bool:
     The objects at the addresses in `constants` do not qualify: `is` tells them from their copies.
     """
     kind = type(value)
-    if is_atomic(value) or isinstance(value, Enum) or (kind is float and value == value):  # no NaN
+    if is_atomic(value) or is_a(value, Enum) or (kind is float and value == value):  # no NaN
         return True
     if id(value) in constants:
         return False
-    if isinstance(value, tuple | frozenset):
+    if is_a(value, tuple | frozenset):
         # A subclass with a __dict__ can change.
         return not kind.__dictoffset__ and all(is_immutable(part, constants) for part in value)
     # Otherwise only a frozen dataclass that compares by value qualifies.

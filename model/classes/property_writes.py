@@ -13,6 +13,7 @@ from functools import cached_property
 from typing import Any
 
 from roamcheck.nodes.guards.functions import HISTORY_ADVICE
+from roamcheck.nodes.inspection import is_a, own_dict, stored_attribute
 
 from .table import LocalState, freeze_node
 
@@ -63,15 +64,17 @@ def repeat_reads(fresh: Any, used: Any, seen: set[int]) -> None:
     if fresh is used or type(fresh) is not type(used) or id(used) in seen:
         return
     seen.add(id(used))
-    if isinstance(used, defaultdict):
+    if is_a(used, defaultdict):
         for key in [*used][len(fresh) :]:
             fresh[key]
-    if isinstance(used, dict):
+    if is_a(used, dict):
         for pair in zip(fresh.values(), used.values(), strict=False):
             repeat_reads(*pair, seen)
-    elif isinstance(used, list | tuple | deque):
+    elif is_a(used, list | tuple | deque):
         for pair in zip(fresh, used, strict=False):
             repeat_reads(*pair, seen)
-    for name, value in getattr(used, "__dict__", {}).items():
-        if name in vars(fresh) or isinstance(getattr(type(used), name, None), cached_property):
+    for name, value in own_dict(used).items():
+        if name in own_dict(fresh):
+            repeat_reads(own_dict(fresh)[name], value, seen)
+        elif is_a(stored_attribute(type(used), name), cached_property):
             repeat_reads(getattr(fresh, name), value, seen)

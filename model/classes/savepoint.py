@@ -17,6 +17,7 @@ from types import CellType, FunctionType, MethodType, ModuleType
 from typing import Any
 
 from roamcheck.model.runtime.containers import CONTAINERS, content_of, refill
+from roamcheck.nodes.inspection import contents_of, is_a, own_dict, stored_attribute
 from roamcheck.nodes.values.identity import SCALARS, attributes
 
 SHARED = (type, ModuleType, Enum, Logger)  # never part of a node's state
@@ -38,7 +39,7 @@ class Savepoint:
                 queue.extend(self.save(value))
 
     def skips(self, value: object) -> bool:
-        return type(value) in SCALARS or isinstance(value, SHARED)
+        return type(value) in SCALARS or is_a(value, SHARED)
 
     def roll_back(self) -> None:
         for undo in self.undo:
@@ -47,33 +48,33 @@ class Savepoint:
     def save(self, value: Any) -> Iterator[Any]:
         """Record how to restore one object, and yield the objects that it holds."""
         # A function holds state in its closure's cells, and a bound method in its object.
-        if isinstance(value, FunctionType):
+        if is_a(value, FunctionType):
             yield from value.__closure__ or ()
-        elif isinstance(value, MethodType):
+        elif is_a(value, MethodType):
             yield value.__self__
-        elif isinstance(value, CellType):
+        elif is_a(value, CellType):
             with suppress(ValueError):  # an unbound variable
                 self.undo.append(partial(setattr, value, "cell_contents", value.cell_contents))
                 yield value.cell_contents
         else:
             yield from self.save_content(value)
             if type(value).__dictoffset__:  # it has a __dict__, saved like any other dict
-                yield vars(value)
+                yield own_dict(value)
             stored = attributes(value)
-            if hasattr(type(value), "__slots__"):
+            if stored_attribute(type(value), "__slots__") is not None:
                 self.undo.append(partial(restore_slots, value, stored))
             yield from stored.values()
 
     def save_content(self, value: Any) -> Iterator[Any]:
         """Like `save`, for the items of a built-in container or the state of a `Random`."""
-        if isinstance(value, CONTAINERS):
+        if is_a(value, CONTAINERS):
             items = content_of(value)
             self.undo.append(partial(refill, value, items))
             # The content of a bytearray is bytes, which hold no objects.
             yield from () if isinstance(items, bytes) else items
-        elif isinstance(value, tuple | frozenset):  # immutable, but its items may change
-            yield from value
-        elif isinstance(value, array):
+        elif is_a(value, tuple | frozenset):  # immutable, but its items may change
+            yield from contents_of(value)
+        elif is_a(value, array):
             self.undo.append(partial(value.__setitem__, slice(None), value[:]))
         elif type(value) is Random:
             self.undo.append(partial(value.setstate, value.getstate()))

@@ -34,6 +34,7 @@ from roamcheck.nodes.analysis.origins import (
 )
 from roamcheck.nodes.class_node import CURRENT
 from roamcheck.nodes.errors import Interruption, ModelError
+from roamcheck.nodes.inspection import stored_attribute
 from roamcheck.nodes.runtime import RUNTIME_PACKAGES
 
 from .external import declaration
@@ -177,7 +178,7 @@ def keep_finalizable(reachable: Mapping[int, object]) -> None:
     `reachable` has, by address, the classes and objects that the model had before the check.
     """
     classes = (value for value in reachable.values() if issubclass(type(value), type))
-    kinds = {kind for kind in classes if hasattr(kind, "__del__") and is_user_code(kind)}
+    kinds = {kind for kind in classes if stored_attribute(kind, "__del__") and is_user_code(kind)}
     if kinds:
         import ctypes  # slow to load
 

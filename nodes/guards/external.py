@@ -14,6 +14,7 @@ from types import FrameType, ModuleType
 from typing import Any
 
 from roamcheck.nodes.analysis.bytecode import argument_count
+from roamcheck.nodes.inspection import is_a
 
 from .reachability import GLOBAL_RANDOM
 
@@ -60,14 +61,14 @@ def external_name(function: Any) -> str | None:
     """Return the name of a C function if it may read a clock, draw randomness or perform I/O."""
     name = function.__name__
     owner = getattr(function, "__self__", None)
-    if isinstance(owner, ModuleType):
+    if is_a(owner, ModuleType):
         # Name it as users write it: `posix.open` is "os.open", and `_io.open` is "open".
         module = owner.__name__.lstrip("_")
         prefix = {"posix": "os.", "nt": "os.", "io": "", "builtins": ""}.get(module, f"{module}.")
         return prefix + name if name in FUNCTIONS.get(module, ()) else None
     if owner is GLOBAL_RANDOM:
         return f"random.{name}"
-    if name in DATE_METHODS and isinstance(owner, type) and issubclass(owner, datetime.date):
+    if name in DATE_METHODS and is_a(owner, type) and issubclass(owner, datetime.date):
         return f"{owner.__name__}.{name}"
     if name in FILE_METHODS and is_file(owner):
         return f"file.{name}"

@@ -22,6 +22,7 @@ from roamcheck.nodes.analysis.origins import (
     top_level,
 )
 from roamcheck.nodes.class_node import Node
+from roamcheck.nodes.inspection import is_a
 from roamcheck.nodes.mutation import ACTIVE
 from roamcheck.nodes.objects.class_layout import is_native
 from roamcheck.nodes.values.identity import MUTABLE, SERIAL, is_standard, referent
@@ -91,7 +92,7 @@ class FunctionGuards(Guards):
             serials = SERIAL.findall(encoding)
             for value in map(referent, serials):
                 # The encoding itself covers the attributes of the other objects.
-                if isinstance(value, type) or is_standard(type(value)):
+                if is_a(value, type) or is_standard(type(value)):
                     self.shared.add("input", value)
             self.serials.update(serials)
         return bool(self.shared.frequent) or self.shared.traits.can_unfreeze or MUTABLE in encoding
@@ -177,7 +178,7 @@ class FunctionGuards(Guards):
     def is_foreign(self, watch: Watch) -> bool:
         """Return whether a watch covers the state of a library that the model merely uses."""
         package = top_level(watch.path)
-        definitions = (k for k in self.kinds if isinstance(k, type | FunctionType | ModuleType))
+        definitions = (k for k in self.kinds if is_a(k, type | FunctionType | ModuleType))
         own = {top_level(module_name(definition)) for definition in definitions}
         return module_origin(package) is Origin.LIBRARY and package not in own
 

@@ -3,18 +3,18 @@
 from __future__ import annotations
 
 import ast
-import inspect
 import os
 import sys
 import weakref
 from collections.abc import Container, Iterable, Iterator, Mapping, Sequence
 from dis import get_instructions
 from functools import partial
-from types import BuiltinFunctionType, CodeType, MappingProxyType, ModuleType
+from types import BuiltinFunctionType, CodeType, FunctionType, MappingProxyType, ModuleType
 from typing import Any
 
 from roamcheck.nodes.analysis.origins import Origin, format_places, location, origin_of
 from roamcheck.nodes.analysis.syntax_trees import Compiled, Function, callable_name, parse_functions
+from roamcheck.nodes.inspection import is_a, is_routine, stored_attribute, unwrapped
 from roamcheck.nodes.values.set_order import SkippedOrders
 
 from .external import CONVERSIONS, NO_SOURCE, external_name
@@ -79,7 +79,7 @@ def find_holes(
     caches = library_caches(shared, {name for code, _ in relevant for name in code.co_names})
     caches = (cache for cache in caches if scope.is_risky(cache, shared))
     places: dict[str, list[str]] = {  # source locations, by the template of their warning
-        CACHE: [location(inspect.unwrap(cache).__code__, None) for cache in caches],
+        CACHE: [location(unwrapped(cache).__code__, None) for cache in caches],
         ENVIRON: [],
         FINALIZE: [],
         INDIRECT: [],
@@ -207,10 +207,10 @@ def library_caches(shared: SharedState, used_names: set[str]) -> Iterator[Any]:
     aliases = {id(v) for path, v in shared.scan.variables if path.rpartition(".")[2] in used_names}
     cached: list[Any] = [v for v in shared.scan.visited.values() if type(v) is CachedFunction]
     for value in cached:
-        function = inspect.unwrap(value)
+        function = unwrapped(value)
         # The results of the user's own cached functions are watched.
         if (
-            not inspect.isfunction(function)
+            type(function) is not FunctionType
             or origin_of(function.__globals__) is not Origin.LIBRARY
         ):
             continue
@@ -221,11 +221,11 @@ def library_caches(shared: SharedState, used_names: set[str]) -> Iterator[Any]:
 
 def is_value(result: Any) -> bool:
     """Return whether an object is hashed by its content, and so is not meant to change."""
-    if isinstance(result, tuple | frozenset):
+    if is_a(result, tuple | frozenset):
         return all(map(is_value, result))
     if type(result) is MappingProxyType:
         return all(map(is_value, result.values()))
-    if result is None or isinstance(result, type) or inspect.isroutine(result):
+    if result is None or is_a(result, type) or is_routine(result):
         return True
     hasher: object = type(result).__hash__
     return hasher not in (None, object.__hash__)
@@ -313,5 +313,5 @@ def is_hidden_call(value: Any) -> bool:
     """Return whether calling `value` reaches a clock or randomness without a profile event."""
     if type(value) is partial:
         return is_external(value.func) or is_hidden_call(value.func)
-    owner = getattr(value, "__self__", None) if inspect.isroutine(value) else None
+    owner = stored_attribute(value, "__self__") if is_routine(value) else None
     return type(owner).__module__ == "numpy.random.mtrand"

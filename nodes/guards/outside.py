@@ -13,6 +13,8 @@ from enum import Enum
 from stat import S_ISREG
 from typing import Any, NamedTuple
 
+from roamcheck.nodes.inspection import is_a, own_dict, stored_attribute
+
 WRITE_FLAGS = os.O_WRONLY | os.O_RDWR | os.O_CREAT | os.O_TRUNC | os.O_APPEND
 OUTPUT_PATHS = (os.devnull, "/dev/stdout", "/dev/stderr", "/dev/tty")
 UNSHARED_MAPPINGS = (1, 3)  # mmap.ACCESS_READ and ACCESS_COPY
@@ -77,13 +79,13 @@ def writes_outside(stream: Any, *_: object) -> bool:
                 return True
         elif type(each).__name__ == "_LowLevelFile":  # of `tarfile`
             return is_real(each.fd)
-        inner = [*gc.get_referents(each), *getattr(each, "__dict__", {}).values()]
+        inner = [*gc.get_referents(each), *own_dict(each).values()]
         streams += [s for s in inner if is_stream(s) and not any(s is seen for seen in streams)]
     return False
 
 
 def is_stream(value: object) -> bool:
-    return hasattr(type(value), "write") and not isinstance(value, type)
+    return stored_attribute(type(value), "write") is not None and not is_a(value, type)
 
 
 def opens_for_writing(path: Any, _mode: object, flags: int) -> bool:

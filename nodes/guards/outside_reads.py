@@ -17,6 +17,7 @@ from types import CellType, ModuleType
 
 from roamcheck.nodes.analysis.origins import module_origin, origin_of
 from roamcheck.nodes.analysis.tracing import started_frames
+from roamcheck.nodes.inspection import is_a
 
 from .functions import FunctionGuards
 from .reachability import Scan
@@ -76,7 +77,7 @@ def log_sinks() -> Iterator[object]:
             for value in scan.visited.values():
                 # The code of a handler may also lead to constants, which are seldom empty.
                 is_container = type(value) in (list, dict, set, deque, defaultdict, Counter)
-                if isinstance(value, StringIO | Queue) or (is_container and not value):
+                if is_a(value, StringIO | Queue) or (is_container and not value):
                     yield value
 
 
@@ -142,7 +143,7 @@ class OutsideReads:
     def used(self, changed: Sequence[Watch], names: set[str]) -> Iterator[tuple[Watch, str]]:
         """Yield the watches to which code with these names has access, each with its variable."""
         for watch in changed:
-            if isinstance(watch, GlobalsWatch) or isinstance(watch.target, NAMESPACES):
+            if isinstance(watch, GlobalsWatch) or is_a(watch.target, NAMESPACES):
                 yield from ((watch, path) for path in named_changes(watch, names))
         for path, value in self.scan.variables:
             if last_name(path) in names:

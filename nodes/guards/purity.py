@@ -19,6 +19,7 @@ from typing import TYPE_CHECKING, Any, NoReturn, TypeVar
 from roamcheck import native
 from roamcheck.nodes.analysis.origins import Origin, is_user_code, location, origin_of
 from roamcheck.nodes.errors import ModelError
+from roamcheck.nodes.inspection import stored_attribute
 from roamcheck.nodes.runtime import runtime_of
 
 from .external import (
@@ -204,7 +205,7 @@ class Guards:
         for name in code.co_varnames[: code.co_argcount + code.co_kwonlyargcount]:
             value = frame.f_locals.get(name)
             kind: Any = type(value)
-            is_frozen = getattr(getattr(kind, "__dataclass_params__", None), "frozen", False)
+            is_frozen = getattr(stored_attribute(kind, "__dataclass_params__"), "frozen", False)
             is_mutable = kind.__hash__ is object.__hash__ and is_user_code(kind) and not is_frozen
             if is_mutable and id(value) not in self.shared.scan.visited:
                 self.stale_cache = self.stale_cache or self.shared.cached[id(code)].path

@@ -8,6 +8,7 @@ from inspect import isabstract
 
 from roamcheck.nodes.class_node import Node, names_attributes
 from roamcheck.nodes.handlers import HANDLERS, fits_method, has_method, has_user_method
+from roamcheck.nodes.inspection import is_a
 from roamcheck.nodes.values.identity import attributes
 
 from .lint import (
@@ -103,7 +104,7 @@ def misspelled_settings(
     """Warn of each unused class attribute with the form of a setting, and nearly its name."""
     members = {name: value for base in own_bases(kind) for name, value in vars(base).items()}
     for name, value in members.items():
-        if name in SETTINGS or name.startswith("__") or not isinstance(value, Collection):
+        if name in SETTINGS or name.startswith("__") or not is_a(value, Collection):
             continue
         # The first word is compared as well, for names such as `durable_fields`.
         spelling = name.lower().strip("_")

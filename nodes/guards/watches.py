@@ -29,6 +29,7 @@ from typing import Any, TypeAlias
 
 from roamcheck import native
 from roamcheck.nodes.class_caches import class_cache
+from roamcheck.nodes.inspection import dict_reader, is_a, stored_attribute
 from roamcheck.nodes.objects.adapters import is_sealed_iterator
 from roamcheck.nodes.objects.class_layout import is_native
 
@@ -204,7 +205,7 @@ class AttributeWatch(Watch):
 
     def is_relevant(self, name: str, old: object, new: object) -> bool:
         """Return whether a change counts. Filling a `cached_property` does not."""
-        is_cached = isinstance(getattr(type(self.target), name, None), cached_property)
+        is_cached = is_a(stored_attribute(type(self.target), name), cached_property)
         return not (is_cached and old is UNSET)
 
     def changes(self) -> Iterator[Change]:
@@ -225,7 +226,7 @@ class AttributeWatch(Watch):
             if is_stand_in(old):
                 continue
             # Binding a module on first use is not a change of state.
-            is_lazy_import = isinstance(new, ModuleType) and (old is None or old is UNSET)
+            is_lazy_import = is_a(new, ModuleType) and (old is None or old is UNSET)
             if not is_lazy_import:
                 yield name, old, new
 
@@ -267,7 +268,7 @@ class GlobalsWatch(AttributeWatch):
         """Return whether a global's change from `old` to `new` counts. A lazy import does not."""
         # `global Codec; from codec import Codec`, or a module's __getattr__, imports lazily.
         is_unbound = old is UNSET or old is None
-        return not (is_unbound and callable(new) and getattr(new, "__name__", None) == name)
+        return not (is_unbound and callable(new) and stored_attribute(new, "__name__") == name)
 
 
 def touched(watches: Iterable[Watch]) -> list[Watch]:
@@ -377,7 +378,7 @@ def watches_for(path: str, value: Any) -> Iterator[Watch]:
     if (base := native_base(kind)) is not object:
         yield native_watch(path, value, base)
     if kind.__dictoffset__ or base.__name__ == "_local":  # threading.local
-        yield AttributeWatch(path, value, vars)
+        yield AttributeWatch(path, value, dict_reader(kind))
     slotted = [vars(owner) for owner in kind.__mro__ if "__slots__" in vars(owner)]
     slots = [s for owner in slotted for s in owner.values() if type(s) is MemberDescriptorType]
     if slots:

@@ -13,6 +13,7 @@ from typing import Any, NewType, TypeVar
 
 from roamcheck.nodes.class_caches import class_cache
 from roamcheck.nodes.class_node import Blueprint, Node
+from roamcheck.nodes.inspection import MISSING, NATIVE_FIELDS, class_member
 from roamcheck.nodes.records import record
 from roamcheck.nodes.values.identity import ExactTuple, is_standard
 from roamcheck.nodes.values.sets import PLAIN_SETS
@@ -72,7 +73,8 @@ def class_layout(kind: Any) -> ClassLayout:
         base = base.__base__
     fields = exception_fields(base)
     slots = fields | python_slots(kind)
-    if views := cached_views(kind):
+    views = cached_views(kind)
+    if views or redefines_dict(kind):
         # The native traversal leaves an object with both a dict and slots to `Freezer.attributes`.
         slots[".views"] = UNSET_SLOT
     has_dict = bool(kind.__dictoffset__)
@@ -106,6 +108,12 @@ def cached_views(kind: type) -> frozenset[str]:
         for name, member in members
         if type(member) is cached_property and getattr(kind, name) is member
     )
+
+
+def redefines_dict(kind: type) -> bool:
+    """Return whether a class answers for `__dict__` with code of its own, as a proxy does."""
+    field = class_member(kind, "__dict__")
+    return field is not MISSING and type(field) not in NATIVE_FIELDS
 
 
 def package(kind: type) -> str:

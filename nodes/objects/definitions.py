@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterator
 from contextlib import suppress
 from functools import cached_property, partial
 from types import FunctionType, MethodType, ModuleType
@@ -11,6 +11,7 @@ from typing import Any
 
 from roamcheck.nodes.analysis.bytecode import global_names, nested_code
 from roamcheck.nodes.analysis.origins import is_roamcheck, is_user_code
+from roamcheck.nodes.inspection import contents_of, is_a, stored_attribute
 from roamcheck.nodes.values.identity import SCALARS, attributes, canonical
 
 Scope = Callable[[Any], bool]
@@ -46,15 +47,15 @@ def references(item: Any, enters: Scope) -> Iterator[tuple[object, Any]]:
     the same in every process. `enters(definition)` says whether to look inside a class, function or
     module; it keeps the walk out of unrelated libraries.
     """
-    if isinstance(item, FunctionType):
+    if is_a(item, FunctionType):
         yield from function_references(item, enters)
-    elif isinstance(item, type | ModuleType):
+    elif is_a(item, type | ModuleType):
         if enters(item):
             for name, member in sorted(vars(item).items()):
                 # Of the double-underscore names, only methods count; the rest is metadata.
-                if not name.startswith("__") or isinstance(member, FunctionType):
+                if not name.startswith("__") or is_a(member, FunctionType):
                     yield name, member
-            yield from enumerate(item.__bases__ if isinstance(item, type) else ())
+            yield from enumerate(item.__bases__ if is_a(item, type) else ())
     elif type(item) in WRAPPERS:  # such as a partial, a bound method or a property
         yield from ((name, getattr(item, name)) for name in WRAPPERS[type(item)])
     else:
@@ -63,7 +64,7 @@ def references(item: Any, enters: Scope) -> Iterator[tuple[object, Any]]:
         if enters(type(item)) or is_roamcheck(type(item)):
             yield from sorted(attributes(item).items())
         elif callable(item):  # such as a function under functools.cache
-            yield "wrapped", getattr(item, "__wrapped__", None)
+            yield "wrapped", stored_attribute(item, "__wrapped__")
 
 
 def members(item: Any) -> Iterator[tuple[object, Any]]:
@@ -72,15 +73,17 @@ def members(item: Any) -> Iterator[tuple[object, Any]]:
     Keys are labelled and sorted by an encoding that is the same in every process. Keys that share
     an encoding have no reproducible order, so they are skipped.
     """
-    if isinstance(item, tuple | list):
-        yield from enumerate(item)
-    elif isinstance(item, dict | set | frozenset):
-        labelled = sorted(((canonical(key).decode(), key) for key in item), key=lambda p: p[0])
-        uses = Counter(label for label, _ in labelled)
-        for label, key in labelled:
+    if is_a(item, tuple | list):
+        yield from enumerate(contents_of(item))
+    elif is_a(item, dict | set | frozenset):
+        parts = contents_of(item)
+        pairs = parts if is_a(item, dict) else [(key, None) for key in parts]
+        labelled = sorted(((canonical(k).decode(), k, v) for k, v in pairs), key=lambda p: p[0])
+        uses = Counter(label for label, _, _ in labelled)
+        for label, key, value in labelled:
             if uses[label] == 1:
                 yield f"key {label}", key
-                yield label, item[key] if isinstance(item, Mapping) else None
+                yield label, value
 
 
 def function_references(function: FunctionType, enters: Scope) -> Iterator[tuple[object, Any]]:

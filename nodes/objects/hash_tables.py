@@ -9,6 +9,8 @@ from __future__ import annotations
 from enum import Enum
 from typing import Any
 
+from roamcheck.nodes.inspection import is_a
+
 from .forms import ATOMS
 
 CHANGED_KEY = "a dict or set with a key whose hash has changed since it was added"
@@ -34,7 +36,7 @@ def has_current_hashes(base: Any, table: Any) -> bool:
     is_dict = issubclass(base, dict)
     keys = [*(dict if is_dict else base).__iter__(table)]
     # Strings, integers, classes and the like keep their hash.
-    if ATOMS.issuperset(map(type, keys)) or all(isinstance(key, (type, Enum)) for key in keys):
+    if ATOMS.issuperset(map(type, keys)) or all(is_a(key, (type, Enum)) for key in keys):
         return True
     # A new set hashes the keys afresh, so a key with an outdated hash is left in the difference.
     if not is_dict:

@@ -20,6 +20,7 @@ from struct import calcsize, unpack_from
 from types import FrameType
 from typing import Any
 
+from roamcheck.nodes.inspection import is_a
 from roamcheck.nodes.values.identity import distinct
 
 from .forms import UnsupportedState
@@ -91,7 +92,7 @@ def sample_loops() -> Iterator[Any]:
 
 
 def has_iterator(generator: Any) -> bool:
-    return any(isinstance(part, Iterator) for part in gc.get_referents(generator))
+    return any(is_a(part, Iterator) for part in gc.get_referents(generator))
 
 
 def counts_rounds(generator: Any) -> bool:

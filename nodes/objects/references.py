@@ -30,6 +30,7 @@ from roamcheck.nodes.analysis.origins import (
     module_origin,
 )
 from roamcheck.nodes.class_node import Node
+from roamcheck.nodes.inspection import is_a, own_dict
 from roamcheck.nodes.records import record
 from roamcheck.nodes.runtime import Hashes, runtime_of
 from roamcheck.nodes.snapshot import PropertyCall
@@ -175,18 +176,16 @@ class References:
         """Return the term for a part of the program, or None for a closure or bound method."""
         if id(item) in self.terms:
             return self.terms[id(item)]
-        if isinstance(item, Enum):
+        if is_a(item, Enum):
             return self._enum_term(item)
-        if isinstance(item, logging.Logger):
+        if is_a(item, logging.Logger):
             name = LOGGER + self.portable_path(item.name)
             self.objects.setdefault(name, item)
             return REFERENCE, name
-        if isinstance(item, ModuleType):
+        if is_a(item, ModuleType):
             return self._define(MODULE + self._aliases.get(item.__name__, item.__name__), item)
         # A built-in method that is bound to an object, such as `items.append`, is data.
-        if isinstance(item, BuiltinFunctionType) and not isinstance(
-            item.__self__, ModuleType | None
-        ):
+        if is_a(item, BuiltinFunctionType) and not isinstance(item.__self__, ModuleType | None):
             return None
         return self._definition_term(item)
 
@@ -237,9 +236,9 @@ class References:
             if type(item) is object:  # a sentinel, which perhaps only moves and properties name
                 label = path.rpartition("/")[2]
                 self.add_constant(label if label.isidentifier() else "sentinel", item)
-        items = [item for _, item in walk if isinstance(item, (*DEFINITIONS, ModuleType))]
+        items = [item for _, item in walk if is_a(item, (*DEFINITIONS, ModuleType))]
         for item in items:
-            is_node = isinstance(item, type) and issubclass(item, Node)
+            is_node = is_a(item, type) and issubclass(item, Node)
             if is_node and isinstance(runtime := runtime_of(item), ExtendsReferences):
                 runtime.extend(self)
         for item in items:
@@ -247,13 +246,13 @@ class References:
             # A class that was created dynamically claims to belong to one of these modules.
             if is_own and module_name(item) not in ("types", "abc", "None"):
                 self._aliases.setdefault(module_name(item), f"<model {len(self._aliases)}>")
-            if isinstance(item, ModuleType):
+            if is_a(item, ModuleType):
                 self.term(item)
             # A library definition that can be imported by its name is left until it is met.
             elif is_own or self._find(":".join(origin(item))) is not item:
                 self._define(origin(item)[1], item)
         for item in items:
-            if isinstance(item, FunctionType) and item.__globals__.get("__name__") in self._aliases:
+            if is_a(item, FunctionType) and item.__globals__.get("__name__") in self._aliases:
                 self._namespaces[id(item.__globals__)] = item.__globals__
                 self._add_code("", item.__code__, item.__globals__)
 
@@ -280,8 +279,8 @@ class References:
         self._index(module)
         if id(item) in self.terms:
             return self.terms[id(item)]
-        is_closure = isinstance(item, FunctionType) and "<locals>" in item.__code__.co_qualname
-        if is_closure or isinstance(item, _lru_cache_wrapper) or item in (self.step_classes or ()):
+        is_closure = is_a(item, FunctionType) and "<locals>" in item.__code__.co_qualname
+        if is_closure or is_a(item, _lru_cache_wrapper) or item in (self.step_classes or ()):
             return None
         term = self._define(f"?:{qualname}", item)
         self.local_names.add(term[1])
@@ -294,9 +293,9 @@ class References:
             return
         self._indexed.add(module)
         for _, item in reachable(sys.modules[module], lambda part: module_name(part) == module):
-            if isinstance(item, DEFINITIONS) and origin(item)[0] == module:
+            if is_a(item, DEFINITIONS) and origin(item)[0] == module:
                 self._define(":".join(origin(item)), item)
-            if isinstance(item, FunctionType) and item.__globals__.get("__name__") == module:
+            if is_a(item, FunctionType) and item.__globals__.get("__name__") == module:
                 self._add_code(f"{module}:", item.__code__, item.__globals__)
 
     def _add_code(self, prefix: str, code: CodeType, namespace: dict[str, Any]) -> list[str]:
@@ -355,8 +354,8 @@ class References:
             spaces = [getattr(sys.modules.get(module), "__dict__", {})]
         item = next((space[first] for space in spaces if first in space), None)
         for part in rest:
-            item = getattr(item, "__dict__", {}).get(part)
-            item = item.__func__ if isinstance(item, staticmethod | classmethod) else item
+            item = own_dict(item).get(part)
+            item = item.__func__ if is_a(item, staticmethod | classmethod) else item
         # Perhaps a built-in type that its module does not export. A name with "(" is that of code.
         if item is None and not rest and module in sys.stdlib_module_names and "(" not in first:
             return hidden_type(module, first)
@@ -365,7 +364,7 @@ class References:
 
 def origin(item: Any) -> tuple[str, str]:
     """Return the module and the qualified name of a definition."""
-    owner = item if isinstance(item, type) else getattr(item, "__objclass__", item)
+    owner = item if is_a(item, type) else getattr(item, "__objclass__", item)
     name = getattr(item, "__qualname__", None) or getattr(item, "__name__", None)
     if name is None:
         name = repr(item) if item in (..., NotImplemented) else type(item).__name__
@@ -403,8 +402,7 @@ def labelled_parts(value: Any, layout: ClassLayout) -> list[tuple[str, Any]]:
             items = content[1:] if style == SEQUENCE else content  # without the maximum length
             parts += [(f"[{n}]", part) for n, part in enumerate(items)]
     if layout.has_dict:
-        with suppress(AttributeError):
-            parts += [(f".{k}", v) for k, v in object.__getattribute__(value, "__dict__").items()]
+        parts += [(f".{k}", v) for k, v in own_dict(value).items()]
     for name, slot in layout.slots.items():
         with suppress(AttributeError):
             parts.append((name, slot.__get__(value)))
@@ -413,7 +411,7 @@ def labelled_parts(value: Any, layout: ClassLayout) -> list[tuple[str, Any]]:
 
 def key_label(key: object) -> str:
     """Return a text for a dict key or set member that is the same in every process."""
-    if isinstance(key, Enum):
+    if is_a(key, Enum):
         return f"{type(key).__name__}.{key._name_}"
     return repr(key) if type(key) in SCALARS else f"#{digest(canonical(key))[:8]}"
 

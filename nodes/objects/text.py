@@ -8,6 +8,7 @@ from collections.abc import Iterator
 from contextlib import suppress
 from types import BuiltinMethodType, CellType, FunctionType, MethodType, MethodWrapperType
 
+from roamcheck.nodes.inspection import stored_attribute, tuple_fields
 from roamcheck.nodes.records import record
 
 from .class_layout import CACHED_HASH, PYTHON_VALUE_MODULES, class_layout, package
@@ -194,7 +195,7 @@ class FormPrinter:
         names = [printable(name.removeprefix(".")) for name in record[3]]
         stored = dict(zip(names, record[4], strict=True))
         stored.pop(CACHED_HASH, None)
-        declared = getattr(self.references.resolve(record[1]), "__match_args__", ())
+        declared = stored_attribute(self.references.resolve(record[1]), "__match_args__", ())
         return {name: stored[name] for name in declared if name in stored} | stored
 
     def format(self, term: Term) -> str:
@@ -303,7 +304,7 @@ class FormPrinter:
         # An empty set has no literal, since `{}` is a dict.
         if kind in BRACKETS and (items or kind is not set):
             return BRACKETS[kind].format(", ".join(items))
-        if style == SEQUENCE and len(getattr(kind, "_fields", ())) == len(items):  # a NamedTuple
+        if style == SEQUENCE and len(tuple_fields(kind)) == len(items):  # a NamedTuple
             items = [f"{kind._fields[index]}={item}" for index, item in enumerate(items)]
         elif items and style in (SEQUENCE, MAPPING, SET):
             items = [BRACKETS[list if style == SEQUENCE else set].format(", ".join(items))]

@@ -25,6 +25,7 @@ from types import MappingProxyType, MethodType
 from typing import Any
 
 from roamcheck import native
+from roamcheck.nodes.inspection import own_dict
 
 from .class_layout import ClassLayout, class_layout
 from .forms import (
@@ -236,7 +237,7 @@ class Thawer:
             parts = self.values(terms)
             # The common case: all attributes go into the object's own, unshared `__dict__`.
             if not layout.slots and OWN_DICT not in names:
-                object.__getattribute__(value, "__dict__").update(zip(names, parts, strict=True))
+                own_dict(value).update(zip(names, parts, strict=True))
             elif self.gaps == gaps_before or not layout.nullable:
                 # Only exceptions have nullable slots. They check types, so would refuse UNBUILT.
                 set_attributes(value, layout, zip(names, parts, strict=True))
@@ -276,7 +277,7 @@ def set_attributes(value: Any, layout: ClassLayout, parts: Iterable[tuple[str, A
         elif name == OWN_DICT:
             object.__setattr__(value, "__dict__", part)
         else:
-            object.__getattribute__(value, "__dict__")[name] = part
+            own_dict(value)[name] = part
 
 
 def rehash(tables: list[HashTable]) -> None:

@@ -19,8 +19,8 @@ from types import FunctionType
 from typing import Any
 
 from roamcheck import native
+from roamcheck.nodes.inspection import own_dict
 from roamcheck.nodes.records import record
-from roamcheck.nodes.values.identity import hidden_dict
 
 from .adapters import FRAMES, frame_variables
 from .class_layout import CACHED_HASH, ClassLayout
@@ -272,10 +272,7 @@ class Freezer:
         """Return the instance attributes and slots, bypassing the class's attribute hooks."""
         stored: dict[str, Any] = {}
         if layout.has_dict:
-            try:
-                stored = object.__getattribute__(value, "__dict__")
-            except AttributeError:
-                stored = hidden_dict(value)
+            stored = own_dict(value)
             # A `__dict__` that is shared, or has unusual keys, is frozen as a dict in its own
             # right.
             if id(stored) in self.options.shared_dicts or not are_names(tuple(stored)):

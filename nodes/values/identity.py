@@ -19,10 +19,10 @@ import weakref
 from collections import deque
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import suppress
-from dataclasses import fields, is_dataclass
+from dataclasses import fields
 from datetime import datetime, time
 from enum import Enum, Flag
-from functools import cache, cached_property, partial
+from functools import cached_property, partial
 from itertools import count
 from operator import attrgetter, is_
 from threading import get_ident
@@ -42,6 +42,13 @@ from roamcheck.nodes.analysis.origins import is_standard as is_standard
 from roamcheck.nodes.analysis.origins import is_user_code
 from roamcheck.nodes.class_caches import class_cache, on_forget
 from roamcheck.nodes.errors import ModelError
+from roamcheck.nodes.inspection import (
+    dict_reader,
+    is_a,
+    is_dataclass_type,
+    own_dict,
+    stored_attribute,
+)
 
 T = TypeVar("T")
 Encoder = Callable[[Any], str]
@@ -287,38 +294,27 @@ def attributes(value: Any) -> dict[str, Any]:
     """Return an object's slots and instance attributes, except its cached properties."""
     kind: Any = type(value)
     slots, derived = _layout(kind)
-    stored = {name: getattr(value, name) for name in slots if hasattr(value, name)}
-    if kind.__dictoffset__:
-        try:
-            stored.update(vars(value))
-        except TypeError:  # a C object may have room for attributes, but no `__dict__`
-            if kind.__module__ != "typing":
-                stored.update(hidden_dict(value))
+    stored = {}
+    for name, slot in slots.items():
+        with suppress(AttributeError):  # it is unset
+            stored[name] = slot.__get__(value)
+    # The C classes of `typing` have room for attributes, but keep only their module's name there.
+    if kind.__dictoffset__ and (kind.__module__ != "typing" or dict_reader(kind) is vars):
+        stored.update(own_dict(value))
     for name in derived:
         stored.pop(name, None)
     return stored
 
 
-@cache
-def dict_getter() -> Any:
-    import ctypes  # slow to import, and few models need it
-
-    signature = ctypes.PYFUNCTYPE(ctypes.py_object, ctypes.c_void_p, ctypes.c_void_p)
-    return signature(("PyObject_GenericGetDict", ctypes.pythonapi))
-
-
-def hidden_dict(value: object) -> dict[str, Any]:
-    """Return the attributes of an object whose C type offers no `__dict__`, such as a future."""
-    stored: dict[str, Any] = dict_getter()(id(value), None)
-    return stored
-
-
 @class_cache
-def _layout(kind: type) -> tuple[list[str], list[str]]:
+def _layout(kind: type) -> tuple[dict[str, Any], list[str]]:
     """Return a class's `__slots__` members, and the attributes that are not part of its state."""
     members = [item for base in kind.__mro__ for item in vars(base).items()]
-    slots = [name for name, member in members if isinstance(member, MemberDescriptorType)]
-    derived = [name for name, member in members if isinstance(member, cached_property)]
+    slots: dict[str, Any] = {}
+    for name, member in members:
+        if type(member) is MemberDescriptorType:
+            slots.setdefault(name, member)  # a subclass's slot hides that of its base
+    derived = [name for name, member in members if is_a(member, cached_property)]
     return slots, [*derived, "__orig_class__", "__dict__", "__weakref__"]
 
 
@@ -331,11 +327,11 @@ def _reference(value: Any) -> str:
     if id(value) not in _references:
         name = f"{type(value).__qualname__} object"
         origin = ""
-        if isinstance(value, type | FunctionType):
-            line = value.__code__.co_firstlineno if isinstance(value, FunctionType) else ""
+        if is_a(value, type | FunctionType):
+            line = value.__code__.co_firstlineno if is_a(value, FunctionType) else ""
             name = SERIALIZATION_TAGS.get(value, value.__qualname__)
             origin = f"{value.__module__}{line}"
-        elif isinstance(value, ModuleType):
+        elif is_a(value, ModuleType):
             name = value.__name__
         # The origin comes first so that namesakes sort in the same order in every process.
         serial = f"\0{origin[-12:]}:{next(_serials)}\1"
@@ -346,7 +342,7 @@ def _reference(value: Any) -> str:
 
 def _captured(value: Any) -> str:
     """Return the scalars that tell apart the functions from one factory."""
-    if not isinstance(value, FunctionType):
+    if not is_a(value, FunctionType):
         return ""
     parts = [*(value.__defaults__ or ())]
     for cell in value.__closure__ or ():
@@ -504,7 +500,7 @@ def _hidden_readers(kind: Any) -> Iterator[Reader]:
         yield lambda error: _standard_base(kind).__reduce__(error)[1]
         yield lambda error: [e for e in (error.__cause__, error.__context__) if e is not None]
     elif _is_library_value(kind):
-        is_bypassed = is_dataclass(kind) or any(_overrides(kind, hook) for hook in PICKLING_HOOKS)
+        is_bypassed = is_dataclass_type(kind) or any(_overrides(kind, h) for h in PICKLING_HOOKS)
         if is_bypassed and _standard_base(kind) is not object:
             yield lambda value: _standard_base(kind).__reduce__(value)[1:3]
         if _has_added_attributes(kind):
@@ -521,7 +517,7 @@ def _is_library_value(kind: Any) -> bool:
     """Return whether a class derives from one such as Decimal, which is read by pickling it."""
     if issubclass(kind, (*CONTENTS, Enum)):
         return False
-    return _standard_base(kind) is not object or (_is_opaque(kind) and not is_dataclass(kind))
+    return _standard_base(kind) is not object or (_is_opaque(kind) and not is_dataclass_type(kind))
 
 
 def _overrides(kind: Any, method: str) -> bool:
@@ -532,7 +528,7 @@ def _has_added_attributes(kind: Any) -> bool:
     """Return whether a class of the user gives a library value room for attributes."""
     if not is_user_code(kind) or not _is_library_value(kind):
         return False
-    return not is_dataclass(kind) and bool(kind.__dictoffset__ or _layout(kind)[0])
+    return not is_dataclass_type(kind) and bool(kind.__dictoffset__ or _layout(kind)[0])
 
 
 def _added_attributes(value: Any) -> list[tuple[str, Any]]:
@@ -546,7 +542,7 @@ def _is_opaque(kind: Any) -> bool:
     bases = [base for base in kind.__mro__[:-1] if "__eq__" in vars(base)]
     if any(is_standard(base) and base.__module__ != "collections.abc" for base in bases):
         return True
-    return not (kind.__dictoffset__ or hasattr(kind, "__slots__"))
+    return not (kind.__dictoffset__ or stored_attribute(kind, "__slots__") is not None)
 
 
 def _usual_encoder(kind: Any) -> Encoder:
@@ -559,7 +555,7 @@ def _usual_encoder(kind: Any) -> Encoder:
             return _reference
         encode = _instance_encoder(kind)
         return lambda value: encode(value) + _reference(value)
-    if _is_opaque(kind) and not issubclass(kind, tuple(CONTENTS)) and not is_dataclass(kind):
+    if _is_opaque(kind) and not issubclass(kind, tuple(CONTENTS)) and not is_dataclass_type(kind):
         mark = MUTABLE if kind.__hash__ is None else ""
         return partial(_acyclic, lambda value: mark + tag + _reduced(value))
     return _instance_encoder(kind)
@@ -600,7 +596,7 @@ def _instance_encoder(kind: Any) -> Encoder:
             if base is tuple:
                 _shapes[encode_content] = Shape(tag)
             return encode_content
-    elif base is None and is_dataclass(kind):
+    elif base is None and is_dataclass_type(kind):
         params = vars(kind).get("__dataclass_params__")  # a plain subclass can gain attributes
         if params is not None and params.frozen:
             return _dataclass_encoder(kind, encode)

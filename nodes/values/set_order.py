@@ -7,13 +7,13 @@ The schedules are enumerated depth first. Stored traces number the outcomes in t
 from __future__ import annotations
 
 from collections.abc import Callable, Container, Hashable, Iterable, Iterator, Mapping
-from dataclasses import is_dataclass
 from typing import Any, TypeVar
 
 from roamcheck.nodes.analysis.origins import format_places
 from roamcheck.nodes.analysis.usage import Usage
 from roamcheck.nodes.class_caches import on_forget
 from roamcheck.nodes.errors import ModelError
+from roamcheck.nodes.inspection import is_a, is_dataclass_type
 from roamcheck.nodes.mutation import ACTIVE
 
 from .identity import (
@@ -194,9 +194,9 @@ def convert_sets(value: Any, target: Mapping[type, type], is_node: bool = False)
             return dict(convert_sets(item, target) for item in value.items())
     # What remains is copied attribute by attribute. Other built-in and standard types may hold
     # state elsewhere, so they are returned as they are.
-    if isinstance(value, tuple):
+    if is_a(value, tuple):
         copy = tuple.__new__(kind, [convert_sets(part, target) for part in tuple.__iter__(value)])
-    elif kind.__new__ is object.__new__ and (is_dataclass(kind) or not is_standard(kind)):
+    elif kind.__new__ is object.__new__ and (is_dataclass_type(kind) or not is_standard(kind)):
         copy = object.__new__(kind)
     else:
         return value

@@ -17,8 +17,9 @@ import sqlite3
 import sys
 import threading
 from inspect import CO_OPTIMIZED
-from types import FrameType, MappingProxyType
+from types import FrameType
 
+from roamcheck.nodes.inspection import own_dict
 from roamcheck.programs.runtime.jobs import Workers
 from roamcheck.programs.runtime.refusals import RUNNING
 from roamcheck.programs.runtime.sockets.endpoint import may_happen
@@ -95,8 +96,7 @@ def tells_threads_apart(frame: FrameType) -> bool:
     # names.
     for value in [*values]:
         for holder in (value, *type(value).__mro__[:-1]):
-            attributes = getattr(holder, "__dict__", None) if type(holder).__dictoffset__ else None
-            if isinstance(attributes, dict | MappingProxyType):  # a class can redefine it
-                values += [attributes[name] for name in names if name in attributes]
+            attributes = own_dict(holder)
+            values += [attributes[name] for name in names if name in attributes]
     has_storage = any(issubclass(type(value), threading.local) for value in values)
     return has_storage or not THREAD_IDENTITIES.isdisjoint(names)

@@ -21,6 +21,7 @@ from roamcheck.model.classes.packets import is_immutable
 from roamcheck.nodes.analysis.bytecode import global_names, imports, nested_code
 from roamcheck.nodes.analysis.origins import Origin, origin_of, top_level
 from roamcheck.nodes.guards.reachability import CachedFunction
+from roamcheck.nodes.inspection import is_a, stored_attribute
 from roamcheck.nodes.objects.interpreter import WORD
 
 from .containers import words
@@ -92,7 +93,7 @@ def may_hold_state(cache: Any) -> bool:
     """
     function = vars(cache).get("__wrapped__")
     if type(function) is not FunctionType:  # such as `cache(Settings)`
-        return isinstance(function, type)
+        return is_a(function, type)
     code = function.__code__
     has_parameters = code.co_argcount or code.co_flags & (CO_VARARGS | CO_VARKEYWORDS)
     origin = origin_of(function.__globals__)
@@ -109,7 +110,7 @@ def is_pure(function: Any, seen: tuple[object, ...] = ()) -> bool:
     if type(function) is CachedFunction:
         function = vars(function).get("__wrapped__")
     if type(function) is not FunctionType or not origin_of(function.__globals__).is_checked:
-        module = getattr(function, "__module__", None) or getattr(function, "__name__", "")
+        module = stored_attribute(function, "__module__") or stored_attribute(function, "__name__")
         return type(function) is re.Pattern or top_level(str(module)) in PURE_MODULES
     if function in seen:
         return True

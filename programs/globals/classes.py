@@ -20,6 +20,7 @@ from weakref import WeakValueDictionary
 
 from roamcheck.nodes.guards.reachability import CachedFunction, TupleField
 from roamcheck.nodes.guards.watches import INTERPRETER_CACHES
+from roamcheck.nodes.inspection import is_a
 from roamcheck.nodes.objects.adapters import Adapter
 from roamcheck.nodes.objects.class_layout import HEAP_TYPE, ClassLayout
 from roamcheck.nodes.objects.definitions import WRAPPERS
@@ -56,7 +57,7 @@ class StepClasses:
 
     def __contains__(self, item: object) -> bool:
         """Return whether `item` is a new class, other than an immutable one from a C module."""
-        if not isinstance(item, type) or id(item) in self.earlier:
+        if not is_a(item, type) or id(item) in self.earlier:
             return False
         return item.__flags__ & (HEAP_TYPE | IMMUTABLE_TYPE) == HEAP_TYPE
 

@@ -49,6 +49,7 @@ from roamcheck.nodes.guards.watches import (
     native_base,
     touched,
 )
+from roamcheck.nodes.inspection import is_a, stored_attribute
 from roamcheck.programs.kinds import is_program_class
 from roamcheck.programs.runtime.discarded import COPIES
 from roamcheck.programs.runtime.refusals import RUNNING
@@ -417,7 +418,7 @@ def changes(watch: Watch) -> Iterator[tuple[str, str | None]]:
         if name == "__module__" or is_stand_in(new):
             continue
         # A `cached_property` may hold a connection, or a stale value.
-        is_cached = old is UNSET and isinstance(getattr(kind, str(name), None), cached_property)
+        is_cached = old is UNSET and is_a(stored_attribute(kind, str(name)), cached_property)
         is_state = is_cached and (is_user_code(kind) or not is_immutable(new))
         if is_state or watch.is_relevant(str(name), old, new):
             yield f"{watch.path}.{name}", name

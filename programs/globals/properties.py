@@ -28,6 +28,7 @@ from roamcheck.nodes.class_node import Node
 from roamcheck.nodes.errors import ModelError
 from roamcheck.nodes.guards.reachability import Scan
 from roamcheck.nodes.guards.watches import ATOMS
+from roamcheck.nodes.inspection import is_a
 from roamcheck.nodes.snapshot import PropertyCall
 from roamcheck.nodes.values.identity import attributes
 from roamcheck.programs.kinds import is_program_class
@@ -77,7 +78,7 @@ class Reach(Scan):
 
     def visit_data(self, path: str, value: object) -> None:
         """Hold a node's attributes back until named. Skip loops and tasks: they lead to all."""
-        if isinstance(value, Node):
+        if is_a(value, Node):
             self.members += [item for item in attributes(value).items() if item[0] != "_loop"]
             self.queue.append((path, type(value)))
         elif not type(value).__module__.startswith(("asyncio.", "_asyncio")) or is_queue(value):
@@ -117,7 +118,7 @@ class Reach(Scan):
         address = id(owned.target)
         if (namespace := self.namespaces.get(address)) is not None and owned.name is not None:
             return owned.name in namespace.names
-        if isinstance(owned.target, type):
+        if is_a(owned.target, type):
             return address in self.visited and self.is_named(str(owned.name))
         if owned.label == "os.environ":
             return address in self.visited or any("env" in name for name in self.attributes)

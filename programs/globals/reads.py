@@ -32,6 +32,7 @@ from roamcheck.nodes.analysis.bytecode import global_names, imports, nested_code
 from roamcheck.nodes.analysis.origins import Origin, is_user_code, module_origin, origin_of
 from roamcheck.nodes.guards.reachability import WRAPPERS, defaults
 from roamcheck.nodes.guards.watches import ATOMS, native_base
+from roamcheck.nodes.inspection import own_dict
 from roamcheck.nodes.values.identity import attributes
 
 from .ownership import OwnGlobals
@@ -190,7 +191,7 @@ class Reads:
             return (value.__repr__.__self__,) if "to NoneType" not in repr(value) else ()
         base = native_base(kind)
         if base is object and kind.__module__ != "typing":
-            cached = vars(value) if kind.__dictoffset__ else {}  # which `attributes` leaves out
+            cached = own_dict(value)  # which `attributes` leaves out
             return [kind, *self.named(attributes(value) | cached)]
         if issubclass(base, asyncio.Future):  # its callbacks lead to the rest of the program
             return value._result, value._exception

@@ -30,6 +30,7 @@ from types import FrameType, ModuleType
 from typing import Any
 
 from roamcheck.nodes.class_node import CURRENT
+from roamcheck.nodes.inspection import is_a
 from roamcheck.nodes.objects.class_layout import TWIN_OF
 from roamcheck.nodes.objects.forms import ATOMS
 from roamcheck.nodes.objects.references import References
@@ -137,7 +138,7 @@ class ConstantHashes:
 
     def is_own(self, value: object) -> bool:
         """Return whether each copy has an object of its own, unlike a constant or a class."""
-        return id(value) not in self.references.constants and not isinstance(value, type)
+        return id(value) not in self.references.constants and not is_a(value, type)
 
     def can_patch(self, kind: Any) -> bool:
         """Return whether a class hashes by address, can be changed, and is shared by all copies."""

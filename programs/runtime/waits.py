@@ -18,6 +18,7 @@ from types import FrameType
 from typing import Any, NamedTuple
 
 from roamcheck.nodes.analysis.origins import top_level
+from roamcheck.nodes.inspection import contents_of, is_a
 from roamcheck.nodes.values.identity import attributes
 
 from .frames import Place, is_program_code, is_program_module, module_of, place_in, suspended_frames
@@ -77,7 +78,7 @@ def peer_of(holder: Any) -> str | None:
     # Unwrap layer by layer: a stream or protocol has a transport, which has the socket.
     for name in ("_transport", "transport", "_sock"):
         holder = attributes(holder).get(name) or holder
-    peer = getattr(holder, "peer", None) if isinstance(holder, Socket) else None
+    peer = getattr(holder, "peer", None) if is_a(holder, Socket) else None
     # `peer` is (address, port). Show the address if it is no node's.
     return holder.kernel.resolver.node_at(peer[0]) or peer[0] if peer else None
 
@@ -189,7 +190,7 @@ class Waits:
         """Return the peer of an object that is a protocol, or has exactly one or a transport."""
         parts = (owner, *attributes(owner).values())
         kinds = asyncio.BaseProtocol | asyncio.BaseTransport
-        peers = {peer_of(part) for part in parts if isinstance(part, kinds)} - {None}
+        peers = {peer_of(part) for part in parts if is_a(part, kinds)} - {None}
         return peers.pop() if len(peers) == 1 else None
 
     def name_of(self, value: object, callers: list[FrameType]) -> str | None:
@@ -226,10 +227,10 @@ def members(path: str, value: object) -> Iterator[tuple[str, object]]:
 
     Only paths that the user would recognize count: simple keys, and objects of program code.
     """
-    if isinstance(value, dict):
-        keys = (key for key in value if type(key) in (str, int, bytes))
-        yield from ((f"{path}[{key!r}]", value[key]) for key in keys)
-    elif isinstance(value, list | tuple):
-        yield from ((f"{path}[{index}]", item) for index, item in enumerate(value))
-    elif not isinstance(value, type) and is_program_module(type(value).__module__):
+    if is_a(value, dict):
+        items = (item for item in contents_of(value) if type(item[0]) in (str, int, bytes))
+        yield from ((f"{path}[{key!r}]", part) for key, part in items)
+    elif is_a(value, list | tuple):
+        yield from ((f"{path}[{index}]", item) for index, item in enumerate(contents_of(value)))
+    elif not is_a(value, type) and is_program_module(type(value).__module__):
         yield from ((f"{path}.{name}", part) for name, part in attributes(value).items())

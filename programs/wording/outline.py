@@ -16,6 +16,7 @@ from types import CoroutineType, FrameType, FunctionType, MethodType, ModuleType
 from typing import Any
 
 from roamcheck.nodes.analysis.origins import Origin, module_origin
+from roamcheck.nodes.inspection import contents_of, is_a, stored_attribute, tuple_fields
 from roamcheck.nodes.objects.text import Verbatim
 from roamcheck.nodes.values.identity import SCALARS, attributes
 from roamcheck.programs.runtime.settings import RULES
@@ -79,17 +80,17 @@ class Copier:
             return value
         kind = type(value)
         self.copies[id(value)] = summary(value)  # it also stands for a container within itself
-        if isinstance(value, dict):
-            self.copies[id(value)] = {self.key(key): self.copy(v) for key, v in value.items()}
-        elif isinstance(value, set | frozenset):
-            self.copies[id(value)] = {*map(self.key, value)}
-        elif isinstance(value, list | deque):
-            self.copies[id(value)] = [*map(self.copy, value)]
-        elif isinstance(value, tuple):
+        if is_a(value, dict):
+            self.copies[id(value)] = {self.key(key): self.copy(v) for key, v in contents_of(value)}
+        elif is_a(value, set | frozenset):
+            self.copies[id(value)] = {*map(self.key, contents_of(value))}
+        elif is_a(value, list | deque):
+            self.copies[id(value)] = [*map(self.copy, contents_of(value))]
+        elif is_a(value, tuple):
             # A named tuple keeps its class, so that its fields are shown by name.
-            base = kind if hasattr(kind, "_fields") else tuple
-            self.copies[id(value)] = tuple.__new__(base, map(self.copy, value))
-        elif isinstance(value, asyncio.Queue):
+            base = kind if tuple_fields(kind) else tuple
+            self.copies[id(value)] = tuple.__new__(base, map(self.copy, contents_of(value)))
+        elif is_a(value, asyncio.Queue):
             queue: Any = value
             self.copies[id(value)] = Queue(map(self.copy, queue._queue))
         elif (empty := empty_instance(kind)) is not None:
@@ -120,12 +121,12 @@ class Copier:
         queue = [value]
         seen = set()
         for part in queue:  # it grows during the loop
-            if id(part) in seen or isinstance(part, type | ModuleType):
+            if id(part) in seen or is_a(part, type | ModuleType):
                 continue
             seen.add(id(part))
             if (
                 part is self.program
-                or isinstance(part, CoroutineType | FrameType)
+                or is_a(part, CoroutineType | FrameType)
                 or f"{type(part).__module__}.".startswith(LOOP_MODULES)
                 or len(seen) > MAX_VISITS
             ):
@@ -145,7 +146,7 @@ def empty_instance(kind: type) -> object | None:
 
     A finalizer would run on the incomplete copy. `object.__new__` runs none of the user's code.
     """
-    if module_origin(kind.__module__) is not Origin.USER or hasattr(kind, "__del__"):
+    if module_origin(kind.__module__) is not Origin.USER or stored_attribute(kind, "__del__"):
         return None
     try:
         return object.__new__(kind)
@@ -160,17 +161,17 @@ def summary(value: Any) -> Verbatim:
     clock returns. An `Elapsed` is the time since an old reading, of which the state keeps only a
     bound, such as "more than 5".
     """
-    if isinstance(value, Instant):
+    if is_a(value, Instant):
         return Verbatim("<clock reading>")  # its value depends on the way to a state
-    if isinstance(value, Elapsed):
+    if is_a(value, Elapsed):
         return Verbatim(f"<{value.compared()[0]}>")
-    if isinstance(value, FunctionType | MethodType):
+    if is_a(value, FunctionType | MethodType):
         return Verbatim(f"<function {getattr(value, '__name__', '?')}>")
-    if isinstance(value, BaseException):
+    if is_a(value, BaseException):
         arguments = (repr(part) if type(part) in SCALARS else "…" for part in value.args)
         return Verbatim(f"{type(value).__name__}({', '.join(arguments)})")
     # The classes of transports are private to asyncio.
-    name = "Transport" if isinstance(value, asyncio.BaseTransport) else type(value).__name__
+    name = "Transport" if is_a(value, asyncio.BaseTransport) else type(value).__name__
     return Verbatim(f"<{name} {state}>" if (state := condition(value)) else f"<{name}>")
 
 
@@ -179,6 +180,8 @@ def condition(value: Any) -> str:
 
     An open stream, transport or protocol names the node at its other end. Anything else gives "".
     """
+    if not any(base.__module__.startswith(("asyncio", "_asyncio")) for base in type(value).__mro__):
+        return ""  # a pattern would ask for its `__class__`
     match value:
         case asyncio.Lock() | asyncio.Condition():
             return "locked" if value.locked() else "unlocked"
@@ -199,5 +202,5 @@ def condition(value: Any) -> str:
             return "cancelled" if value.cancelled() else ""
         case asyncio.StreamWriter() | asyncio.BaseTransport() if value.is_closing():
             return "closed"
-    peer = peer_of(value) if isinstance(value, HAS_PEER) else None
+    peer = peer_of(value) if is_a(value, HAS_PEER) else None
     return f"to {peer}" if peer else ""

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import re
 from collections import Counter, deque
-from collections.abc import Callable, Iterator, Mapping, Sequence, Sized
+from collections.abc import Callable, Iterator, Sequence, Sized
 from enum import Enum
 from typing import Any
 
@@ -18,6 +18,7 @@ from roamcheck.checker.core.wording.paths import prefixes
 from roamcheck.model.compiler.channels import payload
 from roamcheck.model.compiler.layout import slot_runtime, state_runtime
 from roamcheck.model.interface import Model, Slot, State
+from roamcheck.nodes.inspection import contents_of, is_a
 from roamcheck.nodes.interface import NodeState
 from roamcheck.nodes.snapshot import is_snapshot, unpack
 from roamcheck.nodes.values.identity import attributes, identity
@@ -124,16 +125,12 @@ def plain_text(value: Any) -> str:
             words.append(repr(item))
             continue
         words.append("·")
-        if isinstance(item, tuple | frozenset):
-            pending += item
-        elif id(item) not in entered and not callable(item) and not isinstance(item, Enum):
+        if is_a(item, tuple | frozenset):
+            pending += contents_of(item)
+        elif id(item) not in entered and not callable(item) and not is_a(item, Enum):
             entered.add(id(item))
-            if isinstance(item, Mapping):
-                pending += item.items()
-            else:
-                pending += (
-                    item if isinstance(item, list | set | deque) else attributes(item).values()
-                )
+            is_container = is_a(item, dict | list | set | deque)
+            pending += contents_of(item) if is_container else attributes(item).values()
     return " ".join(words)
 
 

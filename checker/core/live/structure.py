@@ -29,6 +29,7 @@ from types import (
 from typing import Any, NamedTuple
 
 from roamcheck.nodes.class_caches import class_cache
+from roamcheck.nodes.inspection import is_a, own_dict
 from roamcheck.nodes.objects.adapters import frame_variables
 from roamcheck.nodes.objects.class_layout import CACHED_HASH, SUBSTITUTES, TWIN_OF
 from roamcheck.nodes.values.sets import SetIterator
@@ -131,11 +132,11 @@ def shape_of(kind: Any) -> Shape:
     has_value = vars(kind).get(TWIN_OF, kind).__hash__ not in (None, object.__hash__)
     # The `==` of a bound method or a weak reference compares the address of another object.
     is_value = is_standard and has_value and "__call__" not in dir(kind)
-    cached = (name for name, member in members if isinstance(member, cached_property))
+    cached = (name for name, member in members if is_a(member, cached_property))
     return Shape(
         container=container,
         readers=readers,
-        slots=tuple(item for item in members if isinstance(item[1], MemberDescriptorType)),
+        slots=tuple(item for item in members if is_a(item[1], MemberDescriptorType)),
         derived=frozenset({CACHED_HASH, *cached}),
         is_mutable=issubclass(kind, MUTABLE) or (is_plain and not is_standard),
         is_value=is_value and container is None and not readers,
@@ -150,8 +151,7 @@ def parts_of(value: Any, shape: Shape) -> dict[str, Any]:
     """Return an object's attributes, without running any of its code."""
     parts = {}
     if shape.has_attributes and type(value).__dictoffset__:
-        with suppress(AttributeError):
-            parts = dict(object.__getattribute__(value, "__dict__"))
+        parts = dict(own_dict(value))
     for name, slot in shape.slots:
         with suppress(AttributeError):
             parts[name] = slot.__get__(value)
@@ -247,7 +247,7 @@ class Comparison:
                 return False
         elif shape.is_value:
             return bool(left == right) or repr(left) == repr(right)  # the latter for NaN
-        elif isinstance(left, SINGLETONS):
+        elif is_a(left, SINGLETONS):
             return self.are_alike(left, right)
         if type(left) is not base or shape.readers:
             mine = parts_of(left, shape)

@@ -6,12 +6,13 @@ import re
 from ast import literal_eval
 from collections.abc import Collection, Mapping
 from functools import partial
-from inspect import Parameter, signature, unwrap
+from inspect import Parameter, signature
 from types import FunctionType, ModuleType
 from typing import Any
 
 from roamcheck.model.network import ALL, Network
 from roamcheck.nodes.errors import ModelError, UsageError
+from roamcheck.nodes.inspection import is_a, stored_attribute, unwrapped
 
 VARIADIC = (Parameter.VAR_POSITIONAL, Parameter.VAR_KEYWORD)
 BOOLEANS = {"true": True, "false": False}
@@ -87,19 +88,19 @@ def find_factory(module: ModuleType, file: str, requested: str, params: Collecti
 
 def function_of(value: object) -> FunctionType | None:
     """Return the plain function behind decorators, methods and partials."""
-    value = value.func if isinstance(value, partial) else value
-    if not callable(value) or isinstance(value, type):
+    value = value.func if is_a(value, partial) else value
+    if not callable(value) or is_a(value, type):
         return None
-    function = unwrap(getattr(value, "__func__", value))
-    return function if isinstance(function, FunctionType) else None
+    function = unwrapped(stored_attribute(value, "__func__", value))
+    return function if is_a(function, FunctionType) else None
 
 
 def is_candidate(value: object, module: ModuleType) -> bool:
     """Return whether a member of `module` is a network, or its own function that builds one."""
     function = function_of(value)
     if function is None:
-        return isinstance(value, Network)
-    is_local = function.__module__ == module.__name__ or isinstance(value, partial)
+        return is_a(value, Network)
+    is_local = function.__module__ == module.__name__ or is_a(value, partial)
     # `main` and tests that reach a network only through a helper are taken to be its users.
     is_caller = function.__name__ == "main" or function.__name__.startswith("test_")
     return is_local and (is_direct(value) or (not is_caller and builds_network(value)))
@@ -109,7 +110,7 @@ def is_direct(value: object) -> bool:
     """Return whether a candidate is a network or calls `Network` itself, not through a helper."""
     function = function_of(value)
     return function is None or (
-        not isinstance(value, partial) and "Network" in function.__code__.co_names
+        not is_a(value, partial) and "Network" in function.__code__.co_names
     )
 
 
@@ -130,9 +131,9 @@ def builds_network(value: object) -> bool:
             return True
         used = [function.__globals__.get(name) for name in names]
         for _ in range(2):  # helpers.build, package.helpers.build
-            holders = [vars(item) for item in used if isinstance(item, ModuleType | type)]
+            holders = [vars(item) for item in used if is_a(item, ModuleType | type)]
             used += [holder[name] for holder in holders for name in names if name in holder]
-        if any(item is Network or isinstance(item, Network) for item in used):
+        if any(item is Network or is_a(item, Network) for item in used):
             return True
         queue += {*map(function_of, used)}.difference(queue)
     return False

@@ -10,7 +10,7 @@ import re
 import sys
 from collections.abc import Callable, Iterator
 from contextlib import redirect_stderr, redirect_stdout
-from dataclasses import fields, is_dataclass
+from dataclasses import fields
 from enum import Enum
 from io import StringIO
 from time import monotonic
@@ -20,6 +20,7 @@ from weakref import WeakSet
 from roamcheck.checker.core.support.text import escape_controls
 from roamcheck.model.text import ADDRESS
 from roamcheck.nodes.errors import Interruption
+from roamcheck.nodes.inspection import is_a, is_dataclass_type, stored_attribute
 from roamcheck.nodes.objects.class_layout import class_layout
 from roamcheck.nodes.objects.forms import LINK, MAPPING, OBJECT, Form, Record, Term
 from roamcheck.nodes.objects.references import References
@@ -89,9 +90,9 @@ def has_own_repr(kind: Any) -> bool:
 
 def hidden_fields(kind: Any) -> set[str]:
     """Return the fields that a dataclass, attrs class or pydantic model has with `repr=False`."""
-    declared = dict(getattr(kind, "__pydantic_fields__", {}))
-    declared |= {field.name: field for field in getattr(kind, "__attrs_attrs__", ())}
-    declared |= getattr(kind, "__dataclass_fields__", {})
+    declared = dict(stored_attribute(kind, "__pydantic_fields__", {}))
+    declared |= {field.name: field for field in stored_attribute(kind, "__attrs_attrs__", ())}
+    declared |= stored_attribute(kind, "__dataclass_fields__", {})
     return {name for name, field in declared.items() if field.repr is False}
 
 
@@ -123,7 +124,7 @@ class ReadablePrinter(FormPrinter):
     def is_value(self, record: Record) -> bool:
         """Return whether an object is immutable, so that it is replaced and never changed."""
         kind = self.kind(record)
-        config = getattr(kind, "model_config", None)
+        config = stored_attribute(kind, "model_config", None)
         is_frozen_model = isinstance(config, dict) and bool(config.get("frozen"))
         return is_frozen_model or class_layout(kind).is_frozen or issubclass(kind, BaseException)
 
@@ -175,7 +176,7 @@ class ReadablePrinter(FormPrinter):
 
 def printer_of(value: Any) -> ReadablePrinter | None:
     """Return a printer for a class node or a mutable message; None for any other value."""
-    frozen = value.frozen() if isinstance(value, Digested) else None
+    frozen = value.frozen() if is_a(value, Digested) else None
     return frozen and ReadablePrinter(*frozen)
 
 
@@ -186,7 +187,7 @@ def readable(value: Any) -> str:
     if type(value) is str:
         return value
     str_method: Any = type(value).__str__
-    has_str = not isinstance(value, Digested) and str_method is not object.__str__
+    has_str = not is_a(value, Digested) and str_method is not object.__str__
     return (has_str and call_safely(str, value)) or readable_repr(value)
 
 
@@ -194,18 +195,18 @@ def readable_repr(value: Any) -> str:
     """Return a value in the words of its own repr, or else in constructor syntax."""
     kind = type(value)
     if printer := printer_of(value):
-        if isinstance(value, Snapshot):
+        if is_a(value, Snapshot):
             return node_text(value, printer)
         return printer.format(printer.form[0])
     if kind in SCALARS:
         return call_safely(repr, value) or hex(value)  # repr refuses a huge integer
     if has_own_repr(kind) and (text := call_safely(repr, value)):
         return text
-    if isinstance(value, Enum):
+    if is_a(value, Enum):
         return f"{kind.__name__}.{value.name}" if value.name else f"{kind.__name__}({value.value})"
-    if isinstance(value, frozenset) and value:
+    if is_a(value, frozenset) and value:
         return f"frozenset({{{', '.join(sorted(map(readable_repr, value)))}}})"
-    if isinstance(value, tuple) and not hasattr(kind, "_fields"):
+    if is_a(value, tuple) and not hasattr(kind, "_fields"):
         return f"({', '.join(map(readable_repr, value))}{',' * (len(value) == 1)})"
     if (names := field_names(value)) is not None:
         hidden = hidden_fields(kind)
@@ -216,11 +217,11 @@ def readable_repr(value: Any) -> str:
 
 def field_names(value: Any) -> list[str] | None:
     """Return the fields of a dataclass, attrs instance or named tuple; None for other values."""
-    if is_dataclass(type(value)):
+    if is_dataclass_type(type(value)):
         return [field.name for field in fields(value)]
-    if hasattr(type(value), "__attrs_attrs__"):
+    if stored_attribute(type(value), "__attrs_attrs__") is not None:
         return [field.name for field in value.__attrs_attrs__]
-    return [*value._fields] if isinstance(value, tuple) and hasattr(value, "_fields") else None
+    return [*value._fields] if is_a(value, tuple) and hasattr(value, "_fields") else None
 
 
 def node_text(node: Snapshot, printer: ReadablePrinter) -> str:

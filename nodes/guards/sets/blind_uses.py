@@ -9,7 +9,7 @@ from __future__ import annotations
 import ast
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from dataclasses import fields, is_dataclass
+from dataclasses import fields
 from functools import cached_property
 from typing import Any
 
@@ -22,6 +22,7 @@ from roamcheck.nodes.analysis.set_usage import (
     uses_of_assigned,
 )
 from roamcheck.nodes.analysis.syntax_trees import Function, callable_name
+from roamcheck.nodes.inspection import is_a, is_dataclass_type
 from roamcheck.nodes.values.sets import PLAIN_SETS
 
 from .taints import ANY_SET, Taint, contents
@@ -44,13 +45,13 @@ def is_inexact(value: Any, depth: int = 3) -> bool:
     kinds = {*map(type, parts)}
     if type(value) is float or not kinds.isdisjoint({set, frozenset, *PLAIN_SETS}):
         return True
-    is_mixed = isinstance(value, Mapping | list) and {bool, int} <= kinds
+    is_mixed = is_a(value, Mapping | list) and {bool, int} <= kinds
     return is_mixed or any(is_inexact(part, depth - 1) for part in parts)
 
 
 def has_partial_order(kind: type) -> bool:
     """Return whether the instances of a class may differ although neither is less."""
-    if is_dataclass(kind) and getattr(vars(kind).get("__dataclass_params__"), "order", False):
+    if is_dataclass_type(kind) and getattr(vars(kind).get("__dataclass_params__"), "order", False):
         return not all(field.compare for field in fields(kind))
     return not {"__lt__", "__gt__"}.isdisjoint(vars(kind))
 
@@ -109,7 +110,7 @@ class Definitions:
         self.classes = [
             kind
             for kind in constants
-            if isinstance(kind, type) and module_origin(kind.__module__).is_checked
+            if is_a(kind, type) and module_origin(kind.__module__).is_checked
         ]
 
     def has_effects(self, node: ast.AST) -> bool:

@@ -14,12 +14,11 @@ import ast
 import builtins
 from collections.abc import Container, Iterable, Sequence
 from copy import copy
-from dataclasses import fields, is_dataclass
+from dataclasses import fields
 from functools import cached_property
-from inspect import isroutine
 from itertools import zip_longest
 from types import FunctionType, ModuleType
-from typing import Any, cast, get_origin
+from typing import Any, cast
 
 from roamcheck.nodes.analysis.origins import Origin, module_origin
 from roamcheck.nodes.analysis.set_usage import (
@@ -33,6 +32,13 @@ from roamcheck.nodes.analysis.set_usage import (
 from roamcheck.nodes.analysis.syntax_trees import Def, Function
 from roamcheck.nodes.analysis.usage import Usage
 from roamcheck.nodes.guards.reachability import Scan, defaults
+from roamcheck.nodes.inspection import (
+    is_a,
+    is_dataclass_type,
+    is_routine,
+    stored_attribute,
+    tuple_fields,
+)
 
 from .blind_uses import (
     COMBINING,
@@ -133,12 +139,11 @@ def final_texts(node: ast.expr) -> list[ast.expr]:
 
 def field_names(kind: Any) -> Sequence[str]:
     """Return the fields of a dataclass or NamedTuple; none for anything else that code calls."""
-    kind = get_origin(kind) or kind
-    if not issubclass(type(kind), type):
-        return ()  # to ask a mock or a lazy proxy for an attribute would change it
-    if issubclass(kind, tuple):
-        return getattr(kind, "_fields", ())
-    return [f.name for f in fields(kind)] if is_dataclass(kind) else ()
+    if not is_a(kind, type):
+        kind = stored_attribute(kind, "__origin__")  # as of `Pair[int]`
+    if not is_a(kind, type):
+        return ()
+    return [f.name for f in fields(kind)] if is_dataclass_type(kind) else tuple_fields(kind)
 
 
 class SetFlow:
@@ -681,11 +686,12 @@ class Body:
         returned = followed(self.visit(node.func) if not owner or not receiver else CLEAN, RESULT)
         callees = self.callees.get(name, [])
         kind = self.resolve(node.func)
-        if callable(kind) and module_origin(getattr(kind, "__module__", "")) is Origin.STANDARD:
+        module = stored_attribute(kind, "__module__", "")
+        if callable(kind) and module_origin(module) is Origin.STANDARD:
             callees = []
         if kind is cast and node.args:
             return self.visit_result(node.args[-1], is_blind)
-        if getattr(kind, "__module__", "") == "_operator" and len(node.args) == 2:
+        if module == "_operator" and len(node.args) == 2:
             for operator, word in OPERATOR_METHODS.items():
                 if name.rstrip("_") == word:
                     return self.visit_operator(node.args[0], operator(), node.args[1])
@@ -727,7 +733,7 @@ class Body:
             )
         entered = joined(self.enter(callee, receiver, arguments, keywords) for callee in callees)
         result = returned | entered
-        if not callees and not owner and name not in vars(builtins) and not isroutine(kind):
+        if not callees and not owner and name not in vars(builtins) and not is_routine(kind):
             result |= self.enter_special("__call__", CLEAN, arguments)
         if callees and (stored := self.taints.pop(STORED, CLEAN)):
             for argument in node.args:
@@ -757,7 +763,7 @@ class Body:
         is_shallow = (  # it iterates over its arguments, but not over their members
             name in ("join", "reduce")
             or (not owner and name in vars(builtins))
-            or (name != "starmap" and getattr(kind, "__module__", "") in SHALLOW_MODULES)
+            or (name != "starmap" and module in SHALLOW_MODULES)
         )
         self.iterate(node, joined(arguments) if name == "dict" else given, is_blind)
         # Sets are only partially ordered, so a sort leaves them much as they come.
@@ -812,7 +818,7 @@ class Body:
         self, kind: Any, base: Taint, values: Taints, callees: Iterable[Function]
     ) -> Taint:
         """Return the taint of a new record with these fields, and otherwise those of `base`."""
-        if is_dataclass(kind):
+        if is_a(kind, type) and is_dataclass_type(kind):
             for field in fields(kind):
                 default = taint_of(field.default) | followed(
                     taint_of(field.default_factory), RESULT

@@ -13,6 +13,8 @@ from types import FunctionType, ModuleType
 from typing import Any, TypeAlias
 
 from roamcheck.nodes.analysis.origins import Origin, module_origin, origin_of
+from roamcheck.nodes.inspection import contents_of, own_dict, tuple_fields
+from roamcheck.nodes.values.identity import attributes
 from roamcheck.nodes.values.sets import PLAIN_SETS
 
 Taint: TypeAlias = frozenset[tuple[str, ...]]
@@ -119,7 +121,7 @@ def taint_of(value: Any, leaf: str | None = None, depth: int = MAX_PATH - 1) -> 
         taint = frozenset({(VALUE, EMPTY)})
     for key in islice(dict.keys(value), MAX_MEMBERS) if depth and issubclass(kind, dict) else ():
         taint |= wrapped(taint_of(key, leaf, depth - 1), KEY)
-    if issubclass(kind, set | frozenset) and kind not in PLAIN_SETS and len(value) > 1:
+    if issubclass(kind, set | frozenset) and kind not in PLAIN_SETS and contents_of(value)[1:]:
         # A class node refers to a mutable constant, instead of holding a copy.
         taint = frozenset({(leaf or (BUILT if kind is frozenset else FIXED),)})
     for step, part in contents(value) if depth else ():
@@ -135,14 +137,13 @@ def has_checked_iterator(kind: type) -> bool:
 def contents(value: Any) -> Iterable[tuple[str, Any]]:
     """Return the attributes of a data object, or the first members of a container, with steps."""
     kind: Any = type(value)
-    if issubclass(kind, tuple) and hasattr(kind, "_fields"):
-        return zip((f".{name}" for name in kind._fields), value, strict=False)
+    if names := tuple_fields(kind):
+        return zip((f".{name}" for name in names), contents_of(value), strict=False)
     if issubclass(kind, type | FunctionType | ModuleType):
         return ()
     if module_origin(kind.__module__).is_checked or kind.__name__ == "SimpleNamespace":
-        slots = [name for base in kind.__mro__ for name in vars(base).get("__slots__", ())]
-        names = [*slots, *getattr(value, "__dict__", ())]
-        return [(f".{name}", getattr(value, name, None)) for name in names if name[:2] != "__"]
+        parts = attributes(value) | own_dict(value)  # with its cached properties
+        return [(f".{name}", part) for name, part in parts.items() if str(name)[:2] != "__"]
     if issubclass(kind, Mapping):
         return [(VALUE, part) for part in islice(value.values(), MAX_MEMBERS)]
     if issubclass(kind, tuple | list | set | frozenset) or kind.__name__ == "deque":

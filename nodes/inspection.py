@@ -1,0 +1,139 @@
+"""Look at an object without running any of its code.
+
+Python's usual tools ask the object. `isinstance` reads `__class__`, which a lazy proxy answers by
+building its target. `getattr` and `hasattr` run properties, and `__getattr__` for whatever is
+missing, such as an unset slot. Even `vars` goes through `__getattribute__`. Such code may raise,
+connect to a database or change the state under test, at a moment when the program would not run it.
+
+So whatever walks over the user's objects asks these functions, which read only what is stored.
+"""
+
+from __future__ import annotations
+
+from collections import OrderedDict, deque
+from collections.abc import Callable
+from functools import cache
+from threading import local
+from types import (
+    BuiltinFunctionType,
+    FunctionType,
+    GetSetDescriptorType,
+    MemberDescriptorType,
+    MethodDescriptorType,
+    MethodType,
+    MethodWrapperType,
+    UnionType,
+    WrapperDescriptorType,
+)
+from typing import Any, TypeGuard, TypeVar, overload
+
+from .class_caches import class_cache
+
+T = TypeVar("T")
+NATIVE_FIELDS = (GetSetDescriptorType, MemberDescriptorType)  # reading them runs no Python code
+ROUTINES = (
+    *(FunctionType, MethodType, BuiltinFunctionType, type(cache(len))),
+    *(MethodDescriptorType, MethodWrapperType, WrapperDescriptorType),
+)
+CONTAINERS = (OrderedDict, dict, list, tuple, deque, set, frozenset)
+MISSING = object()
+
+
+@overload
+def is_a(value: object, kinds: type[T]) -> TypeGuard[T]: ...
+@overload
+def is_a(value: object, kinds: UnionType | tuple[Any, ...]) -> TypeGuard[Any]: ...
+def is_a(value: object, kinds: Any) -> bool:
+    """Like `isinstance`, but by the real class, whatever the object's `__class__` claims."""
+    return issubclass(type(value), kinds)
+
+
+def stored_attribute(value: object, name: str, default: Any = None) -> Any:
+    """Like `getattr`, but a property or a method is returned as the class holds it, unevaluated."""
+    member = class_member(type(value), name)
+    if type(member) in NATIVE_FIELDS:
+        try:
+            return member.__get__(value)
+        except AttributeError:
+            return default
+    if member is MISSING and type(value) is MethodType:  # it shows its function's attributes
+        return stored_attribute(value.__func__, name, default)
+    own = class_member(value, name) if is_a(value, type) else own_dict(value).get(name, MISSING)
+    if own is not MISSING:
+        return own
+    return default if member is MISSING else member
+
+
+def unwrapped(function: object) -> Any:
+    """Like `inspect.unwrap`: return what lies behind the decorators that set `__wrapped__`."""
+    seen = set()
+    while id(function) not in seen:
+        seen.add(id(function))
+        function = stored_attribute(function, "__wrapped__", function)
+    return function
+
+
+def tuple_fields(kind: type) -> tuple[str, ...]:
+    """Return the fields of a named tuple. Other classes use `_fields` for things of their own."""
+    names = stored_attribute(kind, "_fields") if issubclass(kind, tuple) else None
+    return names if type(names) is tuple else ()
+
+
+def is_dataclass_type(kind: type) -> bool:
+    return class_member(kind, "__dataclass_fields__") is not MISSING
+
+
+def is_routine(value: object) -> bool:
+    """Return whether a value is a function or a method, written in Python or in C."""
+    return is_a(value, ROUTINES)
+
+
+def contents_of(container: Any) -> list[Any]:
+    """Return the items of a built-in container, whatever a subclass overrides. A dict has pairs."""
+    base: Any = next(base for base in CONTAINERS if is_a(container, base))
+    return [*(base.items(container) if issubclass(base, dict) else base.__iter__(container))]
+
+
+def class_member(kind: type, name: str) -> Any:
+    for base in kind.__mro__:
+        if name in (members := vars(base)):
+            return members[name]
+    return MISSING
+
+
+def own_dict(value: object) -> Any:
+    """Like `vars`, but an object without a `__dict__` gives an empty one."""
+    kind: Any = type(value)
+    return dict_reader(kind)(value)
+
+
+@class_cache
+def dict_reader(kind: type) -> Callable[[Any], Any]:
+    """Return `own_dict` for the instances of one class. That is `vars` itself where it is safe."""
+    is_hooked = type(class_member(kind, "__getattribute__")) is not WrapperDescriptorType
+    if issubclass(kind, local):  # it has a dict for each thread
+        return thread_dict if is_hooked else vars
+    if not kind.__dictoffset__:
+        return lambda _: {}
+    field = class_member(kind, "__dict__")
+    if type(field) in NATIVE_FIELDS:
+        return field.__get__ if is_hooked else vars
+    return vars(type)["__dict__"].__get__ if issubclass(kind, type) else hidden_dict
+
+
+def thread_dict(storage: local) -> Any:
+    return local.__getattribute__(storage, "__dict__")
+
+
+def hidden_dict(value: object) -> dict[str, Any]:
+    """Return the attributes of an object that hides its `__dict__`, as a future does."""
+    attributes: dict[str, Any] = dict_getter()(id(value), None)
+    return attributes
+
+
+@cache
+def dict_getter() -> Any:
+    import ctypes  # slow to import, and few models need it
+
+    signature = ctypes.PYFUNCTYPE(ctypes.py_object, ctypes.c_void_p, ctypes.c_void_p)
+    return signature(("PyObject_GenericGetDict", ctypes.pythonapi))

@@ -13,7 +13,10 @@ FOLDER = Path(__file__).resolve().parents[1] / "examples"
 CHECK_OPTIONS = {
     FOLDER / "raft.py": " --set servers=3",  # its defaults are meant for `search`
     FOLDER / "programs" / "payment.py": " --first",  # the tutorial adds its bound later
+    FOLDER / "programs" / "redis_lock.py": " --deviations 1",
 }
+# Examples that are known by a library, whose name their file cannot have without hiding it.
+LIBRARY_NAMES = {"redis_lock": "redis"}
 FROM_IMPORT = re.compile(r"^from \.?(\w+) import ", re.MULTILINE)
 PLAIN_IMPORT = re.compile(r"^import (\w+)$", re.MULTILINE)
 
@@ -23,8 +26,8 @@ def example_files() -> dict[str, Path]:
     files = models_in(FOLDER / "classes")
     for name, path in models_in(FOLDER / "programs").items():
         # The other files are the services that these models run.
-        if "roamcheck" in FROM_IMPORT.findall(path.read_text(encoding="utf-8")):
-            files[name] = path
+        if "return Network(" in path.read_text(encoding="utf-8"):
+            files[LIBRARY_NAMES.get(name, name)] = path
     for name, path in models_in(FOLDER).items():
         files[f"frozen/{name}" if name in files else name] = path
     return dict(sorted(files.items(), key=lambda item: ("/" in item[0], item[0])))

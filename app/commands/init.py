@@ -137,6 +137,8 @@ def init_example(file: str | None, name: str) -> None:
     target = Path(file or source.name)
     imported = examples.standalone_sources(source)
     texts = {target: imported.pop(source.name)}
+    if target.stem == examples.LIBRARY_NAMES.get(source.stem):
+        raise UsageError(f"{target.name} would hide the library {target.stem}; name another file")
     for sibling, text in imported.items():
         path = target.with_name(sibling)
         if path == target:

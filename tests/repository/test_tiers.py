@@ -1,6 +1,7 @@
 """The tiers share out the rows of a table, and CI skips nothing unless it is told to."""
 
 import os
+import re
 import subprocess
 import sys
 from pathlib import Path
@@ -70,11 +71,15 @@ def run_with_only(tools, command, folder, skip):
     return subprocess.run(command, cwd=ROOT, env=environment, capture_output=True, text=True)
 
 
-@pytest.mark.parametrize(("skip", "fails"), [("newest-python", True), ("other,chromium", False)])
-def test_missing_chromium_fails_ci_unless_it_is_named(tmp_path, skip, fails):
+@pytest.mark.parametrize(
+    ("skip", "missing"),
+    [("redis-server", ["chromium"]), ("chromium", ["redis-server"]), ("redis-server,chromium", [])],
+)
+def test_a_missing_program_fails_ci_unless_it_is_named(tmp_path, skip, missing):
     tools = {"bash": "bash", "dirname": "dirname", "make": "true"}
     done = run_with_only(tools, ["bash", ".ci/run"], tmp_path, skip)
-    assert (done.returncode != 0, "ROAMCHECK_SKIP=chromium" in done.stderr) == (fails, fails)
+    assert re.findall(r"ROAMCHECK_SKIP=([\w-]+)", done.stderr) == missing
+    assert (done.returncode != 0) == bool(missing)
 
 
 @pytest.mark.skipif(which("make") is None, reason="needs make")

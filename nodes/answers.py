@@ -8,6 +8,7 @@ from types import AsyncGeneratorType, CoroutineType, GeneratorType
 from typing import Any
 
 from .errors import ModelError
+from .handlers import LINK_EVENTS, too_many_alternatives
 from .outcomes import (
     LATER,
     REQUESTS,
@@ -30,12 +31,15 @@ def parse_outcomes(answer: Any, node: Any, where: HandlerCall | str) -> list[Out
     if answer is None:
         return [(node, ())]
     if isinstance(answer, GeneratorType):
-        return [
+        outcomes = [
             outcome
             # A generator that yields nothing counts as returning None: the node is unchanged.
             for alternative in collect_alternatives(answer, where) or [None]
             for outcome in parse_outcomes(alternative, node, where)
         ]
+        if outcomes[1:] and isinstance(where, HandlerCall) and where.event in LINK_EVENTS:
+            raise too_many_alternatives(where.name, where.event, len(outcomes))
+        return outcomes
     if type(answer) in (CoroutineType, AsyncGeneratorType):
         if isinstance(answer, CoroutineType):
             answer.close()

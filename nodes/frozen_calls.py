@@ -29,8 +29,9 @@ from roamcheck.nodes.values.set_order import MAX_ORDERS, convert_sets, note_samp
 from roamcheck.nodes.values.sets import CHOICE_SETS, PLAIN_SETS
 
 from .answers import format_outcomes, parse_outcomes, require_hashable
+from .class_node import DEFAULT_SECONDS
 from .errors import HandlerError, ModelError, pass_interruption
-from .handlers import MAY_BRANCH, handler_error
+from .handlers import MAY_ORDER, handler_error
 from .mutation import ACTIVE
 from .outcomes import HandlerCall, Outcome, take_bounded
 from .recording import traced
@@ -140,7 +141,7 @@ def outcomes_in_any_order(
     def is_broadcast(results: list[list[Outcome]]) -> bool:
         """Return whether the set order changes the order of the sends, but nothing observable."""
         are_reordered = [*map(outcome_key, results[0])] != [*map(outcome_key, results[1])]
-        return are_reordered and agree(results, where.event in MAY_BRANCH)
+        return are_reordered and agree(results, where.event in MAY_ORDER)
 
     def require_deterministic() -> None:
         """Repeat the native call. A set that was built from a view may have another order."""
@@ -153,12 +154,10 @@ def outcomes_in_any_order(
         if should_compare and [*map(outcome_key, native)] != [*map(outcome_key, results[0])]:
             require_deterministic()
         return native
-    can_branch = where.event in MAY_BRANCH and is_complete
+    can_branch = where.event in MAY_ORDER and is_complete
     if not can_branch and not agree([*results, native], is_strict=False):
         if is_complete:
-            raise order_error(
-                where, "but only start, receive, timeout and act may have alternatives"
-            )
+            raise order_error(where, "but must have a single result")
         raise order_error(where, f"which has more than {MAX_ORDERS} orders")
     if not can_branch and not agree(results, is_strict=True):  # a visible order of sends
         note_sampled(places)
@@ -203,12 +202,23 @@ def frozen_timers(node: Any) -> Any:
     timers = None
     if guards is None or guards.add_input(encoding):
         guard = MutationGuard(node, ())
-        timers = traced(node.timers)
+        timers = traced(listed_timers, node)
         guard.verify(f"{type(node).__name__}.timers()")
     if SET in encoding:  # the result comes from a copy
         where = f"{type(node).__name__}.timers()"
-        return traced(single_result, where, node_view(node).timers, timers_key)
-    return traced(node.timers) if timers is None else timers
+        return traced(single_result, where, partial(listed_timers, node_view(node)), timers_key)
+    return traced(listed_timers, node) if timers is None else timers
+
+
+def listed_timers(node: Any) -> Any:
+    """Return `timers()` as {name: seconds} if it lists names. The caller refuses anything else."""
+    timers = node.timers()
+    if isinstance(timers, dict | str | Mapping) or not isinstance(timers, Iterable):
+        return timers
+    names = take_bounded(timers, f"{type(node).__name__}.timers()", "items")
+    if not all(isinstance(name, str) for name in names):
+        return names
+    return dict.fromkeys(sorted(names), DEFAULT_SECONDS)
 
 
 def timers_key(timers: Any) -> frozenset[str]:

@@ -33,6 +33,15 @@ QUERIES: Final = ("timers", "actions")  # these only read the node
 REQUIRED_HANDLERS: Final = ("receive", "timeout", "noted")  # must exist if their event occurs
 MAY_DEFER: Final = ("receive", "timeout", "act")  # only these may return LATER
 MAY_BRANCH: Final = ("start", "receive", "timeout", "act")  # these may have several outcomes
+LINK_EVENTS: Final = ("link_up", "opened", "open_failed", "link_down")
+MAY_ORDER: Final = (*MAY_BRANCH, *LINK_EVENTS)  # these may have an outcome for each order of a set
+
+
+def too_many_alternatives(node: str, event: str, count: int) -> ModelError:
+    return ModelError(
+        f"{node}.{event} has {count} alternative outcomes, but only start, receive, timeout and act"
+        " may have several"
+    )
 
 
 def never_called(kind: type, event: str, description: str) -> str:

@@ -15,7 +15,7 @@ All handlers are optional:
 
     start()                       called initially and after a restart
     receive(sender, message)      a message arrived; `sender` is None if it came from Inject
-    timers()                      return the active timers as {name: seconds or (min, max)}
+    timers()                      return the active timers: names, or {name: seconds or (min, max)}
     timeout(name)                 a timer fired; it restarts if `timers` still lists it
     actions()                     return what the application may do now; it need not do anything
     act(action)                   the application does one of those things

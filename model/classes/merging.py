@@ -13,7 +13,7 @@ from typing import Any, NoReturn
 
 from roamcheck.nodes.class_node import Node, has_handler
 from roamcheck.nodes.errors import HandlerError
-from roamcheck.nodes.handlers import MAY_BRANCH, METHODS, QUERIES
+from roamcheck.nodes.handlers import MAY_ORDER, METHODS, QUERIES
 from roamcheck.nodes.learned import Learned, RebuildWith
 from roamcheck.nodes.objects.forms import digest, former_form
 from roamcheck.nodes.outcomes import HandlerCall, Outcome
@@ -117,8 +117,7 @@ class MergedSnapshot(Snapshot):
         results = self.merger.react(self, call)
         if len(results) == 1 and type(results[0]) is tuple:  # the usual single outcome
             return [*results]
-        # Only the events in MAY_BRANCH may be nondeterministic.
-        if len(results) > 1 and call.event not in MAY_BRANCH:
+        if len(results) > 1 and call.event not in MAY_ORDER:
             raise order_error(call, "but must have a single result")
         outcomes: list[Outcome] = []
         for result in results:

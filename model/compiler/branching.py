@@ -82,9 +82,12 @@ class NodeAction(BranchingAction):
         if layout.wraps_nodes:
             slots = {name: layout.wrap_node(name, value) for name, value in slots.items()}
         if layout.step_checks is None:
-            outcomes = tuple(self.act(slots, message))
+            runs = layout.link_orders.run(self.act, slots, message)
         else:
-            outcomes = tuple(layout.step_checks.run(self.act, slots, message))
+            runs = layout.link_orders.run(layout.step_checks.run, self.act, slots, message)
+        outcomes: Outcomes = runs[0]
+        if len(runs) > 1:
+            outcomes = (*{outcome_key(each, slots): each for run in runs for each in run}.values(),)
         if layout.cut_offs is not None:
             layout.cut_offs.add(self.narrowed_key, self.name, outcomes)
         return outcomes or (Disabled(NO_DEFERRAL),)
@@ -179,6 +182,15 @@ class NodeAction(BranchingAction):
 
     def undeclared(self) -> FootprintError:
         return FootprintError(f"{self.name} touches a slot that it does not declare")
+
+
+def outcome_key(outcome: Outcome | Disabled, slots: Iterable[SlotName]) -> Hashable:
+    """Return a key that two outcomes of a step on these slots share if they have one effect."""
+    if isinstance(outcome, Disabled):
+        return repr(outcome)
+    values = tuple(outcome.values[name] for name in slots)
+    appended = {(name, identity((*items,))) for name, items in outcome.appended.items()}
+    return identity((values, outcome.fairness_key)), frozenset(appended), outcome.error
 
 
 def input_key(

@@ -14,6 +14,7 @@ from typing import Any
 from roamcheck.model.interface import State, Value
 from roamcheck.model.network import Change
 from roamcheck.nodes.errors import ModelError
+from roamcheck.nodes.handlers import LINK_EVENTS, too_many_alternatives
 from roamcheck.nodes.interface import NodeState, unmarked
 from roamcheck.nodes.learned import NOTHING_LEARNED
 from roamcheck.nodes.recording import Recorder
@@ -22,6 +23,8 @@ from roamcheck.nodes.runtime import PLAIN_RUNTIME, Runtime, shared_runtime
 from roamcheck.nodes.sends import ResetTimer
 from roamcheck.nodes.snapshot import NO_OBJECTS, Snapshot
 from roamcheck.nodes.values.identity import serialized_as
+
+from .link_orders import LinkOrders
 
 Channel = tuple[str, str]  # sender, receiver
 Inputs = tuple[Any, ...]  # the arguments of a handler
@@ -115,6 +118,7 @@ class NodeLayout(ABC):
         # Only an exhaustive check of a network sets these two, to report what it never reached.
         self.recorder: Recorder | None = None
         self.cut_offs: Any = None  # a `CutOffs`, if the network has bounds
+        self.link_orders = LinkOrders()
         self.has_shown_in_flight = False  # whether user code has read `net.in_flight`
         self.can_receive = cache(lambda name: self.has_handler(name, "receive"))
 
@@ -166,14 +170,13 @@ class NodeLayout(ABC):
     def react_deterministically(
         self, node_name: str, state: NodeState, event: str, arguments: Inputs, connection: int = 0
     ) -> tuple[NodeState, Any]:
-        """Return a handler's only outcome. Raises ModelError if it has several."""
+        """Return the outcome of a handler at which a step cannot fork. Raises ModelError."""
         outcomes = self.react(node_name, state, event, arguments, connection)
-        if len(outcomes) != 1:
-            raise ModelError(
-                f"{node_name}.{event} has {len(outcomes)} alternative outcomes, but only start,"
-                " receive, timeout and act may have several"
-            )
-        return outcomes[0]
+        if len(outcomes) == 1:
+            return outcomes[0]
+        if event not in LINK_EVENTS:
+            raise too_many_alternatives(node_name, event, len(outcomes))
+        return outcomes[self.link_orders.pick(len(outcomes))]
 
     def append_to_node(self, name: str, value: Value, calls: tuple[Any, ...]) -> Value:
         """Return the slot value of node `name` after handler calls that other steps appended to it.

@@ -593,7 +593,7 @@ def answer_query(event: str, state: NodeState) -> Any:
     if event == "actions" or (is_mapping and all(map(isinstance, answer, repeat(str)))):
         return answer
     raise ModelError(
-        f"{type(node).__name__}.timers() must return {{name: seconds}}, got {answer!r}"
+        f"{type(node).__name__}.timers() must return names or {{name: seconds}}, got {answer!r}"
     )
 
 

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import ast
 import builtins
+import gc
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from difflib import get_close_matches
 from functools import cached_property, lru_cache
@@ -18,7 +19,7 @@ from inspect import (
     iscoroutinefunction,
     isgeneratorfunction,
 )
-from types import CodeType, FunctionType, GeneratorType, MemberDescriptorType
+from types import CellType, CodeType, FunctionType, GeneratorType, MemberDescriptorType, ModuleType
 from typing import Any, NamedTuple
 
 from roamcheck.nodes.analysis.bytecode import nested_code
@@ -74,15 +75,19 @@ class Mentions:
         self.roots = roots
 
     @cached_property
-    def code(self) -> list[tuple[CodeType, dict[str, Any]]]:
+    def scan(self) -> Scan:
         scan = Scan(is_harmless=lambda path: False)
         scan.add("", self.roots)
+        return scan
+
+    @cached_property
+    def code(self) -> list[tuple[CodeType, dict[str, Any]]]:
         # The scan does not enter standard or bundled classes, from which a node may inherit.
         bases = [base for root in self.roots if isinstance(root, type) for base in own_bases(root)]
         methods = [getattr(m, "fget", m) for base in bases for m in vars(base).values()]
         functions = [method for method in methods if isinstance(method, FunctionType)]
         inherited = [(code, f.__globals__) for f in functions for code in nested_code(f.__code__)]
-        return [*scan.code.values(), *inherited]
+        return [*self.scan.code.values(), *inherited]
 
     def __contains__(self, name: str) -> bool:
         if any(name in code.co_names for code, _ in self.code):
@@ -92,6 +97,23 @@ class Mentions:
         has_lookup = any(not LOOKUPS.isdisjoint(code.co_names) for code in own)
         texts = (text for code in own for text in code.co_consts if isinstance(text, str))
         return has_lookup and any(len(text) > 1 and name.startswith(text) for text in texts)
+
+    def is_registered(self, name: str, method: object) -> bool:
+        """Return whether a table holds a method or its name, or a decorator has marked it."""
+        layers = [method]
+        for layer in layers:  # the list grows during the loop
+            fields = vars(layer) if type(layer) is FunctionType else {}
+            if any(not field.startswith("__") for field in fields):
+                return True
+            if "__wrapped__" in fields and fields["__wrapped__"] not in layers:
+                layers.append(fields["__wrapped__"])
+        # Classes, closures and the like hold a method just because it is defined.
+        values = self.scan.visited.values()
+        data = [v for v in values if not (callable(v) or type(v) in (CellType, ModuleType))]
+        held = gc.get_referents(*data)
+        held += gc.get_referents(*(part for part in held if type(part) is dict))  # attributes
+        has_name = any(type(part) is str and part == name for part in held)
+        return has_name or not {*map(id, layers)}.isdisjoint(map(id, held))
 
 
 def own_bases(kind: type) -> list[type]:
@@ -131,7 +153,7 @@ def similar_names(kind: type, mentions: Mentions) -> Iterator[Finding]:
             continue
         if not missing and not fits and fits_method(kind, name, "start"):  # it takes only `self`
             continue
-        if name not in mentions:
+        if name not in mentions and not mentions.is_registered(name, vars(owner)[name]):
             # A name in another style, such as `onLinkDown`, may be meant for another framework.
             is_error = event in (*similar, stem)
             yield Finding(

@@ -42,7 +42,7 @@ from roamcheck.model.interface import (
 )
 from roamcheck.model.network import Network
 from roamcheck.model.runtime.live import RandomScripts
-from roamcheck.nodes.frozen_calls import call_handler
+from roamcheck.nodes.frozen_calls import call_handler, listed_timers
 from roamcheck.nodes.interface import NodeState, method_of
 from roamcheck.nodes.learned import Learned
 from roamcheck.nodes.outcomes import HandlerCall
@@ -156,7 +156,7 @@ class LiveCompiler(NetworkCompiler):
     def timers(self, state: Any) -> Mapping[str, float]:
         if not state.up or method_of(state.node, "timers") is None:
             return {}
-        return dict(sorted(state.node.timers().items()))
+        return dict(sorted(listed_timers(state.node).items()))
 
     def actions(self, state: Any) -> tuple[Any, ...]:
         if not state.up or method_of(state.node, "act") is None:

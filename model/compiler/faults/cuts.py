@@ -15,9 +15,10 @@ from __future__ import annotations
 from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from functools import cache, cached_property
-from itertools import islice, permutations
+from itertools import chain, islice, permutations
 from typing import Any, NamedTuple
 
+from roamcheck.model.compiler.branching import outcome_key
 from roamcheck.model.compiler.budget import charged
 from roamcheck.model.compiler.execution import CUT, CUT_AT, Outcome, StepExecution
 from roamcheck.model.compiler.layout import SlotName
@@ -31,7 +32,6 @@ from roamcheck.nodes.recording import RECEIVER_DOWN
 from roamcheck.nodes.runtime import ChoosesCuts, runtime_of
 from roamcheck.nodes.sends import Cut
 from roamcheck.nodes.snapshot import is_snapshot, node_class
-from roamcheck.nodes.values.identity import identity
 
 from .base import Fault, used_up
 from .crashes import REMAINING, recovering
@@ -110,8 +110,9 @@ class CutExecution(StepExecution):
     ) -> Sequence[Any]:
         if not self.is_planned(node) or not self.values[node].up:
             return super().call_unrouted(node, event, *arguments, connection=connection)
-        # The ordinary step refuses a handler that has several outcomes here.
-        self.values[node], sends = self.react(node, event, arguments, connection)[0]
+        # Only the orders of a set give several outcomes here. The ordinary step refuses others.
+        outcomes = self.react(node, event, arguments, connection)
+        self.values[node], sends = outcomes[self.layout.link_orders.pick(len(outcomes))]
         return sends  # type: ignore[no-any-return]
 
     def send(self, node: str, sends: Sequence[Any]) -> None:
@@ -235,10 +236,7 @@ class Cuts(Fault):
         nodes = [node for node in self.crash_slots if node in slots]
         found: dict[Hashable, Outcome] = {}
         for outcome in self.extensions(run, slots, {}, nodes):
-            values = tuple(outcome.values[name] for name in slots)
-            appended = {(name, identity((*items,))) for name, items in outcome.appended.items()}
-            key = identity((values, outcome.fairness_key)), frozenset(appended)
-            found.setdefault(key, outcome)
+            found.setdefault(outcome_key(outcome, slots), outcome)
         return [*found.values()]
 
     def extensions(
@@ -250,11 +248,11 @@ class Cuts(Fault):
             if remaining is None:
                 continue
             points: set[Point] = set()
-            results(run, {**slots, PLAN: {**plan, node: points}})
+            self.results(run, {**slots, PLAN: {**plan, node: points}})
             paid = {**slots, REMAINING: remaining}
             for point in self.layout.tried(sorted(points)):
                 longer = {**plan, node: point}
-                for outcome in results(run, {**paid, PLAN: longer}):
+                for outcome in self.results(run, {**paid, PLAN: longer}):
                     if sum(event == CUT for _, event, _ in outcome.events) == len(longer):
                         yield from self.crashed(outcome, longer)
                 yield from self.extensions(run, paid, longer, nodes[index + 1 :])
@@ -278,10 +276,10 @@ class Cuts(Fault):
             branches = [after for branch in branches for after in branch.crash(node)]
         return [outcome._replace(values=each.values, appended=each.appended) for each in branches]
 
-
-def results(run: Run, slots: SlotValues) -> list[Outcome]:
-    """Return the outcomes without an exception. The ordinary step reports those."""
-    try:
-        return [each for each in run(slots) if isinstance(each, Outcome) and each.error is None]
-    except HandlerError:
-        return []
+    def results(self, run: Run, slots: SlotValues) -> list[Outcome]:
+        """Return the outcomes without an exception. The ordinary step reports those."""
+        try:
+            outcomes = chain.from_iterable(self.layout.link_orders.run(run, slots))
+        except HandlerError:
+            return []
+        return [each for each in outcomes if isinstance(each, Outcome) and each.error is None]

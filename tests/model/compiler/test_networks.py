@@ -303,7 +303,10 @@ def lit(p: Lamp) -> bool:
             with_receive(assigns_without_return),
             "Mine.receive discards its result; write `return replace(node, n=message)`",
         ),
-        (Network({"a": node(timers=lambda self: None)}), "must return {name: seconds}, got None"),
+        (
+            Network({"a": node(timers=lambda self: None)}),
+            "must return names or {name: seconds}, got None",
+        ),
         (
             with_receive(lambda self, _, m: replace(self, n=[])),
             "field n: [] is a list, which is mutable",

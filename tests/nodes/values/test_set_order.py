@@ -120,9 +120,13 @@ def test_set_iteration_orders_that_cannot_be_explored_raise_model_error():
         results(tuple, MANY)
     with pytest.raises(ModelError, match=r"a\.receive.*LATER"):
         outcomes(lambda node, _: LATER if next(iter(node.peers)) == "c" else node)
-    node = Node(frozenset("bc"), lambda node, _: replace(node, result=tuple(node.peers)))
-    with pytest.raises(ModelError, match=r"a\.link_up.*order of a set"):
-        NodeState(node, frozenset()).react("a", "link_up", "b")
+
+    class Rebooting(Node):
+        def restart(self):
+            return replace(self, result=tuple(self.peers))
+
+    with pytest.raises(ModelError, match=r"a\.restart.*order of a set"):
+        NodeState(Rebooting(frozenset("bc"), None), frozenset()).react("a", "restart")
 
 
 def test_timers_and_environment_actions_that_depend_on_set_order_are_rejected():

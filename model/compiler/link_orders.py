@@ -1,0 +1,50 @@
+"""Explore each outcome of a link handler, such as `opened`, that iterates over a set.
+
+A step calls such a handler in the middle of changing its links, where it cannot fork. So the whole
+step is repeated, once for each *script*: the outcome to take at each such call.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable
+from typing import Any, TypeVar
+
+from roamcheck.nodes.values.set_order import order_error
+
+T = TypeVar("T")
+MAX_SCRIPTS = 5_000  # per step
+
+
+class LinkOrders:
+    def __init__(self) -> None:
+        self.script: tuple[int, ...] = ()  # later calls take their first outcome
+        self.widths: list[int] | None = None  # the number of outcomes of each call, during `run`
+
+    def pick(self, count: int) -> int:
+        """Return which of `count` outcomes to take. A simulated or real run takes the first."""
+        if self.widths is None or count == 1:
+            return 0
+        position = len(self.widths)
+        self.widths.append(count)
+        return self.script[position] if position < len(self.script) else 0
+
+    def run(self, step: Callable[..., Iterable[T]], *arguments: Any) -> list[tuple[T, ...]]:
+        """Return the results of `step(*arguments)` under each script. Raises ModelError."""
+        outer = self.script, self.widths
+        scripts: list[tuple[int, ...]] = [()]
+        results = []
+        try:
+            for script in scripts:  # the list grows during the loop
+                self.script = script
+                self.widths = widths = []
+                results.append(tuple(step(*arguments)))
+                if not widths:  # nearly always
+                    break
+                taken = script + (0,) * len(widths)
+                for position in range(len(script), len(widths)):
+                    scripts += [(*taken[:position], other) for other in range(1, widths[position])]
+                if len(scripts) > MAX_SCRIPTS:
+                    raise order_error("a link handler", f"in over {MAX_SCRIPTS:,} ways in one step")
+        finally:
+            self.script, self.widths = outer
+        return results

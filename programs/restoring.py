@@ -345,8 +345,8 @@ class ProgramTable(table.LocalStateTable):
     def refuse_known_cause(self, definition: NodeDefinition, derivation: Derivation) -> None:
         """Explain why a step did something else when it ran again, by running it once more.
 
-        If it has used `id`, the search restarts with numbers in place of addresses. If it has
-        called a stub of the user's, a ModelError names that.
+        If it has used `id`, the search restarts with numbers in place of addresses. If compiled
+        code has drawn something, or it has called a stub of the user's, a ModelError names that.
         """
         if not is_program_class(definition.kind):
             return
@@ -358,6 +358,7 @@ class ProgramTable(table.LocalStateTable):
         if addresses:
             precision_of(definition).need((definition.name, "ids"), 1)
             definition.precision.verify()  # raises for the restart, unless numbers are in use
+        self.refuse_compiled_draws(definition, derivation)
         if derivation.previous is not None:
             derivation.previous.peek()  # so that only the last step runs below
         # Each stub adds its path to this set. Empty it for a while, to see those of this step.
@@ -373,6 +374,17 @@ class ProgramTable(table.LocalStateTable):
                 f" {' and '.join(map(repr, paths))}, whose result must depend only on the node"
                 f" and the arguments; {definition.guards.unrepeatable_advice(definition.kind)}"
             )
+
+    def refuse_compiled_draws(self, definition: NodeDefinition, derivation: Derivation) -> None:
+        from .compiled_draws import compiled_draws, refusal  # most checks never get here
+
+        def run_from_start() -> object:
+            self.drop_spares()
+            effects, result = self.run(definition, derivation, is_guarded=False)
+            return effects.widths, table.result_key(result)
+
+        if draws := compiled_draws(definition.kind, run_from_start):
+            raise ModelError(refusal(definition.name, definition.kind, draws))
 
 
 def may_mix_histories(definition: NodeDefinition, program: Node) -> bool:

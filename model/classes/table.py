@@ -476,7 +476,10 @@ def not_repeatable(
     definition: NodeDefinition, call: HandlerCall, change: str | None = None
 ) -> ModelError:
     advice = definition.guards.unrepeatable_advice(definition.kind)
-    text = f"{call} {NOT_REPEATABLE}{f' ({change})' if change else ''}"
+    shown = str(call)
+    if len(shown) > MAX_VALUE_LENGTH:  # its message may have kilobytes
+        shown = f"{shown[:MAX_VALUE_LENGTH]}…)"
+    text = f"{shown} {NOT_REPEATABLE}{f' ({change})' if change else ''}"
     return ModelError(f"{text}; {advice}" if advice else text)
 
 

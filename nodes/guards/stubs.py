@@ -30,7 +30,13 @@ class Stubs:
     they are not listed with the verdict. The class's own take precedence.
     """
 
-    def __init__(self, kind: type[Node], references: References) -> None:
+    def __init__(
+        self,
+        kind: type[Node],
+        references: References,
+        only: Mapping[str, Callable[..., Any]] | None = None,
+    ) -> None:
+        """`only` has stubs to install in place of the class's and the runtime's."""
         if not isinstance(kind.stubs, Mapping) or not all(map(callable, kind.stubs.values())):
             raise ModelError(
                 f'{kind.__name__}.stubs must look like {{"os.urandom": lambda node, n: bytes(n)}}'
@@ -46,7 +52,7 @@ class Stubs:
         # By the address of a standard function: itself and its replacement.
         self.standard: dict[int, tuple[Any, Any]] = {}
         self.searched: set[str] = set()  # the modules in which their aliases have patches
-        self.add({**kind.__runtime__.stubs, **kind.stubs})
+        self.add({**kind.__runtime__.stubs, **kind.stubs} if only is None else only)
 
     def __enter__(self) -> None:
         if self.standard and len(sys.modules) != len(self.searched):

@@ -35,13 +35,15 @@ from roamcheck.checker.core.diagnosis.growth import (
     is_rising,
     per_round,
 )
+from roamcheck.checker.core.diagnosis.sizes import MIN_FACTOR
 from roamcheck.checker.core.live.structure import SINGLETONS, parts_of
 from roamcheck.checker.core.networks.system import NetworkSystem
 from roamcheck.checker.core.traces.links import LinkSlots
 from roamcheck.checker.core.verdicts.diagnosis import GrowingCycle
-from roamcheck.model.classes.table import LocalState
+from roamcheck.model.classes.table import LocalState, LocalStateTable
 from roamcheck.model.interface import Model
 from roamcheck.model.network import ALL
+from roamcheck.nodes.analysis.origins import is_standard
 from roamcheck.nodes.errors import HandlerError
 from roamcheck.nodes.objects.freezing import freeze
 from roamcheck.programs.restoring import ProgramTable
@@ -55,6 +57,7 @@ from roamcheck.programs.wording.steps import programs_in
 
 from .long_runs import LongRun
 from .structure import program_shape
+from .subjects import Subjects, is_compared
 
 MAX_OBJECTS = 50_000
 MODEL_MODULE = re.compile(r"^<[^>]*>\.")  # in the label of a global, whose user knows no such name
@@ -73,8 +76,11 @@ MIN_SAMPLES = 3  # a run in which nothing has risen by then is given up
 CONFIRMING_SECONDS = 2  # of CPU time, for the later samples
 ROUNDS_TO_ALLOW = 3  # by a proposed `clock_limit`
 HISTORY_ADVICE = (
-    "It is compared by history while {holder} holds a {kind}, whose state cannot be read, so no"
-    " cycle closes."
+    "It is compared by history while {}, whose state cannot be read, so no cycle closes."
+)
+MATTERING_ADVICE = (
+    "A property depends on the timers of {}, so do not silence them. A clock_limit checks only the"
+    " first seconds; `search` reaches later ones."
 )
 CLOCK_ADVICE = (
     "The program has turned a clock reading into a plain number, so the absolute time is"
@@ -153,10 +159,11 @@ class ProgramDiagnosis(RuntimeDiagnosis):
             merger = builder.lowering.merger
             assert isinstance(merger.table, ProgramTable)
             merger.run_handler = merger.table.react_without_overlaps
+            subjects = Subjects(system.network, model)
             for is_hasty, leader in product((False, True), nodes):
                 # An exception ends only this run. To report it is up to the search.
                 with COPIES.uncollected(), suppress(HandlerError):
-                    run = LongRun(model, leader, is_hasty)
+                    run = LongRun(model, leader, is_hasty, subjects)
                     if leader in run.slots and (
                         found := growing_cycle(run, deadline, counts_queues)
                     ):
@@ -167,11 +174,45 @@ class ProgramDiagnosis(RuntimeDiagnosis):
         return builder.with_model(try_runs)
 
     def size_advice(self, model: Model) -> tuple[str, ...]:
-        """Name the programs that may get an input while they are busy, which is an overlap."""
-        if not (names := overlapping_nodes(model)):
-            return ()
-        advice = "set overlaps = 0 in each program that is not under test"
-        return (f"The overlaps of {', '.join(names)} multiply the states: {advice}.",)
+        """Name what multiplies the states: unreadable objects, and inputs to a busy program."""
+        # All programs share one table, in which the count has left their states.
+        snapshots: list[Any] = [*programs_in(model, model.initial_states[0]).values()]
+        lines = [*history_advice(snapshots[0].merger.table)] if snapshots else []
+        if names := overlapping_nodes(model):
+            advice = "set overlaps = 0 in each program that is not under test"
+            lines.append(f"The overlaps of {', '.join(names)} multiply the states: {advice}.")
+        return tuple(lines)
+
+
+def history_advice(table: LocalStateTable) -> Iterator[str]:
+    """Name the holder of an unreadable object, once for each class whose states it multiplies.
+
+    The evidence is in the states found so far: many differ in nothing but their history.
+    """
+    by_class: dict[type, list[LocalState]] = {}
+    for state in table.states.values():
+        if state.unreadable:
+            by_class.setdefault(state.kind, []).append(state)
+    for kind, states in by_class.items():
+        distinct = len({(state.definition.name, state.form) for state in states})
+        if len(states) < MIN_FACTOR * distinct:
+            continue
+        # It may hold other objects later on, and the line has to cover them all.
+        samples = [*{state.unreadable: state for state in reversed(states)}.values(), states[-1]]
+        found = [unreadable_holders(state) for state in samples]
+        yield (
+            f"{kind.__name__} is compared by history while {found[0].text}, whose state cannot be"
+            f" read. That turns {distinct:,} of its states into {len(states):,}."
+        )
+        if all(each.ignorable for each in found):
+            attributes = dict.fromkeys(name for each in found for name in each.ignorable)
+            yield f"To merge them, add this line to class {kind.__name__}:"
+            yield f"    {ignoring_line(states[0].peek(), [*attributes])}"
+        else:
+            yield (
+                "To merge them, drop the object before the next await. Or, if nothing depends on"
+                " its state, keep it only in an attribute, and name that in `ignore`."
+            )
 
 
 def overlapping_nodes(model: Model) -> list[str]:
@@ -244,11 +285,17 @@ def cycle_in_words(run: LongRun, holder: str, cause: Cause, has_pile_up: bool) -
         for (name, place), timer in run.fired.items()
     ]
     steps += [f"{receiver} receives from {sender}" for sender, receiver in run.deliveries]
-    fixes = [*bounding_lines(run)]
-    if cause.ignorable:
-        # The line replaces the class's `ignore`, so it must keep the present names.
-        names = tuple_text([*type(run.program(holder)).ignore, *cause.ignorable])
-        fixes.append((holder, f"ignore = {names}  # only if nothing depends on it"))
+    # The programs of a class share their lines. Those that have a `clock_limit` need none.
+    unbounded = [*dict.fromkeys(name for name, _ in run.fired if run.clock(name).bounds.end == inf)]
+    by_class: dict[type, list[str]] = {}
+    for name in unbounded:
+        by_class.setdefault(type(run.program(name)), []).append(name)
+    fixes = [(names[0], line) for names in by_class.values() for line in bounding_lines(run, names)]
+    # No timer fires, but the setting `tick` advances the clock by so many seconds at a time.
+    if not run.fired and (tick := run.program(run.leader).tick):
+        fixes.append((run.leader, f"clock_limit = {ROUNDS_TO_ALLOW * tick:g}"))
+    if cause.ignorable and may_ignore(run, holder, cause.ignorable):
+        fixes.append((holder, ignoring_line(run.program(holder), cause.ignorable)))
     # The leader's timers went before deliveries, and so may have caused the pile-up. `patient`
     # forbids that order, which makes it the first thing to try.
     if run.is_hasty and has_pile_up and not run.program(run.leader).patient:
@@ -259,9 +306,12 @@ def cycle_in_words(run: LongRun, holder: str, cause: Cause, has_pile_up: bool) -
         advice = "To end the search, add one of these lines to each class:"
         lines = sorted(f"{kind}: {line}" for kind, line in zip(classes, lines, strict=True))
     elif fixes:
-        advice = f"To end the search, add one of these lines to class {classes[0]}:"
+        choice = "one of these lines" if len(fixes) > 1 else "this line"
+        advice = f"To end the search, add {choice} to class {classes[0]}:"
     else:
         advice = "Make the program end, or add a constraint=, which gives a bounded verdict."
+    if mattering := mattering_functions(run, unbounded):
+        advice = f"{MATTERING_ADVICE.format(', '.join(mattering))} {advice}"
     return GrowingCycle(
         part=cause.part,
         # Without a timer, a round is an arbitrary number of steps, so an amount would mislead.
@@ -275,24 +325,44 @@ def cycle_in_words(run: LongRun, holder: str, cause: Cause, has_pile_up: bool) -
     )
 
 
-def bounding_lines(run: LongRun) -> Iterator[tuple[str, str]]:
-    """Yield each setting that would stop the timers of a run, after the name of its program.
+def bounding_lines(run: LongRun, names: Sequence[str]) -> Iterator[str]:
+    """Yield each setting that would stop the timers of these programs, which have one class.
 
-    Programs that have a `clock_limit` are skipped. The one proposed lets the slowest timer fire
-    ROUNDS_TO_ALLOW times.
+    A proposed `clock_limit` lets the slowest timer fire ROUNDS_TO_ALLOW times. It also lets each
+    timer that matters to a property take effect, and a time that it stores run out.
     """
-    for name in dict.fromkeys(name for name, _ in run.fired if run.clock(name).bounds.end == inf):
-        timers = [timer for (node, _), timer in run.fired.items() if node == name]
-        functions = [run.looping_function(name, timer) for timer in timers]
-        # `dormant_timers` helps only if each timer has a function by which to name it.
-        if all(functions):
-            names = {*run.program(name).dormant_timers, *filter(None, functions)}
-            yield name, f"dormant_timers = {tuple_text(sorted(names))}"
-        seconds = ROUNDS_TO_ALLOW * max(timer.duration for timer in timers) / SECOND
-        yield name, f"clock_limit = {ceil(seconds) if seconds > 0.1 else seconds:g}"
-    # No timer fires, but the setting `tick` advances the clock by so many seconds at a time.
-    if not run.fired and run.program(run.leader).tick:
-        yield run.leader, f"clock_limit = {ROUNDS_TO_ALLOW * run.program(run.leader).tick:g}"
+    timers = [(node, timer) for (node, _), timer in run.fired.items() if node in names]
+    functions = [run.looping_function(node, timer) for node, timer in timers]
+    # `dormant_timers` helps only if each timer has a function by which to name it.
+    if all(functions) and not mattering_functions(run, names):
+        dormant = {*run.program(names[0]).dormant_timers, *filter(None, functions)}
+        yield f"dormant_timers = {tuple_text(sorted(dormant))}"
+    needed = [time + run.ahead for (node, _), time in run.first_changes.items() if node in names]
+    seconds = max([*needed, *(ROUNDS_TO_ALLOW * timer.duration for _, timer in timers)]) / SECOND
+    yield f"clock_limit = {ceil(seconds) if seconds > 0.1 else seconds:g}"
+
+
+def mattering_functions(run: LongRun, names: Sequence[str]) -> list[str]:
+    """Return the functions that keep these programs going, and that a property may depend on."""
+    looping = (
+        (node, run.looping_function(node, timer))
+        for (node, _), timer in run.fired.items()
+        if node in names
+    )
+    return sorted({each for node, each in looping if each and run.matters(node, each)})
+
+
+def may_ignore(run: LongRun, name: str, attributes: Sequence[str]) -> bool:
+    """Return false if a property reads one of a program's attributes, or its code compares one."""
+    kinds = {type(value) for _, value in placed_values(run.program(name))}
+    own = [kind for kind in kinds if not is_standard(kind)]
+    return not any(each in run.subjects.names or is_compared(each, own) for each in attributes)
+
+
+def ignoring_line(program: Any, attributes: Sequence[str]) -> str:
+    """The line replaces the class's `ignore`, so it must keep the present names."""
+    names = tuple_text([*type(program).ignore, *attributes])
+    return f"ignore = {names}  # only if nothing depends on it"
 
 
 def tuple_text(names: Sequence[str]) -> str:
@@ -321,9 +391,9 @@ def cause_in(state: LocalState, samples: Sequence[Counter[Place]], spacing: int)
     reason = CLOCK_ADVICE if CLOCK in rising else ""
     attributes = dict.fromkeys(place.attribute for place in own)
     # `ignore` makes the states repeat only if it can remove every cause.
-    may_ignore = all(attributes) and not unreadable
+    is_ignorable = all(attributes) and not unreadable
     return Cause(
-        place.name.replace("{}", node), adds, reason, tuple(attributes) if may_ignore else ()
+        place.name.replace("{}", node), adds, reason, tuple(attributes) if is_ignorable else ()
     )
 
 
@@ -335,12 +405,27 @@ def keeps_rising(history: Sequence[float]) -> bool:
 def unreadable_cause(state: LocalState) -> Cause | None:
     """Blame an object whose state cannot be read, such as a C parser, if the program holds one.
 
-    Such a program is compared by all its inputs so far, so no state repeats. `state.unreadable`
-    names only the first such class, as "module:name". So the loop ignores the attributes that hold
-    it, and looks for the next. They are proposed for `ignore` only if no such class is `left`.
+    Such a program is compared by all its inputs so far, so no state repeats.
     """
-    if not (kind := state.unreadable):
+    if not state.unreadable:
         return None
+    text, ignorable = unreadable_holders(state)
+    part = f"history of inputs of {state.definition.name}"
+    return Cause(part, None, HISTORY_ADVICE.format(text), ignorable)
+
+
+class Holders(NamedTuple):
+    text: str  # such as "the attribute parser of a holds a pyexpat.xmlparser"
+    ignorable: tuple[str, ...]  # the attributes without which all can be read, if there are such
+
+
+def unreadable_holders(state: LocalState) -> Holders:
+    """Find where a program keeps the objects that cannot be read.
+
+    `state.unreadable` names only the first such class, as "module:name". So the loop ignores the
+    attributes that hold it, and looks for the next, until no such class is `left`.
+    """
+    kind = state.unreadable
     program = state.peek()
 
     def first_unreadable(*more: str) -> str:
@@ -363,9 +448,8 @@ def unreadable_cause(state: LocalState) -> Cause | None:
         attributes += [place.attribute for place in found]
         left = first_unreadable(*attributes)
     holder = "the " + places[0].name.replace("{}", node) if places else "it"
-    reason = HISTORY_ADVICE.format(holder=holder, kind=kind.replace(":", "."))
     ignorable = () if left else tuple(dict.fromkeys(attributes))
-    return Cause(f"history of inputs of {node}", None, reason, ignorable)
+    return Holders(f"{holder} holds a {kind.replace(':', '.')}", ignorable)
 
 
 def totals(program: Any) -> Counter[Place]:
@@ -451,6 +535,8 @@ def placed_parts(value: Any, outer: Place, program: Any) -> Iterator[tuple[Place
                 yield Place(False, f"global {MODEL_MODULE.sub('', label)} of {{}}"), each
         elif name == "cell_contents":
             yield Place(False, "variable of a closure in {}"), part
+        elif name == "__self__":  # a bound method keeps its object
+            yield outer, part
         elif not name.isidentifier():  # such as what a coroutine awaits
             if type(part) is not int:  # that is a position in the code
                 yield outer, part

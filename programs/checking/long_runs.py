@@ -16,6 +16,7 @@ CLOCK or PATIENT_CLOCK. A *tick* only lets time pass. `fire` returns the state a
 from __future__ import annotations
 
 import dis
+from collections.abc import Iterable, Iterator
 from itertools import count
 from math import inf
 from types import FrameType
@@ -29,9 +30,12 @@ from roamcheck.model.interface import Disabled, Model, Step, fire
 from roamcheck.programs.runtime.discarded import COPIES
 from roamcheck.programs.runtime.frames import function_name, suspended_frames
 from roamcheck.programs.runtime.time.clock import Clock
+from roamcheck.programs.runtime.time.timeline import EPOCH
 from roamcheck.programs.runtime.time.timers import Timer
 from roamcheck.programs.timing import CLOCK, PATIENT_CLOCK
 from roamcheck.programs.wording.steps import holds_program
+
+from .subjects import Subjects
 
 STEPS_PER_ROUND = 16  # where no timer fires
 MAX_WAIT = 300  # steps in a row in which only time passes
@@ -43,7 +47,7 @@ class LongRun:
     The timers of `leader` go before those of other nodes and, if it is `hasty`, before messages.
     """
 
-    def __init__(self, model: Model, leader: str, is_hasty: bool) -> None:
+    def __init__(self, model: Model, leader: str, is_hasty: bool, subjects: Subjects) -> None:
         """Begin at the first initial state, with all steps but faults and optional moves."""
         self.model = model
         self.leader = leader
@@ -65,6 +69,44 @@ class LongRun:
         self.active: set[str] = set()  # the programs that have done more than wait
         self.fired: dict[tuple[str, str], Timer] = {}  # by program and place
         self.deliveries: dict[tuple[str, str], None] = {}  # sender and receiver
+        self.subjects = subjects
+        self.views: dict[object, object] = {}  # what the properties last saw of each node
+        self.last_fired: list[tuple[str, Timer]] = []  # with their program
+        self.mattering: set[str] = set()  # the functions whose timers have changed a view
+        # In nanoseconds: when each such timer first did so, by program and place, and the furthest
+        # that a clock reading in a view has been ahead.
+        self.first_changes: dict[tuple[str, str], int] = {}
+        self.ahead = 0
+        self.watch_subjects(self.slots)
+
+    def watch_subjects(self, changed: Iterable[str]) -> None:
+        """Blame the last timers if the properties now read something else. See `subjects.py`.
+
+        Unless the run is hasty, all else has come to rest before a timer fires.
+        """
+        before = dict(self.views)
+        for name in changed:
+            view = self.subjects.view_of(self.program(name))
+            self.views[name] = view.data
+            self.ahead = max(self.ahead, view.ahead)
+        for slot, projection in self.subjects.projections:
+            if slot not in self.slots.values():  # such as a plain node, or the history
+                value = self.state[slot]
+                self.views[slot, projection] = projection(value) if projection else value
+        for name, timer in self.last_fired if self.views != before else ():
+            self.mattering.update(timer.functions)
+            self.first_changes.setdefault((name, timer.place), timer.deadline - EPOCH)
+
+    def matters(self, name: str, function: str) -> bool:
+        """Return whether a property may depend on the timers that a function of a program sets."""
+        frames = (frame for frame in self.task_frames(name) if function_name(frame) == function)
+        is_writer = any(self.subjects.is_written_by(frame.f_code) for frame in frames)
+        return is_writer or function in self.mattering
+
+    def task_frames(self, name: str) -> Iterator[FrameType]:
+        # COPIES keeps the tasks of each real program.
+        for task in COPIES.hold(self.program(name)).tasks.values():
+            yield from suspended_frames(task.get_coro())
 
     def local_state(self, name: str) -> LocalState:
         """Return a program's present state. Its variants differ only in the order of dicts."""
@@ -106,7 +148,10 @@ class LongRun:
                 waits += 1
                 continue
             self.fired |= {(node, timer.place): timer for timer in fired}
-            self.active |= {n for n, state in states.items() if state is not self.local_state(n)}
+            changed = [n for n, state in states.items() if state is not self.local_state(n)]
+            self.active.update(changed)
+            self.last_fired = [(node, timer) for timer in fired] or self.last_fired
+            self.watch_subjects(changed)
             if "from" in arguments and "to" in arguments:
                 self.deliveries[arguments["from"], arguments["to"]] = None
             waits = 0
@@ -160,10 +205,7 @@ class LongRun:
         `timer.functions` were on the stack when it was set, the innermost first. The first in which
         a task now waits inside a loop is chosen, or else the innermost. The advice names it.
         """
-        # COPIES keeps the tasks of each real program.
-        tasks = COPIES.hold(self.program(name)).tasks.values()
-        frames = (frame for task in tasks for frame in suspended_frames(task.get_coro()))
-        looping = {function_name(frame) for frame in frames if is_in_loop(frame)}
+        looping = {function_name(frame) for frame in self.task_frames(name) if is_in_loop(frame)}
         functions = [*filter(looping.__contains__, timer.functions), *timer.functions]
         return next(iter(functions), None)
 

@@ -72,13 +72,14 @@ class OverlapsLast(Check):
     def diagnosing(self, progress: Observer | None) -> Observer:
         """Return a progress callback that looks once, within seconds, for something that grows.
 
+        Failing that, it looks for a program whose histories multiply its states.
         Programs are often endless, and are searched slowly. If it finds something, its note
         replaces the usual one, which would come much later.
         """
         due = monotonic() + SECONDS_BEFORE_NOTE
         following = super().diagnosing(progress)
         builder = self.builder
-        in_words = diagnostician(builder, self.options).note_text
+        wording = diagnostician(builder, self.options)
 
         def callback(reached: Progress) -> None:
             """Pass the progress on to `following`. Once, after `due`, also look for growth."""
@@ -86,15 +87,20 @@ class OverlapsLast(Check):
             if monotonic() > due:
                 from roamcheck.checker.core.diagnosis.explain import quick_cycle
 
+                from .diagnosis import history_advice
+
                 due = inf
                 assert isinstance(builder.system, NetworkSystem)
                 assert builder.class_nodes is not None
                 deadline = Deadline(NOTE_CPU_SECONDS, NOTE_CALLS)
                 if cycle := quick_cycle(builder.system, deadline, counts_queues=True):
                     # Add any misspelt name in `dormant_timers`, which may be why it grows.
-                    note = in_words(Diagnosis(cycle), *builder.class_nodes.idle_settings())
+                    note = wording.note_text(Diagnosis(cycle), *builder.class_nodes.idle_settings())
                     log_note(note)
                     # From now on, bypass the base class's callback and its note.
+                    following = progress
+                elif advice := [*history_advice(builder.class_nodes.table)]:
+                    log_note(wording.after_outlook(advice))
                     following = progress
             if following is not None:
                 following(reached)

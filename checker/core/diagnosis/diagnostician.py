@@ -47,8 +47,11 @@ class Diagnostician:
     def note_text(self, diagnosis: Diagnosis, *warnings: str) -> str:
         if self.state_limit is None:
             diagnosis = replace(diagnosis, limit="max_memory")
+        return self.after_outlook([*diagnosis.lines(is_running=True), *warnings])
+
+    def after_outlook(self, paragraphs: list[str]) -> str:
         lines = [self.outlook]
-        for line in map(escape_controls, [*diagnosis.lines(is_running=True), *warnings]):
+        for line in map(escape_controls, paragraphs):
             lines += wrap_words(f"  {line}", NOTE_WIDTH, " " * (8 if line[0] == " " else 2))
         return "\n".join(lines)
 

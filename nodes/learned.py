@@ -21,6 +21,7 @@ ClockSetting = Literal[
     "kinds",
     "order",
     "observed",
+    "dates",
     "common",
     "short waits",
     "ids",
@@ -28,6 +29,7 @@ ClockSetting = Literal[
     "ipv6",
 ]
 OBSERVED_CLOCKS: tuple[str, ClockSetting] = "", "observed"  # a property has read a clock
+WATCHED_DATES: tuple[str, ClockSetting] = "", "dates"  # a program has made an inexact date
 COMMON_TIME: tuple[str, ClockSetting] = "", "common"
 SHORT_WAITS: tuple[str, ClockSetting] = "", "short waits"  # of the common clock
 FORMER_SOCKETS: tuple[str, ClockSetting] = "", "former sockets"  # of all nodes

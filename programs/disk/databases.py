@@ -39,6 +39,7 @@ from roamcheck.programs.runtime.readers import Reader
 from roamcheck.programs.runtime.refusals import RUNNING
 
 from . import calls
+from .sql_dates import watch_statement
 from .sql_files import (
     EXCLUSIVE,
     LOGGED,
@@ -520,6 +521,8 @@ def in_own_thread(base: type, name: str) -> Callable[..., Any]:
 
     def method(self: Any, /, *arguments: Any, **options: Any) -> Any:
         require_thread(self if base is Base else self.connection)
+        if name in EXECUTORS and arguments:
+            watch_statement(arguments[0], lambda sql: [*BaseCursor(self.connection).execute(sql)])
         return getattr(base, name)(self, *arguments, **options)
 
     method.__name__ = name  # traces name a job after its function

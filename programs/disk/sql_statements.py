@@ -34,6 +34,7 @@ from typing import Any
 from roamcheck.nodes.errors import ModelError
 from roamcheck.programs.runtime.refusals import RUNNING
 
+from .sql_dates import watch_statement
 from .sql_files import (
     EXCLUSIVE,
     JOURNALED,
@@ -142,6 +143,7 @@ def prepare(connection: Mirror, sql: str, parameters: object) -> Plan:
         if plan.word not in WITHOUT_SCHEMA:
             session.require_lock(READING)  # a rival may be about to commit the missing table
         return plan
+    watch_statement(plan.sql, partial(run, connection))
     for _, opcode, database, level, _, name, *_ in bytecode:
         if opcode == "Transaction":  # its level is 0 to read, 1 to write, and 2 for exclusive
             plan.uses_tables = True

@@ -18,6 +18,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import nullcontext
 from types import CodeType
 from typing import Any
 
@@ -27,6 +28,7 @@ from roamcheck.nodes.errors import ModelError, RebuildModel
 from roamcheck.nodes.guards.shared_state import SharedState
 from roamcheck.nodes.learned import COMMON_CLOCK, OBSERVED_CLOCKS, RebuildWith
 from roamcheck.programs.entropy.serving import with_observed_clocks
+from roamcheck.programs.runtime.time.decisions import watching_decisions
 from roamcheck.programs.runtime.time.observation import ClockObservation
 from roamcheck.programs.runtime.time.readings import Readings
 from roamcheck.programs.runtime.time.timeline import MICROSECOND, SECOND
@@ -73,7 +75,8 @@ class PropertyClocks:
         seen = self.observation(programs)
         needed = seen.clocks[0].precision.needed if programs else None
         try:
-            result: bool | str = with_observed_clocks(seen.run, evaluate)
+            with watching_decisions(seen.clocks[0].precision) if programs else nullcontext():
+                result: bool | str = with_observed_clocks(seen.run, evaluate)
         except Exception as error:
             for clock in seen.units:
                 # A reading only poses as a float. If that caused the error, restart with plainer

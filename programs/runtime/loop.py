@@ -39,6 +39,7 @@ from .refusals import NO_SIGNAL, RefusingLoop, refusing
 from .sockets.endpoint import STAND_INS, may_happen
 from .sockets.kernel import Kernel
 from .time.clock import Clock
+from .time.decisions import watching_decisions
 from .time.detection import watchable
 
 if TYPE_CHECKING:  # the stubs of asyncio omit the private methods that a loop must override
@@ -128,11 +129,13 @@ class Loop(RefusingLoop, SelectorLoop):  # type: ignore[misc]
         sys.set_asyncgen_hooks(on_first_use, self._asyncgen_finalizer_hook)
         try:
             asyncio._set_running_loop(self)
+            # A step that is run again, to restore a program, has been watched before.
+            is_new = effects.definition.guards.is_hooked
             with (
                 refusing(effects),
                 own_finalizers(self.finalizers),  # gives `weakref.finalize` this program's registry
-                # A step that is run again, to restore a program, has been watched before.
-                watchable() if effects.definition.guards.is_hooked else nullcontext(),
+                watching_decisions(self.clock.precision) if is_new else nullcontext(),
+                watchable() if is_new else nullcontext(),
             ):
                 # The program may still hold a stand-in for a float from an earlier step. So watch
                 # at once for code that could tell the difference, as with `type(t)`.

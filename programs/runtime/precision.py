@@ -18,6 +18,7 @@ from roamcheck.nodes.learned import (
     COMMON_TIME,
     NOTHING_LEARNED,
     OBSERVED_CLOCKS,
+    WATCHED_DATES,
     Caveats,
     ClockSetting,
     Learned,
@@ -35,6 +36,7 @@ class Surroundings(NamedTuple):
     is_tcp: bool
     # For each node that crashes only between steps, the options that would crash it within one.
     missing_options: Mapping[str, str] = {}
+    has_class_nodes: bool = False
 
 
 class Precision(Caveats):
@@ -63,6 +65,10 @@ class Precision(Caveats):
         # that could notice. Each key begins with a node.
         self.readings: dict[tuple[object, ...], str] = {}  # the uses that need a `tick`, in words
         self.comparisons: dict[tuple[object, ...], set[bool]] = {}  # the outcomes at each place
+        # A date needs a `tick` only if both of these have been seen; see `time/decisions.py`.
+        self.watches_dates = WATCHED_DATES in (limits or ())
+        self.first_date = ""  # who has made an inexact date, and where
+        self.date_decision = ""  # the place of a decision by some date
         self.reading_count = 0  # on a common clock, of those that could notice a delay
         self.kinds_read: dict[str, set[bool]] = {}  # by node; True stands for the wall clock
         self.endless: set[str] = set()  # the nodes whose absolute time never stops

@@ -45,7 +45,7 @@ def warning(result, words):
 def test_a_reading_that_shows_its_value_makes_the_absolute_time_count(use):
     result = checked("stamps_once", use=use)
     assert statuses(result) == {"is_called": "holds"}
-    assert result.system.learned.clocks == {("server", "level"): 2}
+    assert result.system.learned.clocks["server", "level"] == 2
 
 
 @pytest.mark.parametrize("use", TYPE_TESTS)
@@ -342,8 +342,8 @@ USES = {
     "self.result = start + 5 < time.monotonic()": True,
     "self.result = (time.monotonic() - start) // 60 > 1": True,
     "self.result = datetime.now().hour > 12": True,
-    "udp.sendto(json.dumps(time.time()).encode(), ('peer', 1))": True,
-    "udp.sendto(struct.pack('d', time.time()), ('peer', 1))": True,
+    "udp.sendto(json.dumps(time.time()).encode(), ('peer', 1))": False,
+    "udp.sendto(struct.pack('d', time.monotonic()), ('peer', 1))": True,
     "udp.sendto(b'%.2f' % (time.monotonic() - start), ('peer', 1))": True,
 }
 

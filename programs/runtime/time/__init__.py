@@ -13,6 +13,9 @@ when that turns out to matter.
     stand_ins  the numbers that report how they are used
     detection  notices code that tells those from real numbers
     uses       warns of code that could notice that no time passes between timers
+    dates      recognizes a reading that has become a date, a text or a plain number
+    decisions  notices code that decides by such a date
+    tracing    shows `detection` and `decisions` the operands of instructions
     functions  the stubs for the modules `time` and `datetime`
 
 Properties read these clocks too, through `observation`.

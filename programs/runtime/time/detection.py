@@ -3,8 +3,7 @@
 There are two such ways: `type(t)`, and C code that tests the type and raises an error, which the
 program may catch. Both are watched from the moment that code outside asyncio has a reading.
 
-Python 3.12 reports calls and errors through `sys.monitoring`. Python 3.11 has only one trace
-function, so that of a debugger, coverage.py or `Recorder` gets its events passed on.
+Python 3.12 reports calls and errors through `sys.monitoring`. Python 3.11 needs `tracing`.
 
 A *reading* is a result of `time.time()` or the like. It is an instance of one of the `STAND_INS`,
 which pose as numbers and report how they are used. If code may have noticed that, the model could
@@ -16,21 +15,21 @@ asyncio and the checker, that are known not to care.
 from __future__ import annotations
 
 import asyncio
-import ctypes
 import re
 import sys
 import threading
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
 from dis import opmap
-from functools import cache
+from functools import cache, partial
 from json import JSONDecodeError
 from types import CodeType, FrameType, TracebackType
 from typing import Any
 
-from roamcheck.nodes.recording import ACTIVE, MONITORING, claim_tool
+from roamcheck.nodes.recording import MONITORING, claim_tool
 
 from .stand_ins import INDIFFERENT, STAND_INS, Source
+from .tracing import CALL, FrameWatch, Operands, operands_in, tracing
 from .uses import module_of
 
 NAMED = re.compile(rf"\b({'|'.join(kind.__name__ for kind in STAND_INS)})\b")
@@ -49,8 +48,6 @@ PASSING_ON = {
     opmap.get(name)
     for name in ("RAISE_VARARGS", "RERAISE", "SEND", "YIELD_VALUE", "RESUME", "RETURN_GENERATOR")
 }
-CALL_OF_ONE = bytes([opmap["CALL"], 1])
-Tracer = Callable[[FrameType, str, Any], Any]
 
 
 class Watched(threading.local):
@@ -81,7 +78,7 @@ def watch(clock: Source) -> None:
         return
     WATCHED.clock = clock
     if MONITORING is None:  # before Python 3.12
-        WATCHED.step.enter_context(tracing(clock))
+        WATCHED.step.enter_context(tracing(partial(frame_watch, clock), clock.need_plainer))
     elif clock_tool() is None:  # nothing can be watched, so assume the worst
         clock.need_plainer()
 
@@ -169,102 +166,27 @@ def on_raise(code: CodeType, offset: int, error: BaseException) -> None:
 # ---- Python 3.11 ---------------------------------------------------------------------------------
 
 
-class InterpreterFrame(ctypes.Structure):
-    """`_PyInterpreterFrame` of CPython 3.11. Its variables and its stack follow it in memory."""
-
-    _fields_ = (
-        ("pointers", ctypes.c_void_p * 8),
-        ("stacktop", ctypes.c_int),
-        ("flags", ctypes.c_char * 2),
-    )
+@cache
+def calls_of_one(code: CodeType) -> dict[int, Operands]:
+    return operands_in(code, lambda each: each.opname == CALL and each.arg == 1)
 
 
 def is_calling_type(frame: FrameType) -> bool:
-    """Return whether a traced frame is about to call `type` with a reading.
-
-    No event of this version shows the call of a class, so this reads the frame's stack.
-    """
-    if not frame.f_code.co_code.startswith(CALL_OF_ONE, frame.f_lasti):
+    """Return whether a traced frame is about to call `type` with a reading."""
+    if (call := calls_of_one(frame.f_code).get(frame.f_lasti)) is None:
         return False
-    word = ctypes.sizeof(ctypes.c_void_p)
-    # `f_frame` follows the object's header and `f_back`.
-    address = ctypes.c_size_t.from_address(id(frame) + object.__basicsize__ + word).value
-    size = InterpreterFrame.from_address(address).stacktop
-    top = address + ctypes.sizeof(InterpreterFrame) + (size - 1) * word
-    # The argument is on top of the stack, and the function just below it.
-    if ctypes.c_size_t.from_address(top - word).value != id(type):
-        return False
-    return issubclass(type(ctypes.py_object.from_address(top).value), STAND_INS)
+    function, argument = call.read(frame, 2)
+    return function is type and issubclass(type(argument), STAND_INS)
 
 
-def frame_tracer(clock: Source, frame: FrameType, other: Tracer | None) -> Tracer:
-    """Return the trace function of one frame. `other` is the one that it would have had."""
-    had_lines = frame.f_trace_lines
-    had_opcodes = frame.f_trace_opcodes
-    # Events are slow: only `other` needs lines, and we need instructions only to see `type(t)`.
-    frame.f_trace_lines = had_lines and other is not None
-    frame.f_trace_opcodes = had_opcodes or may_call_type(frame.f_code)
+def frame_watch(clock: Source, frame: FrameType) -> FrameWatch | None:
+    """Look for `type(reading)` and for errors. No event of this version shows a class's call."""
+    if is_indifferent(frame.f_globals.get("__name__")):
+        return None
 
-    def trace(frame: FrameType, event: str, argument: Any) -> None:
-        """Look for a recognized reading, and pass `other` the events that it has asked for."""
-        nonlocal other
-        if event == "opcode":
-            if is_calling_type(frame):
-                clock.need_plainer()
-            if not had_opcodes:
-                return
-        elif event == "exception" and may_be_rejection(*argument[1:]):
+    def observe(frame: FrameType, event: str, argument: Any) -> None:
+        is_type_test = event == "opcode" and is_calling_type(frame)
+        if is_type_test or (event == "exception" and may_be_rejection(*argument[1:])):
             clock.need_plainer()
-        if other is not None:
-            other = other(frame, event, argument) or other
-        if event == "return":  # a coroutine's frame outlives the step
-            frame.f_trace = other
-            frame.f_trace_lines = had_lines
-            frame.f_trace_opcodes = had_opcodes
 
-    return trace
-
-
-@contextmanager
-def tracing(clock: Source) -> Iterator[None]:
-    """Trace the program's frames, both running and new, for `type(reading)` and for errors.
-
-    The previous trace function still gets its events. If that is the checker's recorder in C, its
-    Python counterpart gets them instead.
-    """
-    previous: Any = sys.gettrace()
-    recorder = ACTIVE.value  # notes which code the search has reached
-    is_native = previous is not None and recorder is not None and previous is recorder.native_tracer
-    other: Any = recorder.trace_call if recorder is not None and is_native else previous
-
-    def trace_call(frame: FrameType, event: str, argument: Any) -> Tracer | None:
-        """Show a new frame to the previous tracer, and wrap its answer if the frame matters."""
-        local: Tracer | None = None
-        if other is not None:
-            local = other(frame, event, argument)
-            if sys.gettrace() is not trace_call:  # coverage.py installs itself when it is called
-                sys.settrace(trace_call)
-        if is_indifferent(frame.f_globals.get("__name__")):
-            return local
-        return frame_tracer(clock, frame, local)
-
-    # The step may have begun already. The frames beyond it are those of the checker's caller.
-    frame: FrameType | None = sys._getframe()
-    while frame is not None and frame.f_code.co_qualname not in (
-        "Program._step",
-        "Program._construct",
-    ):
-        if not module_of(frame).startswith(INDIFFERENT):
-            local = other(frame, "call", None) if is_native else frame.f_trace
-            frame.f_trace = frame_tracer(clock, frame, local)
-        frame = frame.f_back
-    sys.settrace(trace_call)
-    try:
-        yield
-    finally:
-        if sys.gettrace() is not trace_call:  # a breakpoint or a stack overflow has ended the watch
-            clock.need_plainer()
-        elif is_native:
-            previous.install()
-        else:
-            sys.settrace(previous)
+    return FrameWatch(observe, needs_instructions=may_call_type(frame.f_code))

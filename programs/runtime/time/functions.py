@@ -18,10 +18,11 @@ from typing import Any
 
 from roamcheck.nodes.class_node import CURRENT
 
+from .dates import is_date
 from .readings import current_observer
 from .stand_ins import bare, revealed
 from .timeline import SECOND
-from .uses import LIBRARY, module_of
+from .uses import LIBRARY, module_of, note_decision
 
 CLOCKS = ("time", "monotonic", "perf_counter")
 # These read the clock unless they are given a time, after so many other arguments.
@@ -80,7 +81,10 @@ def conversion(name: str) -> Callable[..., Any]:
         # The guards, which watch a step for uses of the real clock, cannot see that this call is
         # given a time. So they are paused.
         effects: Any = CURRENT.value
-        return effects.unguarded(original, *arguments)
+        result = effects.unguarded(original, *arguments)
+        if name == "strftime" and not is_date(result):  # only a part of it, such as the hour
+            note_decision(program._loop.clock.precision, sys._getframe())
+        return result
 
     return convert
 

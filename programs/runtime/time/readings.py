@@ -157,7 +157,7 @@ class Readings:
             if is_wall:
                 self.uses.assume_wall_clock()  # the verdict says that it is never set back
             if not is_exact:
-                self.uses.converted(frame)
+                self.uses.converted(frame, self.time.now if is_wall else None)
             return bare(revealed(reading))
         if self.level >= ABSOLUTE and not is_exact:
             # C code can read a subclass of float unnoticed, so sent data is searched for this

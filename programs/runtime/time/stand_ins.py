@@ -627,7 +627,7 @@ class Followed(metaclass=StandIn):
     def _converted(self) -> Any:
         """Return the plain number. Its uses cannot be seen, so an inexact one gets a warning."""
         if self._is_inexact():
-            self._clock.uses.converted(caller())
+            self._clock.uses.converted(caller(), bare(self))
         return self._number()
 
     def _apply(self, function: Callable[..., Any], *operands: Any) -> Any:
@@ -642,7 +642,7 @@ class Followed(metaclass=StandIn):
             return result
         if is_number(result):
             return duration(self._clock, result, UNKNOWN)
-        self._converted()
+        self._clock.uses.converted(caller(), None)
         return result
 
     @property  # type: ignore[misc]

@@ -3,6 +3,8 @@
 Most readings are only logged, stored, or turned into the deadline of a timer, and a `tick` would
 cost states for nothing. So the warning is given for three uses only: a comparison whose outcome
 could be another and never is, sent data, and a conversion that hides the reading from then on.
+A date can be recognized after the last two, so it needs a warning only once `decisions` sees code
+decide by it. Until then it is an assumption.
 
 A *reading* is a result of `time.time()` or the like, and `tick` is the setting that lets time pass
 between timers. `precision` is shared by the whole search. Its `readings` has each such use in
@@ -19,8 +21,11 @@ import time
 from collections.abc import Iterable
 from types import FrameType
 
-from roamcheck.nodes.analysis.origins import GENERAL_PACKAGES, location
+from roamcheck.nodes.analysis.origins import GENERAL_PACKAGES, Origin, location, origin_of
+from roamcheck.nodes.learned import WATCHED_DATES
 from roamcheck.programs.runtime.precision import Precision
+
+from .dates import is_date
 
 CHECKER = tuple(f"roamcheck.{name}." for name in ("nodes", "programs", "model", "checker", "app"))
 LIBRARY = (*CHECKER, "asyncio.", "contextlib.")
@@ -28,6 +33,8 @@ LIBRARY = (*CHECKER, "asyncio.", "contextlib.")
 HARMLESS = (*CHECKER, "asyncio.tasks.", "asyncio.timeouts.", "anyio._", "logging.")
 STANDARD_PACKAGES = sys.stdlib_module_names | GENERAL_PACKAGES
 NEVER_SET_BACK = "the wall clock of {} is never set back"
+UNSEEN_DATES = "no C code decides by the dates that {} stores or sends"
+HEADER_DATES = "nothing decides by the dates that {} puts into HTTP or gzip headers"
 
 
 def module_of(frame: FrameType) -> str:
@@ -72,6 +79,48 @@ def is_harmless(frame: FrameType) -> bool:
     return module.startswith(HARMLESS)
 
 
+def is_header(frame: FrameType) -> bool:
+    """Return whether this code makes the date in a header of gzip or HTTP, which no peer acts on.
+
+    Watching for decisions is slow, and would otherwise be the price of every web server.
+    """
+    module = module_of(frame)
+    if module.startswith(("email.utils.", "wsgiref.handlers.")) and frame.f_back is not None:
+        return origin_of(frame.f_back.f_globals) is Origin.LIBRARY
+    is_aiohttp = module == "aiohttp.helpers." and frame.f_code.co_name == "rfc822_formatted_time"
+    return is_aiohttp or module == "gzip."
+
+
+def note_decision(precision: Precision, frame: FrameType) -> None:
+    """Note that this code decides by a date. That needs a warning once some date is inexact."""
+    if not precision.date_decision:
+        precision.date_decision = place_of(frame)
+        warn_of_dates(precision)
+
+
+def warn_of_dates(precision: Precision) -> None:
+    if precision.first_date and precision.date_decision:
+        use = f"{precision.first_date} for a decision at {precision.date_decision}"
+        precision.readings["", "date"] = use
+        update_warning(precision)
+
+
+def update_warning(precision: Precision) -> None:
+    """Have the verdict warn of the first use that still needs a tick, if there is any."""
+    use = next(iter(precision.readings.values()), None)
+    if use is None:
+        del precision.warnings["reading"]
+    elif precision.tick is None:  # the network has no `latency`
+        precision.warnings["reading"] = (
+            f"{use}, but it moves only when a timer fires; set tick to let time pass between timers"
+        )
+    else:
+        precision.warnings["reading"] = (
+            f"{use}, but it moves in whole ticks of the model; set tick in the program's class to"
+            " the precision that matters to it"
+        )
+
+
 class Uses:
     """What one node does with its readings. An *inexact* one would be later if time passed."""
 
@@ -99,20 +148,41 @@ class Uses:
         outcomes.add(outcome)
         if len(outcomes) == 2:  # the search takes both branches without a tick
             if self.precision.readings.pop(key, None):
-                self.update_warning()
+                update_warning(self.precision)
         elif may_change and key not in self.precision.readings:
             self.record(key, f"at {place_of(frame)} to decide a branch")
 
-    def converted(self, frame: FrameType) -> None:
-        """Note that an inexact reading has become a value that cannot be followed."""
+    def converted(self, frame: FrameType, number: float | None) -> None:
+        """Note that an inexact reading has become a value that cannot be followed.
+
+        `number` is that value, or the time that it stands for. None says that it is something else.
+        """
         key = self.name, "converted"
-        is_new = not self.has_tick and key not in self.precision.readings
-        if is_new and not is_harmless(frame):
+        if self.has_tick or key in self.precision.readings or is_harmless(frame):
+            return
+        if is_header(frame):
+            self.precision.assume(self.name, HEADER_DATES)
+        elif not (is_date(number) and self.watch_date(place_of(frame))):
             self.record(key, f"at {place_of(frame)} as a date or a plain number")
+
+    def watch_date(self, place: str) -> bool:
+        """Have the search look for decisions by the date from `place`. Return whether it can."""
+        precision = self.precision
+        if precision.limits is None or precision.surroundings.has_class_nodes:
+            return False
+        precision.assume(self.name, UNSEEN_DATES)
+        precision.need(WATCHED_DATES, 1)
+        if not precision.first_date:
+            precision.first_date = f"{self.name} reads the clock at {place}"
+            warn_of_dates(precision)
+        return True
 
     def look_for_stamp(self, seconds: float, frame: FrameType) -> None:
         """Remember how an inexact time would look in a message: digits, H:M:S or a double."""
-        if not self.has_tick:
+        if self.has_tick or is_header(frame):
+            return
+        # A date can be recognized wherever it goes, and so need not be sought.
+        if not is_date(seconds) or not (is_harmless(frame) or self.watch_date(place_of(frame))):
             digits = str(int(seconds))[:-2]  # also of milliseconds, and of a near deadline
             time_of_day = time.strftime("%H:%M:%S", time.gmtime(seconds))
             # The leading bytes, which nearby times share. They are sought in both byte orders.
@@ -122,7 +192,9 @@ class Uses:
 
     def look_for_duration(self, text: str) -> None:
         """Remember the text of an inexact duration, in case this step sends it."""
-        if not self.has_tick and not is_harmless(frame := caller()):
+        if self.has_tick or is_harmless(frame := caller()):
+            return
+        if not (is_date(text) and self.watch_date(place_of(frame))):  # as `time.time() * 1000` is
             self.durations.setdefault(text, place_of(frame))
 
     def finish_step(self, sent: Iterable[bytes]) -> None:
@@ -142,20 +214,4 @@ class Uses:
 
     def record(self, key: tuple[object, ...], use: str) -> None:
         self.precision.readings[key] = f"{self.name} reads the clock {use}"
-        self.update_warning()
-
-    def update_warning(self) -> None:
-        """Have the verdict warn of the first use that still needs a tick, if there is any."""
-        use = next(iter(self.precision.readings.values()), None)
-        if use is None:
-            del self.precision.warnings["reading"]
-        elif self.precision.tick is None:  # the network has no `latency`
-            self.precision.warnings["reading"] = (
-                f"{use}, but it moves only when a timer fires; set tick to let time pass between"
-                " timers"
-            )
-        else:
-            self.precision.warnings["reading"] = (
-                f"{use}, but it moves in whole ticks of the model; set tick in the program's class"
-                " to the precision that matters to it"
-            )
+        update_warning(self.precision)

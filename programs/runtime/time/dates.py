@@ -1,0 +1,70 @@
+"""Recognize a date by its value, wherever it has travelled.
+
+A `datetime`, its text and `int(time.time())` cannot report their uses as a stand-in does. They also
+pass through messages, files and databases. But every wall clock starts at `EPOCH`, so a date looks
+like little else. A value that is mistaken for one can only cause a warning.
+"""
+
+from __future__ import annotations
+
+import gc
+import re
+from collections import deque
+from collections.abc import Iterable
+from datetime import date, time
+from time import struct_time
+from types import FunctionType, ModuleType
+
+from .timeline import EPOCH, SECOND, YEAR
+
+UNITS = (1, 1_000, 1_000_000, SECOND)  # of timestamps, in nanoseconds
+DATE_CLASSES = (date, time, struct_time)
+CONTAINERS = (tuple, list, dict, set, frozenset, deque)
+# A year beside EPOCH's, a time of day, or a timestamp.
+IN_TEXT = re.compile(r"(?<![\d.])(202[345](\d{4}|\d{10})?(?!\d)|\d\d:\d\d|1[67]\d{8})")
+ONLY_A_DATE = re.compile(r"[-\d:.+/_TZ ]+")
+MAX_DEPTH = 4  # as in a list of records, each with a tuple of fields
+
+
+def text_of(value: object) -> str:
+    """Return the characters of a string or of bytes, and none for any other value."""
+    if issubclass(type(value), str):
+        return str.__str__(value)
+    if type(value) is bytes or type(value) is bytearray:
+        return value.decode("latin-1")
+    return ""
+
+
+def is_timestamp(value: object) -> bool:
+    """Return whether this is a plain number within a year of the start, in any usual unit."""
+    if type(value) is not int and type(value) is not float:
+        return False
+    return any(abs(value * unit - EPOCH) < YEAR for unit in UNITS)
+
+
+def is_date(value: object) -> bool:
+    """Return whether this is a date in any form, or a text that mentions one."""
+    if issubclass(type(value), DATE_CLASSES) or is_timestamp(value):
+        return True
+    return IN_TEXT.search(text_of(value)) is not None
+
+
+def has_fields(value: object) -> bool:
+    """Return whether each part of this value is a part of a date, unlike those of a message."""
+    if issubclass(type(value), DATE_CLASSES):
+        return True
+    return ONLY_A_DATE.fullmatch(text_of(value)) is not None and is_date(value)
+
+
+def holds_date(value: object, in_objects: bool = False, depth: int = MAX_DEPTH) -> bool:
+    """Return whether this is a date, or a container with one. No code of the program runs."""
+    if is_date(value):
+        return True
+    kind = type(value)
+    is_object = in_objects and not issubclass(kind, type | ModuleType | FunctionType)
+    if not depth or not (is_object or issubclass(kind, CONTAINERS)):
+        return False
+    parts: Iterable[object] = gc.get_referents(value)
+    if issubclass(kind, dict):  # the collector skips keys that are strings
+        parts = *parts, *dict.keys(value)  # type: ignore[arg-type]
+    return any(holds_date(part, in_objects, depth - 1) for part in parts)

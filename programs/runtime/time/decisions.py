@@ -1,0 +1,202 @@
+"""Notice when code decides by a date, as opposed to storing it or sending it.
+
+Most dates are a `created_at` that nothing compares. It does not matter to them that no time passes
+between timers. So once a program has made an inexact date, the search starts again, and watches the
+instructions of all programs and properties for a *decision*:
+
+* two dates are compared or subtracted,
+* a date is a key, or is among the things that are sorted,
+* a part of a date is taken, which could no longer be recognized, as by `now.hour` or `t // 60`.
+
+The first decision gives the warning, and ends the watch. What C code does with a date is not seen,
+apart from the functions that are named here, and SQL.
+"""
+
+from __future__ import annotations
+
+import dis
+import re
+import sys
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import contextmanager
+from functools import cache
+from types import (
+    BuiltinFunctionType,
+    CodeType,
+    FrameType,
+    FunctionType,
+    GeneratorType,
+    MethodDescriptorType,
+    MethodType,
+)
+from typing import Any
+
+from roamcheck.nodes.analysis.origins import Origin, origin_of
+from roamcheck.nodes.per_thread import PerThread
+from roamcheck.programs.runtime.precision import Precision
+
+from .dates import DATE_CLASSES, UNITS, has_fields, holds_date, is_timestamp
+from .tracing import CALL, FrameWatch, Operands, operands_in, tracing
+from .uses import LIBRARY, is_header, module_of, note_decision
+
+# These only format, parse or copy a date. SQLAlchemy leaves its decisions to SQL.
+CONVERTERS = (
+    *("json.", "email.", "gzip.", "_strptime.", "calendar.", "copy.", "dataclasses.", "re."),
+    *("sqlite3.", "sqlalchemy.", "importlib.", "_frozen_importlib", "wsgiref.handlers."),
+)
+# The result of these attributes is still a date, or has nothing of it.
+KEEPING = {
+    *("isoformat", "strftime", "ctime", "timestamp", "timetuple", "utctimetuple", "date", "time"),
+    *("astimezone", "replace", "tzinfo", "tzname", "utcoffset", "dst", "fold", "__class__"),
+    *("encode", "decode", "strip", "rstrip", "removesuffix"),
+}
+SHOWS_DATE = re.compile(r"%[YFTXcs]|%H:%M")
+SORTING = {"sorted", "sort", "min", "max", "heappush", "heapify", "heappushpop", "heapreplace"}
+SORTING |= {f"{name}_{side}" for name in ("bisect", "insort") for side in ("left", "right")}
+# These compare their first argument with something, or take it apart.
+KEYED = {"get", "setdefault", "add", "pop", "remove", "discard", "index", "count", "hash", "divmod"}
+KEYED |= {"startswith", "endswith", "find", "lt", "le", "eq", "ne", "ge", "gt", "sub"}
+CALLS = {CALL, "CALL_KW"}
+WATCH = PerThread["DecisionWatch"]()
+
+
+def is_key(argument: str, key: object, *_: object) -> bool:
+    return holds_date(key)
+
+
+def compares_dates(argument: str, left: object, right: object) -> bool:
+    return holds_date(left) and holds_date(right)
+
+
+def subscripts(argument: str, container: object, key: object, *_: object) -> bool:
+    return has_fields(container) or holds_date(key)
+
+
+def takes_field(name: object, owner: object) -> bool:
+    return has_fields(owner) and name not in KEEPING
+
+
+def formats_field(argument: str, value: object, pattern: object) -> bool:
+    """Return whether `strftime` would keep too little of a date to recognize it, as with "%H"."""
+    is_partial = type(pattern) is str and "%" in pattern and not SHOWS_DATE.search(pattern)
+    return is_partial and issubclass(type(value), DATE_CLASSES)
+
+
+def computes(symbol: str, left: object, right: object) -> bool:
+    """Return whether an operator gives something else than a shifted or rescaled date."""
+    operator = symbol.removesuffix("=")
+    if operator == "[]":
+        return subscripts(symbol, left, right)
+    if operator == "-":
+        return compares_dates(symbol, left, right)
+    if operator == "+" or not is_timestamp(left):
+        return False
+    is_unit = type(right) in (int, float) and right in UNITS
+    return not (is_unit and operator in ("*", "/", "//"))
+
+
+# By instruction: how many operands to read, and whether they make it a decision. The test first
+# gets the instruction's own argument, such as an attribute's name.
+TESTS: dict[str, tuple[int, Callable[..., bool]]] = {
+    "COMPARE_OP": (2, compares_dates),
+    "BINARY_OP": (2, computes),
+    "BINARY_SLICE": (3, subscripts),
+    "FORMAT_WITH_SPEC": (2, formats_field),
+    "SET_ADD": (1, is_key),
+    **dict.fromkeys(("CONTAINS_OP", "MAP_ADD"), (2, is_key)),
+    **dict.fromkeys(("BINARY_SUBSCR", "STORE_SUBSCR", "DELETE_SUBSCR"), (2, subscripts)),
+    **dict.fromkeys(("LOAD_ATTR", "LOAD_METHOD", "UNPACK_SEQUENCE"), (1, takes_field)),
+}
+WITH_SPEC = 4  # in the argument of FORMAT_VALUE, before Python 3.13
+
+
+def kind_of(instruction: dis.Instruction) -> str:
+    if instruction.opname == "FORMAT_VALUE" and (instruction.arg or 0) & WITH_SPEC:
+        return "FORMAT_WITH_SPEC"
+    return instruction.opname
+
+
+@cache
+def candidates_in(code: CodeType) -> dict[int, Operands]:
+    return operands_in(code, lambda each: kind_of(each) in TESTS or each.opname in CALLS)
+
+
+def is_watched(frame: FrameType) -> bool:
+    module = module_of(frame)
+    if module.startswith((*LIBRARY, *CONVERTERS)):
+        return module == "asyncio.queues."  # a priority queue sorts
+    return origin_of(frame.f_globals) is not Origin.DIAGNOSTIC and not is_header(frame)
+
+
+class DecisionWatch:
+    """Watches one step, or one call of a property."""
+
+    def __init__(self, precision: Precision) -> None:
+        self.precision = precision
+        self.sorting: FrameType | None = None  # is in a call of `sorted` or the like
+
+    def watch_of(self, frame: FrameType) -> FrameWatch | None:
+        if self.precision.date_decision or not is_watched(frame):
+            return None
+        candidates = candidates_in(frame.f_code)
+
+        def observe(frame: FrameType, event: str, argument: Any) -> None:
+            if event == "opcode" and (operands := candidates.get(frame.f_lasti)):
+                if frame is self.sorting:
+                    self.sorting = None
+                if self.is_decision(frame, operands):
+                    self.note(frame)
+            # The frame is that of a sort key, or of a generator that is being sorted.
+            elif event == "return" and frame.f_back is self.sorting and holds_date(argument):
+                self.note(frame)
+
+        return FrameWatch(observe, needs_instructions=True)
+
+    def is_decision(self, frame: FrameType, operands: Operands) -> bool:
+        instruction = operands.instruction
+        if instruction.opname not in CALLS:
+            count, test = TESTS[kind_of(instruction)]
+            is_operator = instruction.opname == "BINARY_OP"
+            argument = instruction.argrepr if is_operator else instruction.argval
+            return test(argument, *operands.read(frame, count))
+        # Besides the arguments, there are the function, its `self`, and perhaps their keywords.
+        count = instruction.argval + 2 + (instruction.opname == "CALL_KW")
+        function, *arguments = operands.read(frame, count)
+        if type(function) is MethodDescriptorType:
+            return self.call_decides(frame, function.__name__, arguments[0], arguments[1:])
+        if type(function) is BuiltinFunctionType:
+            return self.call_decides(frame, function.__name__, function.__self__, arguments)
+        return False  # a function in Python is watched itself
+
+    def call_decides(
+        self, frame: FrameType, name: str, owner: object, arguments: Sequence[object]
+    ) -> bool:
+        """Return whether a call of a function that is written in C is a decision."""
+        if name in SORTING:
+            self.sorting = frame
+            if any(type(each) in (FunctionType, MethodType, GeneratorType) for each in arguments):
+                return False  # their results are what is sorted
+            return any(holds_date(each, in_objects=True) for each in (owner, *arguments))
+        if not arguments:
+            return False
+        if name == "strftime":
+            return formats_field(name, owner, arguments[0])
+        return name in KEYED and holds_date(arguments[0])
+
+    def note(self, frame: FrameType) -> None:
+        note_decision(self.precision, frame)
+
+
+@contextmanager
+def watching_decisions(precision: Precision) -> Iterator[None]:
+    """Run a step or a property, and watch it if the model is known to have inexact dates."""
+    if not precision.watches_dates or precision.date_decision:
+        yield
+        return
+    watch = DecisionWatch(precision)
+    outer = WATCH.set(watch)
+    try:
+        with tracing(watch.watch_of, give_up=lambda: watch.note(sys._getframe())):
+            yield
+    finally:
+        WATCH.reset(outer)

@@ -22,7 +22,8 @@ from typing import TYPE_CHECKING, Any, TypeAlias
 
 from roamcheck.nodes.class_node import Blueprint
 from roamcheck.nodes.records import record
-from roamcheck.nodes.runtime import Runtime, shared_runtime
+from roamcheck.nodes.runtime import Runtime, runtime_of, shared_runtime
+from roamcheck.nodes.snapshot import node_class
 from roamcheck.nodes.values.identity import SERIALIZATION_TAGS, serialized_as
 
 from .iterables import materialize
@@ -263,7 +264,7 @@ class Network:
     * What keeps the model small: `constraint`, `capacity`, `symmetric`.
     * How links behave: `transport`, `connections`, `latency`, `world`, `synchronous`,
       `return_lost`, `late_accepts`.
-    * Rarely needed: `environment`, `settles`, `describe`, `harmless`.
+    * Rarely needed: `environment`, `settles`, `describe`, `harmless`, `sealed`.
 
     A property's parameters name the nodes that it reads, as a pytest test names its fixtures; `net`
     receives the global state. Any other parameter that is annotated with a class ranges over the
@@ -305,6 +306,7 @@ class Network:
     connections: float = DEFAULT_CONNECTIONS
     atomic_handlers: bool = True  # False: one of the `crashes` may cut a handler short at a send
     late_accepts: bool = False  # over TCP, each end learns of a new connection in its own step
+    sealed: Iterable[str] = ()  # packages that programs run, and whose globals are only caches
 
     if TYPE_CHECKING:  # FORMER_KEYWORDS. New fields go above, last: their order is public.
         _: KW_ONLY
@@ -318,7 +320,8 @@ class Network:
         loss_told: bool = False
 
     def __post_init__(self) -> None:
-        for name in ("nodes", "links", "synchronous", "harmless", "symmetric", *NETWORK_LISTS):
+        lists = "nodes", "links", "synchronous", "harmless", "sealed", "symmetric"
+        for name in (*lists, *NETWORK_LISTS):
             object.__setattr__(self, name, materialize(getattr(self, name), name, depth=2))
         for name in (*PROPERTY_LISTS, "constraint"):
             object.__setattr__(self, name, with_call_methods(getattr(self, name)))
@@ -346,6 +349,14 @@ def with_call_methods(value: Any) -> Any:
         return value if all(map(is_, items, value)) else type(value)(items)
     is_object = callable(value) and type(type(value).__call__) is FunctionType
     return value.__call__ if is_object and not hasattr(value, "__name__") else value
+
+
+def sealed_packages(network: Network) -> frozenset[str]:
+    """Return the packages that the checker does not look inside. Only programs can have any."""
+    nodes = (node for nodes in network.initial_nodes() for node in nodes.values())
+    kinds = (node.kind if isinstance(node, Blueprint) else node_class(node) for node in nodes)
+    always = shared_runtime(map(runtime_of, kinds)).sealed
+    return frozenset({*always, *network.sealed} if always else ())
 
 
 def network_runtime(network: Network) -> Runtime:

@@ -51,6 +51,7 @@ class Runtime:
     unrepeatable_advice = ""  # for a step that does something else when it runs again
     stubs: Mapping[str, Callable[..., Any]] = {}  # as `Node.stubs`, but part of the semantics
     served: Collection[str] = ()  # other clock, random and file functions that it answers itself
+    sealed: Collection[str] = ()  # as `Network.sealed`, but for every network
     patient_timers: Collection[str] = ()  # without time, they wait until no message is in flight
 
     def own_timer_ticks(self, name: str) -> int | None:

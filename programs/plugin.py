@@ -36,6 +36,7 @@ from .runtime.jobs import EXECUTOR_STUBS
 from .runtime.readers import READERS, reader_layout
 from .runtime.refusals import REFUSED_FUNCTIONS
 from .runtime.time.functions import TIME_STUBS
+from .sealing import ALWAYS_SEALED
 from .timing import JOB, PATIENT_CLOCK, PAUSED, SPINNING
 from .tls import TLS_READERS, TLS_STUBS
 from .wording.outline import outline
@@ -72,6 +73,7 @@ class ProgramRuntime(Runtime):
     stubs = ENVIRONMENT | TIME_STUBS | REFUSED_FUNCTIONS | ORDERED_FUNCTIONS | DISK_STUBS
     stubs |= EXECUTOR_STUBS | CERTIFICATE_STUBS | TLS_STUBS
     readers = READERS | DISK_READERS | CONTEXT_READERS | TLS_READERS
+    sealed = ALWAYS_SEALED
     patient_timers = (PATIENT_CLOCK,)
     run_cut = staticmethod(run_cut_step)  # runs a step that a crash may cut short
 
@@ -157,7 +159,9 @@ class ProgramRuntime(Runtime):
         if references.hashes is None:  # each class of programs leads here
             # These say where an object keeps its state, when no garbage may be collected, and which
             # objects get a hash that does not depend on their address.
-            references.layout_of = partial(reader_layout, readers=self.readers)
+            references.layout_of = partial(
+                reader_layout, readers=self.readers, sealed=references.sealed
+            )
             references.uncollected = self.uncollected
             references.hashes = ConstantHashes(references)
 

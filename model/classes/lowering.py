@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Any, Protocol, runtime_checkable
 
 from roamcheck.model.compiler.guards import observes_send_order, property_functions
 from roamcheck.model.compiler.validation import may_restart, validate_keywords
-from roamcheck.model.network import Inject, Network, network_runtime
+from roamcheck.model.network import Inject, Network, network_runtime, sealed_packages
 from roamcheck.nodes.analysis.origins import top_level
 from roamcheck.nodes.class_node import Blueprint, Node
 from roamcheck.nodes.guards.external import NO_SOURCE
@@ -94,7 +94,9 @@ class ClassNodes:
         # By class, the warnings about what looks like a handler, but is not used as one.
         self.handler_warnings = {kind: self.validate_class(kind) for kind in kinds}
         # Objects that frozen copies of nodes refer to instead of copying them.
-        self.references = References([[*map(dict, network.initial_nodes())], network])
+        self.references = References(
+            [[*map(dict, network.initial_nodes())], network], sealed_packages(network)
+        )
         # Detects handlers that change shared state, or use clocks, randomness or I/O.
         self.guards = self.guards_class(
             kinds, [*network.harmless], self.references, guard_roots(network)

@@ -8,7 +8,7 @@ from types import CellType, ModuleType
 from typing import TYPE_CHECKING, Any
 
 from roamcheck.model.compiler.budget import cuts_handlers
-from roamcheck.model.network import Move, Network, network_runtime
+from roamcheck.model.network import Move, Network, network_runtime, sealed_packages
 from roamcheck.nodes.class_node import Blueprint
 from roamcheck.nodes.guards.functions import FunctionGuards
 from roamcheck.nodes.guards.purity import Guards
@@ -40,7 +40,12 @@ class NetworkGuards:
     def properties(self) -> FunctionGuards:
         """For the properties and the state constraint."""
         network = self.network
-        guards = FunctionGuards(property_functions(network), network.harmless, may_remember=True)
+        guards = FunctionGuards(
+            property_functions(network),
+            network.harmless,
+            may_remember=True,
+            sealed=sealed_packages(network),
+        )
         # A property may call the methods of its arguments, which no global leads to.
         for nodes in network.initial_nodes():
             for node in nodes.values():

@@ -15,6 +15,7 @@ from roamcheck.model.network import (
     Network,
     Partition,
     Restart,
+    sealed_packages,
 )
 from roamcheck.nodes.class_node import Node
 from roamcheck.nodes.errors import ModelError
@@ -166,6 +167,7 @@ def validate_keywords(net: Network) -> None:
         *NETWORK_LISTS,
         "synchronous",
         "harmless",
+        "sealed",
         *(() if net.links is None else ("links",)),
     ):
         value = getattr(net, name)
@@ -174,6 +176,8 @@ def validate_keywords(net: Network) -> None:
             raise ModelError(f"{name} must be a list, got {text}; write {name}=[…]")
     if not all(isinstance(name, str) for name in net.harmless):
         raise ModelError(f'harmless must contain names such as "lib.CACHE", got {net.harmless!r}')
+    if not all(isinstance(name, str) and name.isidentifier() for name in net.sealed):
+        raise ModelError(f'sealed must name whole packages, such as "peewee", got {net.sealed!r}')
     if net.describe is not None and not callable(net.describe):
         raise ModelError(f"describe must be a function of a message, got {net.describe!r}")
     for pair in net.leads_to:
@@ -311,6 +315,8 @@ def combination_errors(net: Network) -> Iterator[str]:
         yield 'connections needs transport="tcp": on the default transport, two nodes have one link'
     elif net.late_accepts:
         yield 'late_accepts needs transport="tcp": the default transport has no handshake'
+    if net.sealed and not sealed_packages(net):
+        yield "sealed needs a Program: the objects of other nodes must all be readable"
     if net.synchronous and (net.partitions or any(isinstance(move, Partition) for move in moves)):
         yield "synchronous cannot be combined with partitions: a synchronous link cannot be blocked"
     if net.latency is not None and net.early_timeouts:

@@ -69,9 +69,13 @@ class FunctionGuards(Guards):
     external_advice = "use a timer or alternatives; if no result depends on it, add {}"
 
     def __init__(
-        self, roots: Iterable[object], harmless: Iterable[str], may_remember: bool = False
+        self,
+        roots: Iterable[object],
+        harmless: Iterable[str],
+        may_remember: bool = False,
+        sealed: Collection[str] = (),
     ) -> None:
-        super().__init__(roots, harmless)
+        super().__init__(roots, harmless, sealed=sealed)
         self.may_remember = may_remember
         if may_remember:
             self.history_advice = HISTORY_ADVICE

@@ -75,10 +75,11 @@ class Guards:
         harmless: Iterable[str],
         references: References | None = None,
         roots: Iterable[object] = (),
+        sealed: Collection[str] = (),
     ) -> None:
         self.kinds = [*kinds]
         self.refusal: str | None = None  # kept, because a retried step may undo its change
-        self.shared = self.shared_class(self.kinds, harmless, references, roots)
+        self.shared = self.shared_class(self.kinds, harmless, references, roots, sealed)
         self.executed: dict[int, CodeType] = {}  # the code that has run under the hook, by address
         self.is_hooked = False  # whether `run` has installed the profile hook
         self.refuse_call: Any = None  # the `refuse` of that run

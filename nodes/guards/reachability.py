@@ -10,7 +10,7 @@ import io
 import random
 import sys
 from collections import deque, namedtuple
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Collection, Iterator
 from contextlib import suppress
 from functools import cache, cached_property, partial, partialmethod, singledispatchmethod
 from types import (
@@ -69,6 +69,11 @@ VALUE_MODULES = frozenset(
 )
 DYNAMIC_IMPORT = frozenset({"__import__", "import_module", "modules"})
 REFLECTION = frozenset({"getattr", "setattr", "vars", "__dict__"})
+# Tables, mappers and statements describe data, and hold none. They are completed together with the
+# globals of their sealed package, so they must be shared with those, wherever they are kept.
+DECLARATIONS = ("sqlalchemy.sql.", "sqlalchemy.orm.", "sqlalchemy.ext.associationproxy")
+# The exceptions, which hold connections and rows.
+SESSIONS = tuple(f"sqlalchemy.orm.{name}" for name in ("session", "scoping", "identity", "state"))
 
 
 class Scan:
@@ -78,9 +83,18 @@ class Scan:
     copy of one object. A `path` is a value's dotted name in messages. `is_harmless(path)` says
     whether the user allows that variable to change. Without `follows_code`, functions, classes and
     modules are not entered. Code *under test* is the user's or a third-party library's.
+
+    The code of the packages in `sealed` is not entered either; see `programs/sealing.py`.
     """
 
-    def __init__(self, is_harmless: Callable[[str], bool], follows_code: bool = True) -> None:
+    def __init__(
+        self,
+        is_harmless: Callable[[str], bool],
+        follows_code: bool = True,
+        sealed: Collection[str] = (),
+    ) -> None:
+        self.sealed = sealed
+        self.sealed_met: set[str] = set()
         self.is_harmless = is_harmless
         self.follows_code = follows_code
         self.visited: dict[int, Any] = {}  # by address
@@ -111,7 +125,8 @@ class Scan:
         self.is_in_handler = may_have_stubs
         try:
             self.visit_code(code, namespace)
-            self.add("", namespace.get(top_level(code.co_qualname)))
+            if not self.stops_at(namespace.get("__name__")):
+                self.add("", namespace.get(top_level(code.co_qualname)))
         finally:
             self.is_in_handler = False
 
@@ -142,9 +157,17 @@ class Scan:
         else:
             self.visit_module(value)
 
+    def stops_at(self, module: object) -> bool:
+        """Return whether a module is sealed, and note its package if so."""
+        if found := is_sealed(module, self.sealed):
+            self.sealed_met.add(top_level(str(module)))
+        return found
+
     def visit_data(self, path: str, value: object) -> None:
         """Watch an object that is not code, and queue its class and members."""
         kind = type(value)
+        if self.stops_at(kind.__module__) and is_declaration(value):
+            return
         # The sets of a restored node belong to a subclass that the checker defines.
         if kind not in (list, dict, set) and not (issubclass(kind, set) and is_roamcheck(kind)):
             # Calls of the `random` module's generator are refused separately, by the profile hook.
@@ -158,6 +181,8 @@ class Scan:
     def visit_class(self, kind: type) -> None:
         """Watch the attributes of a class under test, and queue them, its bases and metaclass."""
         if not module_origin(kind.__module__).is_checked and not is_user_code(kind):
+            return
+        if self.stops_at(kind.__module__):
             return
         watch = AttributeWatch(f"{kind.__module__}.{kind.__qualname__}", kind, vars)
         self.watches.append(watch)
@@ -194,6 +219,8 @@ class Scan:
 
     def visit_code(self, outer: CodeType, namespace: dict[str, Any]) -> None:
         """Add the globals, attribute names and imports that some code mentions."""
+        if self.stops_at(namespace.get("__name__")):
+            return
         for code in nested_code(outer):
             self.code[id(code)] = code, namespace
             names = dict.fromkeys(global_names(code))
@@ -212,7 +239,8 @@ class Scan:
 
     def visit_module(self, module: ModuleType) -> None:
         """Add those globals of a module under test that any scanned code names as attributes."""
-        if (origin := origin_of(vars(module))).is_checked:
+        origin = origin_of(vars(module))
+        if origin.is_checked and not self.stops_at(vars(module).get("__name__")):
             self.modules.append(module)
             if origin is Origin.USER:
                 self.user_modules.add(id(module))
@@ -260,6 +288,16 @@ class Scan:
         self.variables.append((path, value))
         if callable(value) or not self.is_harmless(path):
             self.queue.append((path, value))
+
+
+def is_sealed(module: object, packages: Collection[str]) -> bool:
+    """Return whether a module belongs to one of `packages`. A namesake of the user's does not."""
+    return top_level(str(module)) in packages and module_origin(module) is Origin.LIBRARY
+
+
+def is_declaration(value: object) -> bool:
+    module = str(type(value).__module__)
+    return module.startswith(DECLARATIONS) and not module.startswith(SESSIONS)
 
 
 def has_watchable_state(kind: type) -> bool:

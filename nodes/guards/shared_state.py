@@ -10,7 +10,7 @@ from __future__ import annotations
 
 import gc
 import sys
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Collection, Iterable, Iterator, Sequence
 from itertools import islice
 from types import CellType, CodeType, FunctionType, ModuleType
 from typing import TYPE_CHECKING, Any, NamedTuple
@@ -50,10 +50,11 @@ class SharedState:
         harmless: Iterable[str],
         references: References | None,
         roots: Iterable[object],
+        sealed: Collection[str] = (),
     ) -> None:
         self.harmless = tuple(harmless)
         self.references = references
-        self.scan = Scan(self.is_harmless)
+        self.scan = Scan(self.is_harmless, sealed=sealed)
         self.traits = Traits(self.scan, self.modelled)
         # What caches hold differs between runs, so it is scanned apart and never gets a name.
         self.results = Scan(self.is_harmless, follows_code=False)
@@ -118,7 +119,7 @@ class SharedState:
 
         A bare callable is a property. It may keep state of its own, so it only supplies names.
         """
-        properties = Scan(self.is_harmless)
+        properties = Scan(self.is_harmless, sealed=self.scan.sealed)
         known = set(self.scan.visited)
         for root in roots:
             (properties if callable(root) else self.scan).add("argument", root)

@@ -93,7 +93,8 @@ class References:
     are those that mean nothing to another process.
     """
 
-    def __init__(self, roots: Iterable[object] = ()) -> None:
+    def __init__(self, roots: Iterable[object] = (), sealed: Iterable[str] = ()) -> None:
+        self.sealed = frozenset(sealed)  # packages; see `programs/sealing.py`
         self.objects: dict[str, Any] = {}  # by name
         self.terms: dict[int, Term] = {}  # of code, by address
         self.constants: dict[int, Term] = {}  # of data, by address

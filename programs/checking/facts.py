@@ -22,8 +22,8 @@ from roamcheck.checker.core.support.text import ITEM
 from roamcheck.checker.core.traces.elapsed import format_seconds
 from roamcheck.model.compiler.budget import FaultBudget
 from roamcheck.model.compiler.validation import validate_keywords
-from roamcheck.model.network import ALL, Network
-from roamcheck.nodes.analysis.origins import Origin, module_origin
+from roamcheck.model.network import ALL, Network, sealed_packages
+from roamcheck.nodes.analysis.origins import Origin, module_origin, top_level
 from roamcheck.nodes.class_node import Blueprint
 from roamcheck.programs.disk.tree import NEVER_LOST, WHOLE_INIT
 from roamcheck.programs.gaps import datagram_orders, start_orders
@@ -32,6 +32,7 @@ from roamcheck.programs.runtime.hashes import ONE_ORDER
 from roamcheck.programs.runtime.precision import Precision
 from roamcheck.programs.runtime.settings import Bounds, Settings
 from roamcheck.programs.runtime.sockets.sizes import REAL_SIZES, Sizes
+from roamcheck.programs.sealing import sealed_assumption
 
 from .nodes import BUILT_PROGRAMS, ProgramNodes, missing_options
 
@@ -54,6 +55,7 @@ class ProgramFacts(RuntimeFacts):
             for name, node in nodes.items()
             if isinstance(node, Blueprint) and is_program_class(node.kind)
         ]
+        self.sealed = sealed_packages(network)
         self.is_timed = network.latency is not None or has_common_clock
         # `__init__` may set the settings, so only a program that has been built can tell.
         if any(name not in BUILT_PROGRAMS.get(node, ()) for name, node in blueprints):
@@ -78,6 +80,12 @@ class ProgramFacts(RuntimeFacts):
         # These two say what a crash does to the disk, which is noise if nothing can crash.
         idle = () if may_crash else (NEVER_LOST, WHOLE_INIT)
         assumed += crash_moments(network, [name for name, _ in built])
+        # Steps name only the sealed package. Its release may have to be read from a file.
+        releases = {
+            sealed_assumption(name): sealed_assumption(f"{name} {version_of(name)}")
+            for name in sys.modules.keys() & self.sealed
+        }
+        assumed = [(releases.get(text, text), name) for text, name in assumed]
         self.assumed = merged(each for each in assumed if each[0] not in idle)
         self.hash_seed = hash_seed()
         self.libraries = library_versions({p for _, each in built for p in each.packages})
@@ -117,7 +125,10 @@ class ProgramFacts(RuntimeFacts):
             phrases += tuple(f"{key}={size}" for key, size in self.sizes[name].items())
             phrases += ("exits_with_main",) * (name in self.exiting)
             if compares_states and name in self.by_history:
-                phrases += (BY_HISTORY.format(self.by_history[name]),)
+                kind = self.by_history[name]
+                if top_level(kind) in self.sealed:  # its classes are mostly private
+                    kind = f"object of {top_level(kind)}"
+                phrases += (BY_HISTORY.format(kind),)
             for phrase in phrases:
                 owners.setdefault(phrase, {})[name] = None
         # Phrases that apply to the same programs share a line.

@@ -14,6 +14,7 @@ clocks the states keep, and of what more they turn out to need.
 from __future__ import annotations
 
 from collections.abc import Hashable
+from functools import partial
 from typing import Any
 
 from roamcheck.checker.core.audit.network_lockstep import NetworkLockstep
@@ -21,8 +22,10 @@ from roamcheck.checker.core.live.structure import Difference
 from roamcheck.checker.core.verdicts.audit_report import Disagreement
 from roamcheck.model.classes.live import InputLog
 from roamcheck.model.classes.table import call_key
+from roamcheck.model.network import sealed_packages
 from roamcheck.programs.runtime.discarded import COPIES
 from roamcheck.programs.runtime.time.clock import Clock
+from roamcheck.programs.sealing import shape_unless_sealed
 
 from .live import ProgramExecutor, is_program
 from .real_floats import entries_of, tells_readings_apart
@@ -34,12 +37,13 @@ STEPS_PER_FLOAT_STEP = 4  # of the audit, for each input that is run again with 
 
 class ProgramLockstep(NetworkLockstep):
     executor_class = ProgramExecutor
-    shapes = staticmethod(program_shape)
     base_steps = 60  # each costs about ten times as much as that of a class node
 
     def __init__(self, *arguments: Any) -> None:
         """Add a memo of comparisons, and the histories that `repeat_with_floats` has yet to run."""
         super().__init__(*arguments)
+        sealed = sealed_packages(self.compiler.net)
+        self.shapes = partial(shape_unless_sealed, program_shape, sealed)
         # A program has thousands of parts, and the executions repeat its few histories.
         self.compared: dict[Hashable, Difference | None] = {}  # by snapshot and history
         self.unrepeated: dict[Hashable, tuple[Any, InputLog]] = {}  # with floats; by their inputs

@@ -12,6 +12,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Callable, Iterator
+from functools import partial
 from typing import Any
 
 from roamcheck.checker.core.live.structure import Comparison
@@ -21,6 +22,7 @@ from roamcheck.nodes.sends import Note, ResetTimer
 from roamcheck.nodes.snapshot import unpack
 from roamcheck.programs.runtime.precision import Precision, precision_of
 from roamcheck.programs.runtime.time.stand_ins import ClockReading, bare, is_number
+from roamcheck.programs.sealing import shape_unless_sealed
 
 from .structure import program_shape
 
@@ -108,7 +110,8 @@ def tells_readings_apart(definition: NodeDefinition, history: InputLog) -> bool:
         """Compare two behaviours part by part, tasks included. A stand-in equals its number."""
         # A clock also records the readings that it has handed out.
         ignore = {*definition.kind.ignore, "clock"}
-        comparison = Comparison(ignore, shapes=program_shape, are_alike=are_same_number)
+        shapes = partial(shape_unless_sealed, program_shape, definition.references.sealed)
+        comparison = Comparison(ignore, shapes=shapes, are_alike=are_same_number)
         return comparison.difference("", left, right) is not None
 
     def plain(number: float, _: float) -> float:

@@ -19,7 +19,9 @@ from roamcheck.nodes.learned import NOTHING_LEARNED, RebuildWith
 from roamcheck.nodes.objects.references import References
 from roamcheck.programs.kinds import is_program_class
 from roamcheck.programs.runtime.guards import ProgramGuards
+from roamcheck.programs.runtime.precision import precision_of
 from roamcheck.programs.runtime.refusals import RUNNING
+from roamcheck.programs.sealing import ALWAYS_SEALED, sealed_assumption
 
 from .classes import StepClasses
 from .live_watch import LiveWatch
@@ -49,7 +51,7 @@ class OwningGuards(ProgramGuards):
         the objects that swap globals for them are stored there.
         """
         roots = [*roots]
-        super().__init__(kinds, harmless, references, roots)
+        super().__init__(kinds, harmless, references, roots, references.sealed)
         self.properties = PropertyGlobals(self.shared, self.kinds, [*filter(callable, roots)])
         self.suspects: list[Watch] | None = None  # all that may still differ after the last call
         self.has_hidden_state = False  # whether equal states may have reacted differently
@@ -57,6 +59,13 @@ class OwningGuards(ProgramGuards):
         references.globals = self.shared
         references.property_globals = self.properties
         references.step_classes = StepClasses(references)
+
+    def enter(self, frame: FrameType) -> None:
+        """Also have the verdict name the sealed packages that the code has led to."""
+        super().enter(frame)
+        if (effects := RUNNING.effects) is not None:
+            for package in self.shared.scan.sealed_met:
+                precision_of(effects).assume(effects.name, sealed_assumption(package))
 
     def should_repeat(self) -> bool:
         """Return whether the next call must run twice, to show that it is deterministic.
@@ -136,6 +145,9 @@ class OwningGuards(ProgramGuards):
         """Also warn of a property that names a global, but takes no program that changes it."""
         yield from super().observed_warnings()
         yield from self.properties.warnings()
+        scan = self.shared.scan
+        for name in sorted({*scan.sealed} - scan.sealed_met - ALWAYS_SEALED):
+            yield f"{name!r} in sealed had no effect, as no node uses an installed package so named"
 
     def unrepeatable_advice(self, kind: Any) -> str:
         """Say what to do about a step that gave two results for the same input.

@@ -38,7 +38,7 @@ from typing import TYPE_CHECKING, Any, Protocol
 
 from roamcheck.model.classes.packets import is_immutable
 from roamcheck.nodes.analysis.origins import is_user_code
-from roamcheck.nodes.guards.reachability import CachedFunction
+from roamcheck.nodes.guards.reachability import CachedFunction, is_declaration
 from roamcheck.nodes.guards.shared_state import SharedState
 from roamcheck.nodes.guards.watches import (
     UNSET,
@@ -53,6 +53,7 @@ from roamcheck.nodes.inspection import is_a, stored_attribute
 from roamcheck.programs.kinds import is_program_class
 from roamcheck.programs.runtime.discarded import COPIES
 from roamcheck.programs.runtime.refusals import RUNNING
+from roamcheck.programs.sealing import take_finalizers
 
 from .caches import has_known_layout, may_hold_state, read_entries
 from .classes import StepClasses
@@ -64,6 +65,7 @@ if TYPE_CHECKING:
 
 ADDRESS = re.compile(r"(0x|\.\.\.x?)[0-9a-f]+(?=>)")  # in the text of a dict's key, maybe shortened
 ASYNCIO = frozenset({"asyncio", "_asyncio"})
+FINALIZERS = "finalizers of sealed packages"  # a label in `kept`
 SERVED_MODULES = frozenset({"time", "random", "secrets", "uuid"})  # other nodes get the real ones
 
 
@@ -164,6 +166,7 @@ class OwnGlobals(SharedState):
         remains.reads.clear()
         self.running = program
         changed = vars(remains.loop).pop("globals", {})
+        remains.loop.finalizers.update(remains.globals.pop(FINALIZERS, ()))
         for each in self.owned.values():
             each.swap_in(changed, remains.globals)
 
@@ -174,6 +177,8 @@ class OwnGlobals(SharedState):
         remains = COPIES.hold(program)
         for each in self.owned.values():
             each.swap_out(changed, remains.globals)
+        if met := self.scan.sealed_met:
+            remains.globals[FINALIZERS] = take_finalizers(remains.loop.finalizers, met)
         self.store(program, changed)
         self.is_clock_read = self.is_clock_read or remains.loop.clock.readings.may_be_read()
 
@@ -416,6 +421,9 @@ def changes(watch: Watch) -> Iterator[tuple[str, str | None]]:
     for name, old, new in [*watch.differences()]:
         # A package's lazy `__getattr__` may set `__module__`, as its import would have.
         if name == "__module__" or is_stand_in(new):
+            continue
+        # SQLAlchemy adds a `backref` to a mapped class only once for all programs.
+        if is_a(watch.target, type) and old is UNSET and is_declaration(new):
             continue
         # A `cached_property` may hold a connection, or a stale value.
         is_cached = old is UNSET and is_a(stored_attribute(kind, str(name)), cached_property)

@@ -14,7 +14,7 @@ import gc
 import re
 import sys
 import weakref
-from collections.abc import AsyncGenerator, Callable, Iterable, Iterator, Mapping
+from collections.abc import AsyncGenerator, Callable, Container, Iterable, Iterator, Mapping
 from contextvars import Context, ContextVar, Token
 from types import GenericAlias
 from typing import Any
@@ -24,6 +24,7 @@ from roamcheck.nodes.objects.class_layout import ClassLayout, class_layout, pyth
 from roamcheck.nodes.objects.forms import OPAQUE
 from roamcheck.nodes.objects.interpreter import WORD, read_bytes
 from roamcheck.nodes.records import record
+from roamcheck.programs.sealing import is_opaque, opaque_layout
 
 from .time.clock import Clock
 from .time.stand_ins import Duration, Elapsed, Instant, Stamp
@@ -46,8 +47,12 @@ class Reader:
     is_value: bool = False
 
 
-def reader_layout(kind: Any, readers: Mapping[type, Reader]) -> ClassLayout:
+def reader_layout(
+    kind: Any, readers: Mapping[type, Reader], sealed: Container[str] = ()
+) -> ClassLayout:
     """Return where instances keep their state: as the nearest base's reader says, or as usual."""
+    if is_opaque(kind, sealed):
+        return opaque_layout(kind)
     for base in kind.__mro__:
         if reader := readers.get(base):
             return ClassLayout(

@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from typing import TYPE_CHECKING, Any, Protocol, runtime_checkable
 
 from roamcheck.checker.core.engines.memoized.memo_tables import MemoTables, Row
 from roamcheck.checker.core.engines.memoized.predicate_memo import PredicateMemos
 from roamcheck.checker.core.live.executor import Unrepeatable
 from roamcheck.checker.core.live.networks import NetworkExecutor
-from roamcheck.checker.core.live.structure import Comparison, Difference, shape_of, short
+from roamcheck.checker.core.live.structure import Comparison, Difference, Shape, shape_of, short
 from roamcheck.model.compiler.network_compiler import NetworkCompiler
 from roamcheck.model.interface import Property, PropertyKind, State
 from roamcheck.nodes.interface import NodeState
@@ -27,7 +28,6 @@ class NetworkLockstep(Lockstep):
 
     executor: NetworkExecutor
     executor_class = NetworkExecutor
-    shapes = staticmethod(shape_of)
 
     def __init__(
         self,
@@ -38,6 +38,7 @@ class NetworkLockstep(Lockstep):
         compiler: NetworkCompiler,
     ) -> None:
         self.compiler = compiler
+        self.shapes: Callable[[Any], Shape] = shape_of
         super().__init__(executor, tables, memos, claims)
         self.names = [*compiler.nodes]  # the nodes occupy the first slots
         self.thawed: dict[Any, Any] = {}  # by snapshot; only the comparison reads these

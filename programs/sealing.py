@@ -1,0 +1,72 @@
+"""Packages that the checker runs, but never looks inside.
+
+SQLAlchemy builds much of itself on first use: it configures mappers, generates functions and fills
+thousands of memo tables. None of that changes a result. But to give each program its own version
+would take minutes, and would make the first copy of a program differ from all later ones.
+
+So such a package is *sealed*:
+
+* Its modules and classes are not watched, so all programs share their variables. That is sound only
+  if these are caches, which the verdict states as an assumption.
+* Its objects count as unreadable, so a program that holds one is compared by history.
+* An object that other code keeps in a global, such as an engine with its pool, is real state. It is
+  watched like any other, so each program gets its own version.
+
+`references.sealed` has the names of a network's sealed packages. `Scan` stops at their code.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Container
+from types import FunctionType
+from typing import Any
+
+from roamcheck.checker.core.live.structure import Shape
+from roamcheck.nodes.analysis.origins import top_level
+from roamcheck.nodes.guards.reachability import is_sealed
+from roamcheck.nodes.objects.adapters import Adapter
+from roamcheck.nodes.objects.class_layout import PROGRAM_TYPES, ClassLayout
+from roamcheck.nodes.objects.forms import OPAQUE, UnsupportedState
+
+ALWAYS_SEALED = frozenset({"sqlalchemy"})
+NO_PARTS = Shape(None, (), (), frozenset(), is_mutable=False, is_value=False, has_attributes=False)
+READABLE = (*PROGRAM_TYPES, str, int, BaseException)  # code, or values that mean what they show
+
+
+def sealed_assumption(package: str) -> str:
+    return f"the globals of {package} are only caches (it is sealed, so all programs share them)"
+
+
+def is_opaque(kind: type, packages: Container[str]) -> bool:
+    """Return whether the instances of a class count as unreadable."""
+    return is_sealed(kind.__module__, packages) and not issubclass(kind, READABLE)
+
+
+def opaque_layout(kind: type) -> ClassLayout:
+    adapter = Adapter(OPAQUE, refuse_to_read)
+    # The native traversal would take a `base` of `object` for one without content.
+    return ClassLayout(kind=kind, base=kind, adapter=adapter, slots={}, has_identity=True)
+
+
+def shape_unless_sealed(
+    shapes: Callable[[Any], Shape], packages: Container[str], kind: Any
+) -> Shape:
+    """Return `shapes(kind)`, or a shape that makes the audit skip what no state has either."""
+    return NO_PARTS if is_opaque(kind, packages) else shapes(kind)
+
+
+def refuse_to_read(value: object) -> Any:
+    raise UnsupportedState(f"an object of {top_level(type(value).__module__)}, which is sealed")
+
+
+def take_finalizers(registry: dict[Any, Any], packages: Container[str]) -> dict[Any, Any]:
+    """Remove from a program's `weakref.finalize` registry the callbacks of sealed packages.
+
+    Only the copy that first fills a cache registers its clean-up, so states must not have them.
+    """
+    sealed = [
+        key
+        for key, entry in registry.items()
+        if type(entry.func) is FunctionType and is_sealed(entry.func.__module__, packages)
+    ]
+    return {key: registry.pop(key) for key in sealed}

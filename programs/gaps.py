@@ -12,7 +12,6 @@ arrives, which may hide the failure of a client that comes too early.
 from __future__ import annotations
 
 import asyncio
-import socket
 from collections.abc import Collection, Iterator
 from typing import TYPE_CHECKING, Any, NamedTuple
 
@@ -82,7 +81,7 @@ def note_first_answer(program: Any, peer: str, segment: object) -> None:
         answer = FirstAnswer(clock.name, peer, segment.source, segment.kind == "refuse")
         clock.precision.first_answers.add(answer)
     is_datagram = segment.kind in ("datagram", "connected datagram")
-    if is_datagram and not program._loop.kernel.bound(socket.SOCK_DGRAM, segment.target):
+    if is_datagram and not program._loop.kernel.expects(segment):
         clock.precision.early_datagrams.add((peer, clock.name, segment.target))
     if segment.kind not in ("refuse", "no answer", "undeliverable"):
         known.add(peer)

@@ -68,6 +68,17 @@ class Ipv6Segment(Segment):
 
 
 @record(frozen=True, slots=True)
+class GroupDatagram(Segment):
+    """One node's copy of a datagram that was sent to an address for multicast or broadcast."""
+
+    group: str = ""
+
+    @property
+    def ip_version(self) -> int:  # type: ignore[override]
+        return 6 if ":" in self.group else 4
+
+
+@record(frozen=True, slots=True)
 class Burst(Segment):
     """All the writes that were in flight, which were too many to try each number of them."""
 

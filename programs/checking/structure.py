@@ -25,7 +25,9 @@ from roamcheck.nodes.objects.adapters import frame_variables
 from roamcheck.programs.disk.mounting import DISK_READERS
 from roamcheck.programs.runtime.readers import READERS as FREEZER_READERS
 from roamcheck.programs.runtime.readers import Reader
+from roamcheck.programs.tls import TLS_READERS
 
+SHARED_READERS = FREEZER_READERS | DISK_READERS | TLS_READERS
 LOOP_PACKAGES = ("asyncio", "_asyncio", "_contextvars")
 FUTURE_FIELDS = ("_state", "_result", "_exception", "_cancel_message", "_log_traceback")
 # These C types are not exported. Each only refers to the task, future or coroutine that it serves.
@@ -107,7 +109,7 @@ def program_shape(kind: Any) -> Shape:
     shape = shape_of(kind)
     # A reader that `is_whole` defines all of the state, so items and attributes are left out.
     for base in kind.__mro__:
-        if (reader := FREEZER_READERS.get(base) or DISK_READERS.get(base)) and reader.is_whole:
+        if (reader := SHARED_READERS.get(base)) and reader.is_whole:
             return Shape(
                 container=None,
                 readers=(partial(read_whole, reader),),

@@ -71,7 +71,7 @@ def ip_version(host: str) -> int:
 @lru_cache(1_000)
 def spelling_of(host: str) -> str:
     """Return the usual form of a numeric address: "::ffff:10.0.0.1" gives "10.0.0.1"."""
-    return str(parsed(host))
+    return str(parsed(host.partition("%")[0]))  # without an interface, as in "ff02::1%eth0"
 
 
 @lru_cache(1_000)
@@ -81,10 +81,9 @@ def is_own_machine(host: str) -> bool:
 
 
 @lru_cache(1_000)
-def is_group(host: str) -> bool:
-    """Return whether an address is one for multicast or broadcast."""
+def is_multicast(host: str) -> bool:
     address = parsed(host)
-    return bool(address and address.is_multicast) or host.endswith(".255")
+    return bool(address and address.is_multicast)
 
 
 def with_port(family: int, host: str, port: int) -> Address:
@@ -172,6 +171,14 @@ class Resolver:
     def _given(self, node: str) -> list[str]:
         """Return the addresses that `hosts` gives a node. If it has any, its name has no others."""
         return [host for host, owner in self.hosts.items() if owner == node and parsed(host)]
+
+    def is_group(self, host: str) -> bool:
+        """Return whether a numeric address is one for multicast or broadcast.
+
+        No netmask is known, so any that ends in .255 is for broadcast, unless `hosts` has it.
+        """
+        is_broadcast = host.endswith(".255") and spelling_of(host) not in self.hosts
+        return is_broadcast or is_multicast(host)
 
     def node_at(self, host: str) -> str | None:
         """Return the node that has this numeric address, if there is one."""

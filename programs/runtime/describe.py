@@ -19,7 +19,7 @@ from contextlib import contextmanager
 from math import inf
 from typing import Any, NamedTuple
 
-from roamcheck.programs.segments import Segment
+from roamcheck.programs.segments import GroupDatagram, Segment
 
 from .discarded import COPIES
 from .ending import ENDED
@@ -196,6 +196,8 @@ def segment_text(message: object) -> str | None:
     if message.kind == "last data":  # its sender must now wait until the peer has read
         return f"{bytes_text(message.data)} (a full window)"
     port = f"IPv6 port {message.target}" if message.ip_version == 6 else f"port {message.target}"
+    if isinstance(message, GroupDatagram):
+        port = f"{message.group} port {message.target}"
     if message.kind.endswith("datagram"):
         return f"datagram {bytes_text(message.data)} for {port}"
     if message.kind == "connect":

@@ -121,4 +121,4 @@ def finds_port_closed(kernel: Kernel, segment: object) -> bool:
         # A "new" socket is bound, but does not listen yet.
         return not streams or any(each.state == "new" for each in streams)
     is_datagram = segment.kind in ("datagram", "connected datagram")
-    return is_datagram and not kernel.bound(socket.SOCK_DGRAM, segment.target)
+    return is_datagram and not kernel.expects(segment)

@@ -661,8 +661,7 @@ def udp():
         (lambda: socket.socket().makefile(), r"socket\.makefile\(\) at test_sockets"),
         (lambda: socket.socket().connect(("server", 80)), "it blocks the event loop"),
         (lambda: udp().recv(1), "it blocks the event loop"),
-        (lambda: udp().sendto(b"", ("<broadcast>", 9)), "broadcast and multicast"),
-        (lambda: udp().setsockopt(0, socket.IP_ADD_MEMBERSHIP, b""), "multicast"),
+        (lambda: udp().setsockopt(0, 39, bytes(12)), "this multicast option"),  # names a source
         (lambda: asyncio.get_running_loop().add_reader(0, int), "real file descriptors"),
     ],
 )

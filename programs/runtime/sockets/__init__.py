@@ -12,6 +12,7 @@ Within one node, a segment arrives during the call that sends it, as on a loopba
     endpoint  the calls of one socket
     state     the states of its connection
     options   what a program sets on it
+    datagrams which sockets get one, if it is for a group or they share a port
     sizes     how much a write takes, and where it may be split
     kernel    a node's sockets, its ports, and the segments to and from the network
 """

@@ -33,6 +33,7 @@ from roamcheck.programs.runtime.addresses import (
     Resolver,
     ip_version,
     is_dual_stack,
+    is_multicast,
     is_own_machine,
     with_port,
 )
@@ -50,6 +51,8 @@ TYPE_FLAGS = getattr(socket, "SOCK_NONBLOCK", 0) | getattr(socket, "SOCK_CLOEXEC
 PEEK = int(socket.MSG_PEEK)
 RECEIVE_FLAGS = int(PEEK | getattr(socket, "MSG_DONTWAIT", 0))
 SEND_FLAGS = int(getattr(socket, "MSG_NOSIGNAL", 0) | getattr(socket, "MSG_DONTWAIT", 0))
+# Programs connect to these only to learn their own address. Few subnets broadcast on them.
+ROUTE_PROBES = ("10.255.255.255", "192.255.255.255")
 NO_SPLIT = "no split"  # the first option of a long write
 Connection = tuple[str, int]  # the peer, and this node's number for the connection
 
@@ -80,9 +83,9 @@ class SocketHost(Protocol):
     def bound(self, kind: int, port: int) -> list[Socket]: ...
     def free_port(self, kind: int) -> int: ...
     def release_port(self, sock: Socket) -> None: ...
-    def route(self, host: str) -> str | None: ...  # the node at an address
     def dial(self, sock: Socket, node: str, port: int) -> None: ...  # begins a handshake
     def post(self, host: str, datagram: Segment) -> None: ...
+    def post_to_group(self, sock: Socket, host: str, port: int, data: bytes) -> None: ...
     def emit(self, connection: Connection, segment: Segment) -> None: ...
     def merge_writes(self, connection: Connection) -> None: ...  # of this step, into few segments
     def probe(self, peer: str) -> None: ...  # a retransmission, which ends in a reset or a timeout
@@ -126,6 +129,9 @@ class Socket(Options):
     host = ""  # the address that it is bound to, unless that is the wildcard
     port = 0
     peer: Address | None = None
+    # If it shares its UDP port; see `datagrams.py`.
+    earlier_binds = 0  # more than that of each socket that was there before
+    flows: tuple[tuple[str, int, tuple[int, ...]], ...] = ()  # that SO_REUSEPORT has given to it
     # Where a stream's segments go. At most one is set, and none once the peer has closed.
     connection: Connection | None = None  # through the network
     partner: Socket | None = None  # to the other end, which is in the same node
@@ -224,6 +230,7 @@ class Socket(Options):
         host = "" if host in WILDCARD.values() else host
         if self.port:  # already bound
             raise failure(errno.EINVAL)
+        overlapping = []
         for other in self.kernel.bound(self.type, port):
             is_same_host = host == other.host or not host or not other.host
             is_same_version = other.family == self.family
@@ -231,26 +238,29 @@ class Socket(Options):
                 is_same_version = any(map(other.speaks, self.ip_versions(host)))
             if is_same_version and is_same_host:
                 self._share_port(other)
+                overlapping.append(other)
+        if overlapping and self.type == socket.SOCK_DGRAM:
+            self.earlier_binds = 1 + max(each.earlier_binds for each in overlapping)
         self.host = host
         self.port = port or self.kernel.free_port(self.type)
 
     def _share_port(self, other: Socket) -> None:
         """Raise an error unless this socket may bind the port of another.
 
-        SO_REUSEADDR lets a server bind again while its old connections remain. Linux also lets
-        several sockets receive on one port, but which of them gets what is not modelled.
+        SO_REUSEADDR lets a server bind again while its old connections remain. With that or
+        SO_REUSEPORT, several sockets can receive datagrams on one port.
         """
 
         def both_set(name: str) -> bool:
-            key = socket.SOL_SOCKET, getattr(socket, name, -1)
-            return all(dict(each.options).get(key) for each in (self, other))
+            return self.has_flag(name) and other.has_flag(name)
 
         is_stream = self.type == socket.SOCK_STREAM
-        if is_stream and both_set("SO_REUSEADDR") and other.state != "listening":
+        if both_set("SO_REUSEADDR") and other.state != "listening":
             return
-        if both_set("SO_REUSEPORT") or (both_set("SO_REUSEADDR") and not is_stream):
-            refuse("socket.bind", "sockets that share a port are not modelled; bind one")
-        raise failure(errno.EADDRINUSE)
+        if not both_set("SO_REUSEPORT"):
+            raise failure(errno.EADDRINUSE)
+        if is_stream:
+            refuse("socket.bind", "TCP sockets that share a port are not modelled; bind one")
 
     def listen(self, backlog: int = 0) -> None:
         """Begin to take connections, on a free port if unbound. The backlog never fills."""
@@ -279,7 +289,11 @@ class Socket(Options):
         is_stream = self.type == socket.SOCK_STREAM
         if is_stream and self.state != "new":
             raise failure(errno.EALREADY if self.state == "connecting" else errno.EISCONN)
-        node = self.kernel.route(host)
+        if is_stream and self.kernel.resolver.is_group(host):
+            raise failure(errno.ENETUNREACH)
+        if host not in ROUTE_PROBES:
+            self._require_broadcast_flag(host)
+        node = self.kernel.resolver.node_at(host)
         if is_stream and node is None:
             raise OSError(errno.EHOSTUNREACH, f"No route to host: {host} is not in `hosts`")
         blocked_job = RUNNING.job if is_stream and self.getblocking() else None
@@ -537,8 +551,17 @@ class Socket(Options):
             raise failure(errno.EMSGSIZE)
         host, port = self._destination(address)
         self._bind_any()
-        kind: Kind = "connected datagram" if self.peer else "datagram"
-        self.kernel.post(host, Segment(kind, data, self.port, port))
+        if self.kernel.resolver.is_group(host):
+            self._require_broadcast_flag(host)
+            self.kernel.post_to_group(self, host, port, data)
+        else:
+            kind: Kind = "connected datagram" if self.peer else "datagram"
+            self.kernel.post(host, Segment(kind, data, self.port, port))
+
+    def _require_broadcast_flag(self, host: str) -> None:
+        is_broadcast = self.kernel.resolver.is_group(host) and not is_multicast(host)
+        if is_broadcast and not self.has_flag("SO_BROADCAST"):
+            raise failure(errno.EACCES)
 
     def _expect_reset(self) -> None:
         """Let a reset that is on its way arrive now, or later."""

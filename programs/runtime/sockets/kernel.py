@@ -36,7 +36,8 @@ from roamcheck.programs.runtime.addresses import (
     Resolver,
     ip_version,
     is_dual_stack,
-    is_group,
+    is_multicast,
+    spelling_of,
     with_port,
 )
 from roamcheck.programs.runtime.discarded import COPIES
@@ -48,17 +49,22 @@ from roamcheck.programs.segments import (
     DATA,
     ENDINGS,
     PROBE_ANSWERS,
+    GroupDatagram,
     Ipv6Segment,
     Kind,
     Post,
     Segment,
 )
 
+from .datagrams import sole_receiver, wants_group
 from .endpoint import FIRST_FD, Connection, Socket, lowest, may_happen
 from .sizes import REAL_SIZES
 
 CRASH_NOTICED = (
     "peers learn of every crash of {} (for a power cut, which is silent, use partitions)"
+)
+ONE_SUBNET = (
+    "a broadcast or multicast of {} goes to every program, on any subnet or interface"
 )
 FIRST_PORT = 50_000
 ASSIGNED_PORTS = 1_000  # a higher one is a port that the program has chosen
@@ -245,11 +251,12 @@ class Kernel(selectors._BaseSelectorImpl):
         found = self.receivers(socket.SOCK_STREAM, dial)
         return next((each for each in found if each.state == "listening"), None)
 
-    def route(self, host: str) -> str | None:
-        """Return the node that has this numeric address, if any."""
-        if is_group(host):
-            refuse("socket.sendto", "broadcast and multicast are not modelled; send to each node")
-        return self.resolver.node_at(host)
+    def expects(self, datagram: Segment) -> bool:
+        """Return whether a socket has opened a datagram's port, and wants its group, if any."""
+        sockets = self.bound(socket.SOCK_DGRAM, datagram.target)
+        if isinstance(datagram, GroupDatagram):
+            return any(wants_group(each, datagram.group) for each in sockets)
+        return bool(sockets)
 
     def dial(self, sock: Socket, node: str, port: int) -> None:
         """Begin to connect a stream. Within this node, it succeeds or is refused at once."""
@@ -269,20 +276,39 @@ class Kernel(selectors._BaseSelectorImpl):
 
     def post(self, host: str, datagram: Segment) -> None:
         """Send a datagram. It vanishes if no node has the address."""
-        node = self.route(host)
+        node = self.resolver.node_at(host)
         datagram = addressed(host, datagram)
         if node == self.name:
             self._receive_datagram(node, host, datagram)
         elif node is not None:
-            effects: Any = CURRENT.value  # a finalizer may send outside any step
-            # A node that has not been heard from might really not have started. Unless some
-            # execution shows that case, the verdict says that it was left out.
-            if effects and node not in COPIES.hold(effects.node).known_peers:
-                precision_of(effects).first_datagrams.add((self.name, node, datagram.target))
-            # "undeliverable" is the kernel's own reply. A TCP network has no plain link for a
-            # `Send`.
+            # "undeliverable" is the kernel's own reply.
             with UNWATCHED if datagram.kind == "undeliverable" else lasting("send"):
-                self.outbox.append((Post if self.is_tcp else Send)(node, datagram))
+                self._post_to_node(node, datagram)
+
+    def post_to_group(self, sock: Socket, host: str, port: int, data: bytes) -> None:
+        """Send a copy to each program. This node's own arrives at once, and is never lost."""
+        group = spelling_of(host)
+        datagram = GroupDatagram("datagram", data, sock.port, port, group)
+        is_broadcast = not is_multicast(group)
+        if is_broadcast or sock.multicast_option("loop", group):
+            own = self.resolver.address_of(self.name, datagram.ip_version)
+            self._receive_datagram(self.name, own, datagram)
+        others = [node for node in self.resolver.addresses if node != self.name]
+        if others and (is_broadcast or sock.multicast_option("hops", group)):
+            if CURRENT.value is not None:  # a finalizer may send outside any step
+                self.assume(ONE_SUBNET)
+            with lasting("send"):  # the copies are one packet, which no crash can divide
+                for node in others:
+                    self._post_to_node(node, datagram)
+
+    def _post_to_node(self, node: str, datagram: Segment) -> None:
+        effects: Any = CURRENT.value  # a finalizer may send outside any step
+        # A node that has not been heard from might really not have started. Unless some execution
+        # shows that case, the verdict says that it was left out.
+        if effects and node not in COPIES.hold(effects.node).known_peers:
+            precision_of(effects).first_datagrams.add((self.name, node, datagram.target))
+        # A TCP network has no plain link for a `Send`.
+        self.outbox.append((Post if self.is_tcp else Send)(node, datagram))
 
     def emit(self, connection: Connection, segment: Segment) -> None:
         """Queue a segment on a connection, until the end of the step."""
@@ -458,14 +484,17 @@ class Kernel(selectors._BaseSelectorImpl):
                 return False
             return (self.resolver.node_at(sock.peer[0]), sock.peer[1]) == (peer, segment.source)
 
-        sock = next(filter(takes, self.receivers(socket.SOCK_DGRAM, segment)), None)
-        if sock is None:
-            if segment.kind == "connected datagram":
-                self.post(host, segment.reply("undeliverable"))
-            return
-        if segment.kind != "undeliverable":
-            sender = sock.peer or with_port(sock.family, host, segment.source)
-            sock.inbox.append((segment.data, sender))
-        elif peer == self.name or may_happen("refused", "filtered"):  # as by many firewalls
-            sock.error = errno.ECONNREFUSED
-        self.woken.append(sock.fd)
+        sockets = [*filter(takes, self.receivers(socket.SOCK_DGRAM, segment))]
+        if isinstance(segment, GroupDatagram):
+            sockets = [each for each in sockets if wants_group(each, segment.group)]
+        elif sockets := [each for each in sockets if not self.resolver.is_group(each.host)]:
+            sockets = [sole_receiver(sockets, host, segment.source)]
+        elif segment.kind == "connected datagram":
+            self.post(host, segment.reply("undeliverable"))
+        for sock in sockets:
+            if segment.kind != "undeliverable":
+                sender = sock.peer or with_port(sock.family, host, segment.source)
+                sock.inbox.append((segment.data, sender))
+            elif peer == self.name or may_happen("refused", "filtered"):  # as by many firewalls
+                sock.error = errno.ECONNREFUSED
+            self.woken.append(sock.fd)

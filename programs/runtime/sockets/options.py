@@ -6,18 +6,29 @@ import errno
 import os
 import socket
 import sys
+from ipaddress import ip_address
 from math import inf
-from typing import Any
+from typing import Any, Literal
 
+from roamcheck.programs.runtime.addresses import ip_version
 from roamcheck.programs.runtime.refusals import refuse
 
 from .state import ConnectionState
 
 BUFFER_SIZES = (socket.SOL_SOCKET, socket.SO_SNDBUF), (socket.SOL_SOCKET, socket.SO_RCVBUF)
-MULTICAST = (
-    (socket.IPPROTO_IP, socket.IP_ADD_MEMBERSHIP),
-    (socket.IPPROTO_IPV6, socket.IPV6_JOIN_GROUP),
+JOINS = (socket.IPPROTO_IP, socket.IP_ADD_MEMBERSHIP), (socket.IPPROTO_IPV6, socket.IPV6_JOIN_GROUP)
+LEAVES = (
+    (socket.IPPROTO_IP, socket.IP_DROP_MEMBERSHIP),
+    (socket.IPPROTO_IPV6, socket.IPV6_LEAVE_GROUP),
 )
+# By version of IP. Each is 1 by default. `socket` has no name for IP_MULTICAST_ALL and its twin.
+MULTICAST_OPTIONS = {
+    4: {"loop": socket.IP_MULTICAST_LOOP, "hops": socket.IP_MULTICAST_TTL, "all": 49},
+    6: {"loop": socket.IPV6_MULTICAST_LOOP, "hops": socket.IPV6_MULTICAST_HOPS, "all": 29},
+}
+LEVELS = {4: socket.IPPROTO_IP, 6: socket.IPPROTO_IPV6}
+# Linux's numbers from IP_UNBLOCK_SOURCE, or from MCAST_JOIN_GROUP, to MCAST_MSFILTER.
+SOURCE_FILTERS = {socket.IPPROTO_IP: range(37, 49), socket.IPPROTO_IPV6: range(42, 49)}
 LEAST_BUFFERS = {socket.SO_SNDBUF: 4_608, socket.SO_RCVBUF: 2_304}  # what Linux rounds up to
 
 
@@ -35,6 +46,7 @@ class Options(ConnectionState):
     type: socket.SocketKind
     timeout: float | None = None
     options: tuple[tuple[tuple[int, int], Any], ...] = ()
+    memberships: tuple[tuple[str, bytes], ...] = ()  # (group, interface); b"" is the default one
 
     def fileno(self) -> int:
         return self.fd
@@ -61,9 +73,54 @@ class Options(ConnectionState):
     def setsockopt(self, level: int, option: int, value: Any, size: int = 0) -> None:
         """Store an option; sorted, so that the order of the calls does not tell states apart."""
         self._require_open()
-        if (level, option) in MULTICAST:
-            refuse("socket.setsockopt", "multicast is not modelled; send to each node")
-        self.options = tuple(sorted({**dict(self.options), (level, option): value}.items()))
+        if option in SOURCE_FILTERS.get(level, ()):
+            advice = (
+                "this multicast option is not modelled; join with IP_ADD_MEMBERSHIP"
+            )
+            refuse("socket.setsockopt", advice)
+        if (level, option) in JOINS:
+            self._join(*self._membership(level, value))
+        elif (level, option) in LEAVES:
+            self._leave(*self._membership(level, value))
+        else:
+            self.options = tuple(sorted({**dict(self.options), (level, option): value}.items()))
+
+    def _membership(self, level: int, value: Any) -> tuple[str, bytes]:
+        """Return the group and the interface in a `struct ip_mreq` or `struct ipv6_mreq`."""
+        if self.type != socket.SOCK_DGRAM:
+            raise failure(errno.EPROTO)
+        size = 4 if level == socket.IPPROTO_IP else 16
+        request = b"" if isinstance(value, int) else bytes(value)
+        if len(request) < size + 4 or not (group := ip_address(request[:size])).is_multicast:
+            raise failure(errno.EINVAL)
+        return str(group), request[size : size + 8].rstrip(b"\0")
+
+    def _join(self, group: str, interface: bytes) -> None:
+        if (group, interface) in self.memberships:
+            raise failure(errno.EADDRINUSE)
+        self.memberships = tuple(sorted([*self.memberships, (group, interface)]))
+
+    def _leave(self, group: str, interface: bytes) -> None:
+        """End one membership. The default interface may be any that the program has named."""
+        for each in self.memberships:
+            if each[0] == group and (each[1] == interface or not each[1] or not interface):
+                break
+        else:
+            raise failure(errno.EADDRNOTAVAIL)
+        if others := tuple(other for other in vars(self).pop("memberships") if other != each):
+            self.memberships = others
+
+    def has_joined(self, group: str) -> bool:
+        return any(joined == group for joined, _ in self.memberships)
+
+    def multicast_option(self, name: Literal["loop", "hops", "all"], group: str) -> bool:
+        """Return whether one of MULTICAST_OPTIONS is other than 0, for a group's version of IP."""
+        version = ip_version(group)
+        return self._number(MULTICAST_OPTIONS[version][name], LEVELS[version]) != 0
+
+    def has_flag(self, name: str) -> bool:
+        """Return whether an option such as "SO_BROADCAST" is on. Some systems lack some names."""
+        return bool(self._number(getattr(socket, name, -1)))
 
     def getsockopt(self, level: int, option: int, size: int = 0) -> Any:
         """Return what was set, or else a default: for most, 0 or `size` zero bytes."""
@@ -72,6 +129,7 @@ class Options(ConnectionState):
             return vars(self).pop("error", 0)  # as on Linux, reading the error clears it
         known = {
             **dict.fromkeys(BUFFER_SIZES, 212_992),  # the default of Linux
+            **{(LEVELS[v], each): 1 for v in LEVELS for each in MULTICAST_OPTIONS[v].values()},
             (socket.SOL_SOCKET, socket.SO_TYPE): self.type,
             (socket.SOL_SOCKET, socket.SO_ACCEPTCONN): self.state == "listening",
             **dict(self.options),

@@ -63,9 +63,7 @@ from .sizes import REAL_SIZES
 CRASH_NOTICED = (
     "peers learn of every crash of {} (for a power cut, which is silent, use partitions)"
 )
-ONE_SUBNET = (
-    "a broadcast or multicast of {} goes to every program, on any subnet or interface"
-)
+ONE_SUBNET = "a broadcast or multicast of {} goes to every program, on any subnet or interface"
 FIRST_PORT = 50_000
 ASSIGNED_PORTS = 1_000  # a higher one is a port that the program has chosen
 SEPARATE_WRITES = 2  # such as a header, before those that `merge_writes` joins

@@ -10,7 +10,7 @@ from ipaddress import ip_address
 from math import inf
 from typing import Any, Literal
 
-from roamcheck.programs.runtime.addresses import ip_version
+from roamcheck.programs.runtime.addresses import ip_version, is_multicast
 from roamcheck.programs.runtime.refusals import refuse
 
 from .state import ConnectionState
@@ -74,9 +74,7 @@ class Options(ConnectionState):
         """Store an option; sorted, so that the order of the calls does not tell states apart."""
         self._require_open()
         if option in SOURCE_FILTERS.get(level, ()):
-            advice = (
-                "this multicast option is not modelled; join with IP_ADD_MEMBERSHIP"
-            )
+            advice = "this multicast option is not modelled; join with IP_ADD_MEMBERSHIP"
             refuse("socket.setsockopt", advice)
         if (level, option) in JOINS:
             self._join(*self._membership(level, value))
@@ -91,11 +89,13 @@ class Options(ConnectionState):
             raise failure(errno.EPROTO)
         size = 4 if level == socket.IPPROTO_IP else 16
         request = b"" if isinstance(value, int) else bytes(value)
-        if len(request) < size + 4 or not (group := ip_address(request[:size])).is_multicast:
+        if len(request) < size + 4:
             raise failure(errno.EINVAL)
-        return str(group), request[size : size + 8].rstrip(b"\0")
+        return str(ip_address(request[:size])), request[size : size + 8].rstrip(b"\0")
 
     def _join(self, group: str, interface: bytes) -> None:
+        if not is_multicast(group):
+            raise failure(errno.EINVAL)
         if (group, interface) in self.memberships:
             raise failure(errno.EADDRINUSE)
         self.memberships = tuple(sorted([*self.memberships, (group, interface)]))

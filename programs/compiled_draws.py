@@ -237,7 +237,7 @@ def compiled_function(kind: type[Node], caller: FrameType, function: Any) -> Sus
         definition = exported_name(function)
         return called_by(kind, caller, definition, function) if definition else None
     # The globals that the caller uses, what it imports, and the class of a method's object.
-    owners = [*map(caller.f_globals.get, names), *map(sys.modules.get, names)]
+    owners: list[Any] = [*map(caller.f_globals.get, names), *map(sys.modules.get, names)]
     owners += type(function.__self__).__mro__
     visited = set()
     for owner in owners:  # the list grows during the loop

@@ -70,38 +70,45 @@ class OverlapsLast(Check):
     searched: tuple[Model, Exploration] | None = None  # by `calm`, in this turn
 
     def diagnosing(self, progress: Observer | None) -> Observer:
-        """Return a progress callback that looks once, within seconds, for something that grows.
+        """Return a progress callback that looks, within seconds, for why the search may not end.
 
-        Failing that, it looks for a program whose histories multiply its states.
         Programs are often endless, and are searched slowly. If it finds something, its note
         replaces the usual one, which would come much later.
         """
-        due = monotonic() + SECONDS_BEFORE_NOTE
+        began = monotonic()
+        due = began + SECONDS_BEFORE_NOTE
+        has_sought_growth = False
         following = super().diagnosing(progress)
         builder = self.builder
         wording = diagnostician(builder, self.options)
 
-        def callback(reached: Progress) -> None:
-            """Pass the progress on to `following`. Once, after `due`, also look for growth."""
-            nonlocal due, following
-            if monotonic() > due:
-                from roamcheck.checker.core.diagnosis.explain import quick_cycle
+        def find_note() -> str | None:
+            """Look for growth once. Histories that multiply the states may show only later."""
+            from roamcheck.checker.core.diagnosis.explain import quick_cycle
 
-                from .diagnosis import history_advice
+            from .diagnosis import history_advice
 
-                due = inf
-                assert isinstance(builder.system, NetworkSystem)
-                assert builder.class_nodes is not None
+            nonlocal has_sought_growth
+            assert isinstance(builder.system, NetworkSystem)
+            assert builder.class_nodes is not None
+            if not has_sought_growth:
+                has_sought_growth = True
                 deadline = Deadline(NOTE_CPU_SECONDS, NOTE_CALLS)
                 if cycle := quick_cycle(builder.system, deadline, counts_queues=True):
                     # Add any misspelt name in `dormant_timers`, which may be why it grows.
-                    note = wording.note_text(Diagnosis(cycle), *builder.class_nodes.idle_settings())
+                    return wording.note_text(Diagnosis(cycle), *builder.class_nodes.idle_settings())
+            advice = [*history_advice(builder.class_nodes.table)]
+            return wording.after_outlook(advice) if advice else None
+
+        def callback(reached: Progress) -> None:
+            """Pass the progress on to `following`. After `due`, also look for a note."""
+            nonlocal due, following
+            if (now := monotonic()) > due:
+                due = now + (now - began)  # each look reads all local states, so they get rarer
+                if note := find_note():
                     log_note(note)
-                    # From now on, bypass the base class's callback and its note.
-                    following = progress
-                elif advice := [*history_advice(builder.class_nodes.table)]:
-                    log_note(wording.after_outlook(advice))
-                    following = progress
+                    due = inf
+                    following = progress  # which bypasses the base class's callback and its note
             if following is not None:
                 following(reached)
 

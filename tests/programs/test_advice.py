@@ -13,6 +13,7 @@ from roamcheck.checker.core.search import reference
 from roamcheck.programs.checking import overlaps_last
 
 pytestmark = pytest.mark.integration
+SLOW = pytest.mark.slow
 
 
 def with_line(kind, line):
@@ -93,8 +94,10 @@ def sensors(collector, max_states=20):
     ("kind", "holder", "ignored"),
     [
         (WithParser, "attribute parser of c", {"parser"}),
-        (WithSeveral, "attribute parser of c", {"log", "parser", "_streams"}),
-        (WithMethod, "attribute feed of c", {"feed"}),
+        pytest.param(
+            WithSeveral, "attribute parser of c", {"log", "parser", "_streams"}, marks=SLOW
+        ),
+        pytest.param(WithMethod, "attribute feed of c", {"feed"}, marks=SLOW),
     ],
 )
 def test_the_holder_of_an_unreadable_object_is_named_with_its_cure(kind, holder, ignored):
@@ -106,15 +109,16 @@ def test_the_holder_of_an_unreadable_object_is_named_with_its_cure(kind, holder,
 
 
 def test_a_running_search_names_the_holder_early(monkeypatch, caplog):
-    # The clock passes the time for the note only once the search has some states.
+    # The first look comes before there is any evidence.
     calls = itertools.count()
     monkeypatch.setattr(overlaps_last, "monotonic", lambda: next(calls))
-    monkeypatch.setattr(overlaps_last, "SECONDS_BEFORE_NOTE", 40)
+    monkeypatch.setattr(overlaps_last, "SECONDS_BEFORE_NOTE", 1)
     monkeypatch.setattr(reference, "PROGRESS_INTERVAL", 0)
     assert sensors(WithParser, max_states=100).complete
     assert 'ignore = ("parser",)' in caplog.text
 
 
+@SLOW
 def test_no_line_is_offered_for_a_variable():
     why, advice = sensors(WithVariable).diagnosis.advice
     assert "the variable parser of main() in c holds" in why
@@ -234,6 +238,7 @@ def test_timers_that_a_property_depends_on_are_not_silenced(kind, holds, line):
     assert timers(with_line(kind, line), holds, max_states=1_000).stats.complete
 
 
+@SLOW
 def test_the_proposed_limit_leaves_the_violation():
     def never_leads(a):
         return a.role != "leader"

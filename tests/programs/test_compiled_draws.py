@@ -73,6 +73,12 @@ def test_all_draws_are_named_and_nothing_else(tmp_path):
     assert blamed(text) == ["X25519PrivateKey.generate", "Ed25519PrivateKey.generate"]
 
 
+def test_a_key_from_the_constructor_is_found(tmp_path):
+    members = "def __init__(self): self.key = X25519PrivateKey.generate()"
+    text = refusal_that_its_lines_cure(tmp_path, f"key = self.key{PUBLISH}", members=members)
+    assert blamed(text) == ["X25519PrivateKey.generate"]
+
+
 def test_the_line_keeps_the_stubs_that_the_class_has(tmp_path):
     members = 'stubs = {"os.getlogin": lambda node: "me"}'
     body = f"assert os.getlogin() == 'me'\n{X25519}"

@@ -82,7 +82,7 @@ def note_first_answer(program: Any, peer: str, segment: object) -> None:
         clock.precision.first_answers.add(answer)
     is_datagram = segment.kind in ("datagram", "connected datagram")
     if is_datagram and not program._loop.kernel.expects(segment):
-        clock.precision.early_datagrams.add((peer, clock.name, segment.target))
+        clock.precision.early_datagrams.add((peer, clock.name, segment.destination))
     if segment.kind not in ("refuse", "no answer", "undeliverable"):
         known.add(peer)
 
@@ -90,7 +90,7 @@ def note_first_answer(program: Any, peer: str, segment: object) -> None:
 def datagram_orders(node: str, builds: Collection[Precision]) -> Iterator[tuple[str, str]]:
     """Yield an assumption, and the node, for each first datagram that never came too early.
 
-    Both sets hold (sender, receiver, port). An early datagram has found no socket in some
+    Both sets hold (sender, receiver, destination). An early datagram has found no socket in some
     execution, so that case was checked.
     """
     sent = {each for build in builds for each in build.first_datagrams}

@@ -56,6 +56,11 @@ class Segment:
 
     ip_version: ClassVar[int] = 4  # no field, which would change the digests in stored traces
 
+    @property
+    def destination(self) -> tuple[str, int]:
+        """The group, if any, and the port."""
+        return "", self.target
+
     def reply(self, kind: Kind) -> Segment:
         return type(self)(kind, source=self.target, target=self.source)
 
@@ -76,6 +81,10 @@ class GroupDatagram(Segment):
     @property
     def ip_version(self) -> int:  # type: ignore[override]
         return 6 if ":" in self.group else 4
+
+    @property
+    def destination(self) -> tuple[str, int]:
+        return self.group, self.target
 
 
 @record(frozen=True, slots=True)

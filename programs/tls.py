@@ -25,8 +25,8 @@ from .runtime.readers import Reader
 from .runtime.refusals import refuse, stop
 
 PLAIN_TLS = (
-    "TLS in {} is plain bytes: handshakes succeed at once, check no certificate, and agree on no"
-    " ALPN protocol"
+    "TLS in {} is plain bytes: handshakes succeed at once with any peer, without certificates or"
+    " ALPN, and every end of file is a clean close"
 )
 MAX_RECORD = 16_384  # a read returns at most one record; see RFC 8446, section 5.1
 # By name in `get_extra_info`, the methods that asyncio calls after every handshake, unasked.
@@ -72,6 +72,10 @@ def refuse_question(method: str) -> NoReturn:
     path = f"ssl.SSLObject.{method}"
     stub = f'stubs = {{"{path}": lambda node, tls, *args, **options: ANSWER}}'
     refuse(path, f"TLS passes as plain bytes, so the answer is unknown; give it with {stub}")
+
+
+def unanswerable(method: str) -> Callable[..., NoReturn]:
+    return lambda *arguments: refuse_question(method)
 
 
 def unknown(method: str) -> str:
@@ -141,20 +145,15 @@ class PlainSession:
     def cipher(self) -> str:
         return unknown("cipher")
 
-    def version(self) -> NoReturn:
-        refuse_question("version")
-
-    def shared_ciphers(self) -> NoReturn:
-        refuse_question("shared_ciphers")
-
-    def get_channel_binding(self, cb_type: str) -> NoReturn:
-        refuse_question("get_channel_binding")
-
-    def get_verified_chain(self) -> NoReturn:
-        refuse_question("get_verified_chain")
-
-    def get_unverified_chain(self) -> NoReturn:
-        refuse_question("get_unverified_chain")
+    version = unanswerable("version")
+    shared_ciphers = unanswerable("shared_ciphers")
+    get_channel_binding = unanswerable("get_channel_binding")
+    # Newer versions of Python have these too.
+    get_verified_chain = unanswerable("get_verified_chain")
+    get_unverified_chain = unanswerable("get_unverified_chain")
+    group = unanswerable("group")
+    client_sigalg = unanswerable("client_sigalg")
+    server_sigalg = unanswerable("server_sigalg")
 
 
 def assume_plain() -> None:

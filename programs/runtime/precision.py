@@ -76,10 +76,10 @@ class Precision(Caveats):
         # Whether each first attempt to connect was refused. If one never is, the verdict says that
         # the server is assumed to start first.
         self.first_answers: set[Any] = set()
-        # As (sender, receiver, port): those sent to a node that has not been heard from, and those
-        # that were the first thing to arrive from their sender and found no socket.
-        self.first_datagrams: set[tuple[str, str, int]] = set()
-        self.early_datagrams: set[tuple[str, str, int]] = set()
+        # As (sender, receiver, destination): those sent to a node that has not been heard from, and
+        # those that were the first thing to arrive from their sender and found no socket.
+        self.first_datagrams: set[tuple[str, str, tuple[str, int]]] = set()
+        self.early_datagrams: set[tuple[str, str, tuple[str, int]]] = set()
         self.timer_functions: dict[str, set[str]] = {}  # by node, those that have set a timer
 
     @property

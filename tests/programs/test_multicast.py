@@ -153,6 +153,21 @@ def test_the_verdict_says_that_subnets_are_ignored():
     assert "multicast of sender goes to every program" in str(check(announcement()))
 
 
+def test_a_group_that_nobody_joins_does_not_hide_the_assumed_start_order():
+    class Twice(Announcer):
+        async def main(self):
+            for group in "239.9.9.9", GROUP:
+                udp("", 0).sendto(b"here", (group, PORT))
+
+    class Joined(Program):
+        async def main(self):
+            self.sock = udp()
+            join(self.sock, GROUP)
+
+    verdict = check(Network({"sender": Twice(), "a": Joined()}))
+    assert "a has started before the first datagram from sender" in str(verdict)
+
+
 async def idle(node):
     pass
 

@@ -59,6 +59,7 @@ from .globals.guards import OwningGuards
 from .kinds import is_program_class
 from .runtime.discarded import COPIES
 from .runtime.object_ids import recording_addresses
+from .sealing import public_name
 
 MANY_INPUTS = 30  # from this many on, a trace avoids running them again
 MAX_SEARCHED = 256  # states, in a search for a spare; that costs less than to repeat one input
@@ -319,7 +320,9 @@ class ProgramTable(table.LocalStateTable):
         program: Any = effects.node
         history = "", ""
         if frozen.unreadable:
-            self.by_history.setdefault(definition.name, frozen.unreadable)
+            if definition.name not in self.by_history:
+                name = public_name(frozen.unreadable, definition.references)
+                self.by_history[definition.name] = name
             history = history_digest(way), history_digest(way, unordered=True)
             # Otherwise the ticks of an idle clock would lengthen the history forever.
             if isinstance(way.previous, RerunState) and program._has_only_waited():

@@ -27,6 +27,7 @@ from roamcheck.nodes.guards.reachability import is_sealed
 from roamcheck.nodes.objects.adapters import Adapter
 from roamcheck.nodes.objects.class_layout import PROGRAM_TYPES, ClassLayout
 from roamcheck.nodes.objects.forms import OPAQUE, UnsupportedState
+from roamcheck.nodes.objects.references import References
 
 ALWAYS_SEALED = frozenset({"sqlalchemy"})
 NO_PARTS = Shape(None, (), (), frozenset(), is_mutable=False, is_value=False, has_attributes=False)
@@ -40,6 +41,13 @@ def sealed_assumption(package: str) -> str:
 def is_opaque(kind: type, packages: Container[str]) -> bool:
     """Return whether the instances of a class count as unreadable."""
     return is_sealed(kind.__module__, packages) and not issubclass(kind, READABLE)
+
+
+def public_name(name: str, references: References) -> str:
+    """Return what a verdict calls the unreadable class `name`. Sealed ones are mostly private."""
+    kind = references.resolve(name)
+    is_private = is_opaque(kind, references.sealed)
+    return f"object of {top_level(kind.__module__)}" if is_private else name
 
 
 def opaque_layout(kind: type) -> ClassLayout:

@@ -23,7 +23,7 @@ from roamcheck.checker.core.traces.elapsed import format_seconds
 from roamcheck.model.compiler.budget import FaultBudget
 from roamcheck.model.compiler.validation import validate_keywords
 from roamcheck.model.network import ALL, Network, sealed_packages
-from roamcheck.nodes.analysis.origins import Origin, module_origin, top_level
+from roamcheck.nodes.analysis.origins import Origin, module_origin
 from roamcheck.nodes.class_node import Blueprint
 from roamcheck.programs.disk.tree import NEVER_LOST, WHOLE_INIT
 from roamcheck.programs.gaps import datagram_orders, start_orders
@@ -55,7 +55,6 @@ class ProgramFacts(RuntimeFacts):
             for name, node in nodes.items()
             if isinstance(node, Blueprint) and is_program_class(node.kind)
         ]
-        self.sealed = sealed_packages(network)
         self.is_timed = network.latency is not None or has_common_clock
         # `__init__` may set the settings, so only a program that has been built can tell.
         if any(name not in BUILT_PROGRAMS.get(node, ()) for name, node in blueprints):
@@ -83,7 +82,7 @@ class ProgramFacts(RuntimeFacts):
         # Steps name only the sealed package. Its release may have to be read from a file.
         releases = {
             sealed_assumption(name): sealed_assumption(f"{name} {version_of(name)}")
-            for name in sys.modules.keys() & self.sealed
+            for name in sys.modules.keys() & sealed_packages(network)
         }
         assumed = [(releases.get(text, text), name) for text, name in assumed]
         self.assumed = merged(each for each in assumed if each[0] not in idle)
@@ -125,10 +124,7 @@ class ProgramFacts(RuntimeFacts):
             phrases += tuple(f"{key}={size}" for key, size in self.sizes[name].items())
             phrases += ("exits_with_main",) * (name in self.exiting)
             if compares_states and name in self.by_history:
-                kind = self.by_history[name]
-                if top_level(kind) in self.sealed:  # its classes are mostly private
-                    kind = f"object of {top_level(kind)}"
-                phrases += (BY_HISTORY.format(kind),)
+                phrases += (BY_HISTORY.format(self.by_history[name]),)
             for phrase in phrases:
                 owners.setdefault(phrase, {})[name] = None
         # Phrases that apply to the same programs share a line.

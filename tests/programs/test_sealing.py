@@ -10,7 +10,7 @@ from support.commands import roamcheck
 from support.one_program import OneProgram
 
 ORM = """
-import asyncio
+import asyncio, json
 from sqlalchemy import ForeignKey, select
 from sqlalchemy.ext.asyncio import async_sessionmaker, create_async_engine
 from sqlalchemy.orm import DeclarativeBase, Mapped, mapped_column, relationship, selectinload
@@ -49,6 +49,7 @@ class App(Program):
         async with sessions() as session:
             self.user = await session.scalar(select(User).options(selectinload(User.posts)))
             assert self.user.posts[0].user is self.user
+            self.text = json.dumps(self.user.visits)  # no set, although the column has some
 
 def counted(app: App):
     return app.user is not None and app.user.visits == app.visitors
@@ -104,6 +105,16 @@ def test_a_lost_update_is_found(tmp_path):
     code, text = check_orm(tmp_path, "--set", "visitors=2", "--deviations", "1")
     assert code == 1, text
     assert "counted violated" in text
+
+
+@pytest.mark.integration
+def test_a_trace_leaves_out_what_a_global_engine_stores(tmp_path):
+    module = "import sqlalchemy\nENGINE = sqlalchemy.create_engine('sqlite://')"
+    path = OneProgram("ENGINE.connect().close()", "False", module).write(tmp_path)
+    done = roamcheck("check", path, cwd=tmp_path)
+    assert done.returncode == 1, done.stderr
+    assert "unreadable object of sqlalchemy" in " ".join(done.stdout.split())
+    assert "global ENGINE" not in done.stdout
 
 
 @pytest.fixture

@@ -13,6 +13,7 @@ from types import FunctionType, ModuleType
 from typing import Any, TypeAlias
 
 from roamcheck.nodes.analysis.origins import Origin, module_origin, origin_of
+from roamcheck.nodes.guards.reachability import is_declaration
 from roamcheck.nodes.inspection import contents_of, own_dict, tuple_fields
 from roamcheck.nodes.values.identity import attributes
 from roamcheck.nodes.values.sets import PLAIN_SETS
@@ -139,7 +140,8 @@ def contents(value: Any) -> Iterable[tuple[str, Any]]:
     kind: Any = type(value)
     if names := tuple_fields(kind):
         return zip((f".{name}" for name in names), contents_of(value), strict=False)
-    if issubclass(kind, type | FunctionType | ModuleType):
+    # An instance never yields the column that its mapped class holds, with the sets inside it.
+    if issubclass(kind, type | FunctionType | ModuleType) or is_declaration(value):
         return ()
     if module_origin(kind.__module__).is_checked or kind.__name__ == "SimpleNamespace":
         parts = attributes(value) | own_dict(value)  # with its cached properties

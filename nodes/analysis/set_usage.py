@@ -11,15 +11,14 @@ from __future__ import annotations
 import ast
 import builtins
 import linecache
-import logging
 from collections.abc import Iterator, Sequence
 from dis import get_instructions, opmap
 from functools import lru_cache
 from itertools import islice, pairwise
-from types import CodeType, FrameType
+from types import CodeType, FrameType, ModuleType
 from typing import Any, NamedTuple
 
-from .origins import Origin, origin_of
+from .origins import Origin, origin_of, top_level
 from .plain_values import SCALARS, Evaluator, NotPlain, plain, shallow
 from .syntax_trees import Def, parse
 from .usage import Usage
@@ -35,7 +34,12 @@ MUTATORS = (
     | {"difference_update", "intersection_update", "symmetric_difference_update", "subtract"}
     | {"next", "setattr", "delattr", "heappush", "heappop", "insort", "write", "put"}
     | {"send", "broadcast", "note", "open", "close", "set_timer", "cancel_timer"}
+    | {"create_task", "ensure_future", "put_nowait", "get_nowait", "set_result", "cancel"}
 )
+LOG_METHODS = {"debug", "info", "warning", "warn", "error", "exception", "critical", "log"}
+LOG_PACKAGES = {"logging", "structlog", "loguru"}
+# These only turn their arguments into a text, or into a container that has the same members.
+SHOWING = {"str", "repr", "format", "join", "dumps", "pformat", "list", "tuple", "sorted", "len"}
 Parents = dict[ast.AST, ast.AST]
 Comprehension = ast.GeneratorExp | ast.ListComp | ast.SetComp
 
@@ -56,6 +60,8 @@ class Search(NamedTuple):
 def usage_in(frame: FrameType, members: Sequence[Any], is_property: bool) -> Usage:
     """Classify how the instruction that `frame` is executing uses a set with these members."""
     usage = usage_at(frame.f_code, frame.f_code.co_filename, frame.f_lasti)
+    if usage in (Usage.UNKNOWN, Usage.FOLD) and is_only_displayed(frame):
+        return Usage.FREE
     if isinstance(usage, Usage):
         return usage
     # A property has no effects. So the order of a search decides only whether a member that raises
@@ -163,29 +169,74 @@ def is_same(first: Any, second: Any) -> bool:
 
 
 def is_only_displayed(frame: FrameType) -> bool:
-    """Return whether the text that `frame` is formatting only goes to a log, or to `print`."""
-    if frame.f_globals is vars(logging):
-        return True
-    function = receiver_of_text(frame.f_code, frame.f_code.co_filename, frame.f_lasti)
+    """Return whether what `frame` is making of a set only goes to a log, or to `print`."""
+    if top_level(str(frame.f_globals.get("__name__"))) in LOG_PACKAGES:
+        return origin_of(frame.f_globals) is Origin.DIAGNOSTIC
+    call = display_at(frame.f_code, frame.f_code.co_filename, frame.f_lasti)
+    if call is None:
+        # The `__repr__` of a message or a dataclass passes the text on to its caller.
+        is_repr = frame.f_code.co_name == "__repr__" and frame.f_code.co_filename == "<string>"
+        is_passing = is_repr or frame.f_globals.get("__name__") in ("dataclasses", "reprlib")
+        return is_passing and frame.f_back is not None and is_only_displayed(frame.f_back)
+    evaluator = Evaluator(frame)
     try:
-        if isinstance(function, ast.Attribute):
-            owner = Evaluator(frame).value(function.value)
-            return owner is logging or type(owner) is logging.Logger
-        return function is not None and Evaluator(frame).value(function) is print
+        if isinstance(call.func, ast.Attribute):
+            return is_logger(call.func.value, evaluator)
+        return evaluator.value(call.func) is print
     except Exception:  # not recognized
         return False
 
 
+def is_logger(node: ast.expr, evaluator: Evaluator) -> bool:
+    """Return whether an expression gives a logger. Raises what `evaluator` does."""
+    match node:
+        case ast.Call(ast.Attribute(owner, "getLogger" | "getChild" | "get_logger" | "bind")):
+            return is_logger(owner, evaluator)
+    return is_of_log_package(evaluator.value(node))
+
+
+def is_of_log_package(value: Any) -> bool:
+    kind = type(value)
+    modules = [value.__name__] if kind is ModuleType else [c.__module__ for c in kind.__mro__]
+    return not LOG_PACKAGES.isdisjoint(map(top_level, modules))
+
+
 @lru_cache(4096)
-def receiver_of_text(code: CodeType, file: str, offset: int) -> ast.expr | None:
-    """Return the `f` of a statement `f(text)` whose text is formatted at a bytecode offset."""
-    for node, parents in syntax_at(code, offset):
-        while isinstance(node, ast.JoinedStr | ast.FormattedValue | ast.BinOp):
-            node = parents[node]
-        # With a keyword, as in `print(text, file=buffer)`, the text may be kept.
-        if isinstance(node, ast.Call) and isinstance(parents[node], ast.Expr) and not node.keywords:
-            return node.func
+def display_at(code: CodeType, file: str, offset: int) -> ast.Call | None:
+    """Return the `display_of` the syntax at a bytecode offset."""
+    calls = (display_of(node, parents) for node, parents in syntax_at(code, offset))
+    return next(filter(None, calls), None)
+
+
+def display_of(node: ast.AST, parents: Parents) -> ast.Call | None:
+    """Return the statement, such as `log.info(...)`, that does nothing with `node` but show it."""
+    while node in parents:
+        parent = parents[node]
+        if isinstance(node, ast.Call) and isinstance(parent, ast.Expr):
+            # With `print(text, file=buffer)`, the text may be kept.
+            is_print = called_name(node) == "print" and "file" not in (k.arg for k in node.keywords)
+            return node if is_print or called_name(node) in LOG_METHODS else None
+        if not only_shows(node):
+            break
+        node = parent
     return None
+
+
+def only_shows(node: ast.AST) -> bool:
+    """Return whether an expression passes the order of its operands on, and acts on none."""
+    match node:
+        case ast.Call(ast.Name("map"), [ast.Name("str" | "repr"), _]):
+            return True
+        case ast.Call():
+            return called_name(node) in SHOWING and not has_effects(node)
+        case ast.ListComp() | ast.GeneratorExp():
+            calls = (part for part in ast.walk(node) if isinstance(part, ast.Call))
+            return all(map(only_shows, calls)) and not has_effects(node)
+        case ast.BoolOp(_, [first, ast.Constant()]):  # `text or "none"`
+            return only_shows(first)
+    texts = ast.JoinedStr | ast.FormattedValue | ast.BinOp
+    containers = ast.Dict | ast.List | ast.Tuple | ast.Starred | ast.keyword | ast.comprehension
+    return isinstance(node, texts | containers | ast.Name | ast.Attribute)
 
 
 @lru_cache(8)
@@ -347,6 +398,7 @@ def classify_loop(loop: ast.For, function: ast.AST) -> Usage | Search:
                     return Usage.BROADCAST
     variables = stored_names(loop.target)
     actions: set[object] = set()
+    has_counter = False
     statements = [*loop.body]
     # Leading assignments to new variables do not carry values from one member to the next.
     while isinstance(first := statements[0], ast.Assign) and len(statements) > 1:
@@ -372,6 +424,12 @@ def classify_loop(loop: ast.For, function: ast.AST) -> Usage | Search:
                 statements += body
             case ast.Continue() | ast.Pass():
                 pass
+            case _ if is_logging(statement):
+                pass
+            case ast.AugAssign(counter, ast.Add(), ast.Constant(int())) if is_unread_counter(
+                counter, loop, function
+            ):
+                has_counter = True
             case ast.Return(ast.JoinedStr() | ast.Constant(str())):
                 actions.add(str)
             case ast.Return(ast.Constant(constant)):
@@ -398,6 +456,8 @@ def classify_loop(loop: ast.For, function: ast.AST) -> Usage | Search:
             return Usage.UNKNOWN
     if variables & free_names(function, without=loop):  # they keep the values of the last member
         return Usage.UNKNOWN
+    if has_counter and actions != {Usage.SENDING}:  # a search would count up to its member
+        actions.add(Usage.FOLD)
     if actions <= {str, "False"} or len(actions) == 1:
         return next((a for a in actions if isinstance(a, Usage)), Search(str in actions))
     return Usage.UNKNOWN
@@ -406,6 +466,31 @@ def classify_loop(loop: ast.For, function: ast.AST) -> Usage | Search:
 def is_only_updated(name: str, loop: ast.For) -> bool:
     """Return whether a loop mentions a variable just once, and so never sees a partial value."""
     return sum(isinstance(part, ast.Name) and part.id == name for part in ast.walk(loop)) == 1
+
+
+def is_unread_counter(target: ast.expr, loop: ast.For, function: ast.AST) -> bool:
+    """Return whether `self.count` or `self.stats["sent"]` is out of reach of the rest of a loop."""
+    match target:
+        case ast.Attribute(ast.Name("self"), name) | ast.Subscript(
+            ast.Attribute(ast.Name("self"), name), ast.Constant()
+        ):
+            # A second mention may make an alias, and any other use of `self` may run a method.
+            mentions = sum(getattr(part, "attr", "") == name for part in ast.walk(function))
+            acting = (each for each in loop.body if not is_logging(each))
+            parts = [part for statement in acting for part in ast.walk(statement)]
+            selves = sum(getattr(part, "id", "") == "self" for part in parts)
+            return mentions == 1 and selves == 1 + sum(map(is_sending, parts))
+    return False
+
+
+def is_logging(statement: ast.stmt) -> bool:
+    """Return whether a statement looks like `log.info(...)`, with no effect in its arguments."""
+    match statement:
+        case ast.Expr(ast.Call(ast.Attribute(_, name))) if name in LOG_METHODS - {"log"}:
+            return not has_effects(statement)
+        case ast.Expr(ast.Call(ast.Name("print"), _, [])):
+            return not has_effects(statement)
+    return False
 
 
 def is_sending(node: ast.AST) -> bool:

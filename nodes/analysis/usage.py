@@ -11,3 +11,13 @@ class Usage(Enum):
     BROADCAST = auto()  # builds one (member, message) pair per member
     SENDING = auto()  # any other loop that only sends to its member, or only yields
     UNKNOWN = auto()
+
+
+class Iteration(Enum):
+    """How a line takes the members of a built-in set, for a runtime that can watch it do so."""
+
+    LOOP = auto()  # one by one, as `for` and `zip` do
+    COPY = auto()  # all at once, as `list` and `*` do
+    POP = auto()
+    CANCEL = auto()  # `for task in tasks: task.cancel()`
+    GATHER = auto()  # `await gather(*tasks)`, whose results are dropped

@@ -19,11 +19,13 @@ from roamcheck.nodes.values.set_order import SkippedOrders
 
 from .external import CONVERSIONS, NO_SOURCE, external_name
 from .reachability import CachedFunction, Scan
-from .sets.flow import SetFlow
+from .sets.flow import SetFlow, SetUse
 from .shared_state import SharedState
 
 ONE_ORDER = "a set may be iterated at {}, where only one of its orders is checked; "
-OWN_SET = SkippedOrders(ONE_ORDER + "iterate over sorted(...) instead")
+OWN_SET = SkippedOrders(
+    ONE_ORDER + "iterate over sorted(...) if the members can be compared, or keep them in a list"
+)
 LIBRARY_SET = SkippedOrders(ONE_ORDER + "repeat the check with another PYTHONHASHSEED")
 CACHE = (
     "changes to the results of functools.cache at {} are not detected; if there are none, list"
@@ -59,6 +61,10 @@ class Scope:
     def triage(self, functions: list[Function]) -> tuple[list[Function], list[str]]:
         """Return the functions to analyse for sets, and the places where the rest use `hash`."""
         return functions, []
+
+    def warning_for(self, use: SetUse) -> str | None:
+        """Return the template of the warning for a use of a set, if it deserves one."""
+        return OWN_SET if origin_of(use.function.namespace) is Origin.USER else LIBRARY_SET
 
 
 FULL_SCOPE = Scope()
@@ -139,9 +145,9 @@ def find_order_holes(
         observes_sends,
         follows_libraries=scope.follows_libraries,
     )
-    for function, line in flow.ordered_uses(roots):
-        warning = OWN_SET if origin_of(function.namespace) is Origin.USER else LIBRARY_SET
-        places[warning].append(location(function.code, line))
+    for use in flow.ordered_uses(roots):
+        if warning := scope.warning_for(use):
+            places.setdefault(warning, []).append(location(use.function.code, use.first_line))
     if EXACT_TYPE not in scope.closed:
         places[EXACT_TYPE] = [location(f.code, line) for f, line in flow.type_tests]
     for function in dict.fromkeys(function for function, _ in flow.summaries):

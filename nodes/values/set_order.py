@@ -30,6 +30,7 @@ from .sets import CHOICE_SETS, ORDERS, PLAIN_SETS, SetOrders
 T = TypeVar("T")
 MAX_ORDERS = 120  # all orders of five members
 MAX_CACHED_VIEWS = 10_000
+SORT_OR_LIST = "iterate over sorted(...) if the members can be compared, or else use a list"
 
 
 class Schedule(SetOrders):
@@ -157,7 +158,7 @@ class SkippedOrders(str):
 def sample_warning(places: Iterable[str]) -> str:
     return SkippedOrders(
         f"a set is iterated at {format_places(sorted(places))}, and only some of its orders were"
-        " tried; iterate over sorted(...)"
+        f" tried; {SORT_OR_LIST}"
     )
 
 
@@ -240,6 +241,4 @@ def decisive_result(call: Callable[[], T], seeks_true: bool | None) -> T:
 
 
 def order_error(where: object, reason: str) -> ModelError:
-    return ModelError(
-        f"{where} depends on the iteration order of a set, {reason}; iterate over sorted(...)"
-    )
+    return ModelError(f"{where} depends on the iteration order of a set, {reason}; {SORT_OR_LIST}")

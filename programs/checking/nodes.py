@@ -157,10 +157,9 @@ class ProgramNodes(ClassNodes):
         A scope says which iterations over sets get the warning that only one order is checked. For
         programs, the verdict states that as an assumption.
         """
-        from roamcheck.programs.runtime.holes import MixedScope, ProgramScope  # slow to import
+        from .set_scope import set_scope  # slow to import
 
-        kinds = (kind for _, kind in node_classes(self.network))
-        return ProgramScope() if all(map(is_program_class, kinds)) else MixedScope()
+        return set_scope(self.network, self.references, self.guards.shared.scan)
 
     def argument_guard(self, blueprint: Blueprint) -> ArgumentGuard | None:
         """Return what watches a node's mutable arguments, unless no change to them can matter."""

@@ -175,7 +175,10 @@ class ProgramGuards(Guards):
 
     def progress(self) -> object:
         """Keep warnings from being reused: those of programs depend on what caches hold by now."""
-        return object() if self.has_only_programs else super().progress()
+        if self.has_only_programs:
+            return object()
+        references: Any = self.shared.references
+        return super().progress(), references.hashes.watch.progress()
 
     def admit(self, watch: Watch, path: str) -> bool:
         """Never let a change of state that nodes share pass on trial, not even that of a cache."""

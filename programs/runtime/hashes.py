@@ -36,6 +36,7 @@ from roamcheck.nodes.objects.forms import ATOMS
 from roamcheck.nodes.objects.references import References
 
 from .frames import is_program_code, is_users
+from .set_watch import SetWatch
 
 IMMUTABLE_TYPE = 1 << 8  # CPython's Py_TPFLAGS_IMMUTABLETYPE
 UNSET = object()
@@ -117,6 +118,7 @@ class ConstantHashes:
         self.created: weakref.WeakKeyDictionary[object, Objects] = weakref.WeakKeyDictionary()
         self.current: Objects = {}  # those that the running loop has created
         self.has_met_order = False  # whether a set has had several members; the verdict says so
+        self.watch = SetWatch()
         self.has_loose_order = False  # whether a state has had a set that addresses may order
         self.add(asyncio.StreamWriter)  # also for a set that lasts less than a step
 
@@ -204,7 +206,8 @@ class ConstantHashes:
         try:
             vars(asyncio).update(Future=Future, Task=Task)
             reassign(created, self.originals)
-            yield
+            with self.watch.applied():
+                yield
         finally:
             reassign(created, self.twins)
             vars(asyncio).update(Future=futures[0], Task=futures[1])

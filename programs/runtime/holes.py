@@ -7,19 +7,45 @@ sets. A warning for each would bury the few on which the user can act.
 from __future__ import annotations
 
 import ast
-from collections.abc import Iterator
+from collections.abc import Container, Iterator
 from typing import Any
 
 from roamcheck.nodes.analysis.origins import Origin, location, origin_of
 from roamcheck.nodes.analysis.syntax_trees import Function
 from roamcheck.nodes.guards import holes
+from roamcheck.nodes.guards.sets.flow import SetUse
 from roamcheck.nodes.guards.shared_state import SharedState
+from roamcheck.nodes.values.set_order import SkippedOrders
+
+from .set_watch import SetWatch, visible_iterations
+
+SORT_IT = SkippedOrders(holes.ONE_ORDER + "iterate over sorted(...) instead")
+LIST_IT = SkippedOrders(holes.ONE_ORDER + "keep its members in a list, or as the keys of a dict")
 
 
 class MixedScope(holes.Scope):
     """For programs beside other nodes, which still need every warning."""
 
     follows_libraries = False
+
+    def __init__(self, watch: SetWatch | None = None, unwatched: Container[int] = ()) -> None:
+        """`unwatched` has the addresses of the code that may also run outside programs' steps."""
+        self.watch = watch
+        self.unwatched = unwatched
+
+    def warning_for(self, use: SetUse) -> str | None:
+        """Warn of a use that the watch can see only if it has met a set with several orders."""
+        warning = super().warning_for(use)
+        if self.watch is None or warning is not holes.OWN_SET:
+            return warning
+        code = use.function.code
+        seen = self.watch.within(code.co_filename, use.first_line, use.last_line)
+        is_watched = use.form in visible_iterations() and id(code) not in self.unwatched
+        if is_watched and all(use.form in each.harmless for each in seen):
+            return None
+        if not seen:
+            return warning
+        return SORT_IT if all(each.is_sortable for each in seen) else LIST_IT
 
 
 class ProgramScope(MixedScope):

@@ -15,20 +15,25 @@ from typing import Any
 
 from roamcheck.nodes.analysis.origins import Origin, module_origin, origin_of
 from roamcheck.nodes.analysis.set_usage import (
+    LOG_METHODS,
     called_name,
+    display_of,
     has_effects,
+    is_logging,
+    is_of_log_package,
     is_only_looked_up,
     stored_names,
     uses_of_assigned,
 )
 from roamcheck.nodes.analysis.syntax_trees import Function, callable_name
+from roamcheck.nodes.analysis.usage import Iteration
 from roamcheck.nodes.inspection import is_a, is_dataclass_type
 from roamcheck.nodes.values.sets import PLAIN_SETS
 
 from .taints import ANY_SET, Taint, contents
 
 ORDERING = {"sorted", "min", "max", "sum"}  # ties and rounding reveal the order
-DISPLAYING = {"print", "debug", "info", "warning", "error", "exception"}
+DISPLAYING = {"print", *LOG_METHODS} - {"log"}  # which is also a common name for other things
 COMBINING = {"union", "intersection", "difference", "symmetric_difference"}
 ORDER_BLIND = (  # whatever iterable they get
     {"set", "frozenset", "len", "any", "all", "bool", "isinstance", "choose"}
@@ -90,6 +95,14 @@ def single_members(test: ast.expr, first: ast.AST) -> Iterator[ast.expr]:
             if value and ast.unparse(value) in (f"{name}.pop()", f"next(iter({name}))"):
                 parts = (part for part in ast.walk(value) if isinstance(part, ast.expr))
                 yield from (part for part in parts if ast.unparse(part) == name)
+
+
+def only_cancels(body: Sequence[ast.stmt], task: str) -> bool:
+    body = [statement for statement in body if not is_logging(statement)]
+    match body:
+        case [ast.If(test, inner, [])] if ast.unparse(test) == f"not {task}.done()":
+            return only_cancels(inner, task)
+    return [*map(ast.unparse, body)] == [f"{task}.cancel()"]
 
 
 class Definitions:
@@ -226,6 +239,44 @@ class BlindUses:
     def parents(self) -> dict[ast.AST, ast.AST]:
         root = ast.Module([ast.Expr(self.function.tree)], [])  # type: ignore[arg-type]
         return {child: node for node in ast.walk(root) for child in ast.iter_child_nodes(node)}
+
+    def is_only_displayed(self, node: ast.AST) -> bool:
+        if (call := display_of(node, self.parents)) is None:
+            return False
+        name = called_name(call)
+        return self.calls_logger(call) or (
+            name in DISPLAYING and name not in self.definitions.by_name
+        )
+
+    def calls_logger(self, call: ast.Call) -> bool:
+        """Return whether a call is known to go to a logger, whatever else has such a method."""
+        owners = self.known(call.func.value) if isinstance(call.func, ast.Attribute) else []
+        return bool(owners) and all(map(is_of_log_package, owners))
+
+    def only_logs(self, statement: ast.stmt) -> bool:
+        match statement:
+            case ast.Expr(ast.Call(_, arguments, keywords) as call) if is_logging(statement):
+                parts = [*arguments, *keywords] if self.calls_logger(call) else [call]
+                return not any(map(self.definitions.has_effects, parts))
+        return False
+
+    def iteration_of(self, node: ast.AST, form: Iteration | None) -> Iteration | None:
+        """Tell the uses of `node` that tasks may be indifferent to from other loops and copies."""
+        if node not in self.parents:  # a call that a library makes, perhaps much later
+            return None
+        is_copy = isinstance(node, ast.Call) and form is Iteration.COPY
+        if form is None or (is_copy and called_name(node) not in ("list", "tuple")):
+            return form
+        user = self.parents[node]
+        match user:
+            case ast.For(ast.Name(task), _, body, []) if only_cancels(body, task):
+                return Iteration.CANCEL
+            case ast.Call() if type(node) is ast.Starred and called_name(user) == "gather":
+                waiting = self.parents[user]
+                is_dropped = type(waiting) is ast.Await and type(self.parents[waiting]) is ast.Expr
+                if is_dropped and "gather" not in self.definitions.by_name:
+                    return Iteration.GATHER
+        return form
 
     def is_per_member(self, statement: ast.stmt, member: str) -> bool:
         """Return whether a statement of a loop only adds or removes the entry of its own member."""

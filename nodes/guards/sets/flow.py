@@ -18,7 +18,7 @@ from dataclasses import fields
 from functools import cached_property
 from itertools import zip_longest
 from types import FunctionType, ModuleType
-from typing import Any, cast
+from typing import Any, NamedTuple, cast
 
 from roamcheck.nodes.analysis.origins import Origin, module_origin
 from roamcheck.nodes.analysis.set_usage import (
@@ -30,7 +30,7 @@ from roamcheck.nodes.analysis.set_usage import (
     is_sending,
 )
 from roamcheck.nodes.analysis.syntax_trees import Def, Function
-from roamcheck.nodes.analysis.usage import Usage
+from roamcheck.nodes.analysis.usage import Iteration, Usage
 from roamcheck.nodes.guards.reachability import Scan, defaults
 from roamcheck.nodes.inspection import (
     is_a,
@@ -109,6 +109,11 @@ OPERATOR_METHODS = {
 SPREAD = "**"  # among the keywords of a call: what `*items` and `**table` may give any parameter
 SHALLOW_MODULES = ("itertools", "collections")
 REVEALING = {"pop", "__iter__", "__repr__", "__str__", "__reduce__"}  # methods of a set
+ITERATING = {  # the built-in functions that begin to iterate at once
+    **dict.fromkeys(("iter", "enumerate", "zip", "map", "filter"), Iteration.LOOP),
+    **dict.fromkeys(("min", "max", "sum"), Iteration.LOOP),
+    **dict.fromkeys(("list", "tuple", "sorted", "join"), Iteration.COPY),
+}
 STORING = {"append", "appendleft", "add", "insert", "setdefault"}
 FETCHING = {"get", "pop", "popleft", "setdefault"}
 
@@ -144,6 +149,15 @@ def field_names(kind: Any) -> Sequence[str]:
     if not is_a(kind, type):
         return ()
     return [f.name for f in fields(kind)] if is_dataclass_type(kind) else tuple_fields(kind)
+
+
+class SetUse(NamedTuple):
+    """An expression that may reveal the order of a set."""
+
+    function: Function
+    first_line: int
+    last_line: int
+    form: Iteration | None = None  # None unless a built-in set is iterated right there
 
 
 class SetFlow:
@@ -184,7 +198,7 @@ class SetFlow:
                 self.add_attribute(step, part, FIXED)
         # The results of `analyze`, by the function and the taints with which it was entered.
         self.summaries: dict[tuple[Function, object], tuple[Taint, Taints]] = {}
-        self.places: dict[tuple[Function, int], None] = {}  # the findings, with line numbers
+        self.places: dict[SetUse, None] = {}  # the findings
         self.type_tests: dict[tuple[Function, int], None] = {}  # where a view fails to be a `set`
 
     def add_attribute(self, name: str, value: object, leaf: str | None) -> None:
@@ -209,8 +223,8 @@ class SetFlow:
             return {STORED: taints[STORED]} if taints.get(STORED) else {}
         return attributes_in(taints)
 
-    def ordered_uses(self, roots: Iterable[Function]) -> Iterable[tuple[Function, int]]:
-        """Return the function and line of each use that may reveal the order of such a set."""
+    def ordered_uses(self, roots: Iterable[Function]) -> Iterable[SetUse]:
+        """Return each use that may reveal the order of such a set."""
         roots = [*roots]
         before = None
         while before != self.kept:  # it only grows, and paths are bounded
@@ -248,7 +262,8 @@ class SetFlow:
             if name.startswith("."):
                 self.kept[name] = self.kept.get(name, CLEAN) | taint
             elif holds_set(taint):
-                self.places[function, function.code.co_firstlineno] = None
+                line = function.code.co_firstlineno
+                self.places[SetUse(function, line, line)] = None
 
 
 def captured_by(function: FunctionType) -> Iterable[tuple[str, object]]:
@@ -293,8 +308,10 @@ class Body:
     def uses(self) -> BlindUses:
         return BlindUses(self.definitions, self.function, self.scope)
 
-    def report(self, node: ast.AST) -> None:
-        self.flow.places[self.function, node.lineno] = None  # type: ignore[attr-defined]
+    def report(self, node: Any, form: Iteration | None = None) -> None:
+        if not self.uses.is_only_displayed(node):
+            form = self.uses.iteration_of(node, form)
+            self.flow.places[SetUse(self.function, node.lineno, node.end_lineno, form)] = None
 
     def compare(self, node: ast.expr, first: Taint, second: Taint) -> None:
         """Note a comparison or lookup of an exact type, if the other side has the class `set`."""
@@ -376,7 +393,7 @@ class Body:
                 pairs = zip(keys, self.visit_all(values), strict=True)
                 return taint | joined(wrapped(part, VALUE) if key else part for key, part in pairs)
             case ast.Starred(value):
-                return self.iterate(value, self.visit(value))
+                return self.iterate(node, self.visit(value), form=Iteration.COPY)
             case ast.Await(value):  # a call of `async def` already has the taint of its result
                 return self.visit_result(value, is_blind)
             case ast.Yield(ast.expr() as value):
@@ -429,7 +446,7 @@ class Body:
         for member in members:
             if isinstance(member, ast.Starred):
                 part = self.visit_result(member.value, is_blind)
-                taint |= wrapped(self.iterate(member, part, is_blind))
+                taint |= wrapped(self.iterate(member, part, is_blind, Iteration.COPY))
             else:
                 part = self.visit_result(member)
                 taint |= wrapped(part - {(SENDS,)})
@@ -535,7 +552,7 @@ class Body:
                     and isinstance(node, ast.For)
                     and self.is_blind_loop(node)
                 )
-                self.assign(node.target, self.iterate(node.iter, source, is_blind))
+                self.assign(node.target, self.iterate(node.iter, source, is_blind, Iteration.LOOP))
             self.visit_branches([node.body, node.orelse])
             self.taints |= {n: taint | self.taints.get(n, CLEAN) for n, taint in before.items()}
 
@@ -554,7 +571,8 @@ class Body:
     def is_blind_loop(self, loop: ast.For) -> bool:
         """Return whether a loop only searches, counts or sends. Taints the lists that it fills."""
         member = ast.unparse(loop.target)
-        if all(self.uses.is_per_member(statement, member) for statement in loop.body):
+        statements = [each for each in loop.body if not self.uses.only_logs(each)]
+        if all(self.uses.is_per_member(statement, member) for statement in statements):
             return member not in free_names(self.function.tree, without=loop)
         usage = classify_loop(loop, self.function.tree)
         parts = [part for statement in loop.body for part in ast.walk(statement)]
@@ -598,7 +616,9 @@ class Body:
             is_innocent = is_innocent and not (
                 is_set(source) and self.definitions.has_effects(node)
             )
-            self.assign(clause.target, self.iterate(clause.iter, source, is_innocent))
+            self.assign(
+                clause.target, self.iterate(clause.iter, source, is_innocent, Iteration.LOOP)
+            )
             self.visit_all(clause.ifs)
         added = self.taints.get(ADDED)
         if isinstance(node, ast.DictComp):
@@ -687,8 +707,13 @@ class Body:
         callees = self.callees.get(name, [])
         kind = self.resolve(node.func)
         module = stored_attribute(kind, "__module__", "")
-        if callable(kind) and module_origin(module) is Origin.STANDARD:
+        is_standard = callable(kind) and module_origin(module) is Origin.STANDARD
+        if is_standard or self.uses.calls_logger(node):
             callees = []
+        if module == "asyncio.tasks" and name in ("wait", "as_completed"):
+            for argument in (*node.args, *(keyword.value for keyword in node.keywords)):
+                self.visit(argument, is_blind=True)  # they make a set of it anyway
+            return CLEAN
         if kind is cast and node.args:
             return self.visit_result(node.args[-1], is_blind)
         if module == "_operator" and len(node.args) == 2:
@@ -765,7 +790,9 @@ class Body:
             or (not owner and name in vars(builtins))
             or (name != "starmap" and module in SHALLOW_MODULES)
         )
-        self.iterate(node, joined(arguments) if name == "dict" else given, is_blind)
+        is_builtin = (not owner and kind is None) or isinstance(owner, ast.Constant)  # or `join`
+        form = ITERATING.get(name) if is_builtin else None
+        self.iterate(node, joined(arguments) if name == "dict" else given, is_blind, form)
         # Sets are only partially ordered, so a sort leaves them much as they come.
         compares_sets = name in ORDERING and members_of(given) & ANY_SET
         # An object such as a web application has sets that its user cannot sort. The verdict on a
@@ -858,7 +885,7 @@ class Body:
             default = renamed(default, BUILT, EMPTY)
         if method == "setdefault":
             self.store(owner, wrapped(key, KEY) | wrapped(default, VALUE))
-        self.iterate(owner, taint)
+        self.iterate(owner, taint, form=Iteration.POP if method == "pop" else None)
         return part_at(taint, None) | default
 
     def enter(
@@ -890,10 +917,12 @@ class Body:
         callees = filter(is_users, self.callees.get(method, ()))
         return joined(self.enter(callee, receiver, arguments, {}) for callee in callees)
 
-    def iterate(self, node: ast.AST, taint: Taint, is_blind: bool = False) -> Taint:
+    def iterate(
+        self, node: ast.AST, taint: Taint, is_blind: bool = False, form: Iteration | None = None
+    ) -> Taint:
         """Report the iteration if it is over a set, and return the taint of the members."""
         if is_set(taint) and not is_blind:
-            self.report(node)
+            self.report(node, None if is_set(taint - NEW_SET) else form)
         if (ITERABLE,) in taint and not is_blind:
             taint |= self.enter_special("__iter__", taint, [])
             if (SENDS,) in taint or is_set(taint):
@@ -922,7 +951,7 @@ class Body:
             case ast.Tuple(parts) | ast.List(parts):
                 # `(x,) = members` needs a single member, so it reveals no order.
                 is_single = len(parts) == 1 and not isinstance(parts[0], ast.Starred)
-                member = self.iterate(target, taint, is_single)
+                member = self.iterate(target, taint, is_single, Iteration.LOOP)
                 if (SENDS,) in taint and len(parts) == 2:  # as in `node, sends = self.step()`
                     self.assign(parts[0], member)
                     self.assign(parts[1], member | {(SENDS,)})

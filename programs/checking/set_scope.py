@@ -1,0 +1,30 @@
+"""Tell the code whose sets a `SetWatch` has seen in full from the code that also runs unwatched."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from roamcheck.model.compiler.faults.registry import node_classes
+from roamcheck.model.compiler.guards import function_moves, property_functions
+from roamcheck.model.network import Network
+from roamcheck.nodes.guards.holes import Scope
+from roamcheck.nodes.guards.reachability import Scan
+from roamcheck.nodes.inspection import is_a
+from roamcheck.programs.globals.properties import Reach
+from roamcheck.programs.kinds import is_program_class
+from roamcheck.programs.runtime.holes import MixedScope, ProgramScope
+
+
+def set_scope(network: Network, references: Any, scan: Scan) -> Scope:
+    """Only the steps of programs are watched: not properties, moves or other nodes.
+
+    Those may call any method that they name, of any class in `scan`.
+    """
+    others = {kind for _, kind in node_classes(network) if not is_program_class(kind)}
+    handlers = [
+        member for kind in others for base in kind.__mro__ for member in vars(base).values()
+    ]
+    classes = [value for value in scan.visited.values() if is_a(value, type)]
+    outside = Reach([*property_functions(network), *function_moves(network), *handlers, *classes])
+    scope = MixedScope if others else ProgramScope
+    return scope(references.hashes.watch, unwatched=outside.code)

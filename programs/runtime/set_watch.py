@@ -1,0 +1,222 @@
+"""Note where the steps of programs iterate over a set with several members.
+
+The source shows where code may iterate over a set, but not whether that set ever has two members,
+and so two orders. Nor does a state show it, since a set may be filled and emptied within a step.
+
+Programs have built-in sets, and no hook of Python's reports an iteration. So during a step, the C
+slot `tp_iter` of `set` and `frozenset` leads to `iterate`. Only a C function can fill a slot, and
+a callback of ctypes would crash on Ctrl-C. We borrow the one by which Python calls a class's
+`__pos__`, a method that sets do not use. Subclasses have their own slot, and are not seen.
+"""
+
+from __future__ import annotations
+
+import ast
+import asyncio
+import ctypes
+import sys
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import contextmanager
+from functools import cache, lru_cache
+from itertools import islice
+from types import BuiltinMethodType, CodeType, CoroutineType, FrameType
+from typing import Any
+
+from roamcheck import native
+from roamcheck.nodes.analysis.origins import Origin, origin_of
+from roamcheck.nodes.analysis.set_usage import called_name, catches, is_logging, syntax_at
+from roamcheck.nodes.analysis.usage import Iteration
+from roamcheck.nodes.guards.interception import force_attribute
+from roamcheck.nodes.recording import untraced
+
+if native.is_built():
+    from roamcheck.native import extension
+
+ITER_SLOT = 62  # CPython's Py_tp_iter
+POSITIVE_SLOT = 32  # Py_nb_positive
+ITER_WORD = 25  # the position of `tp_iter` in a type, after the header of any object
+WATCHES: list[SetWatch] = []  # that of the running step is the last
+
+
+class Sighting:
+    """What was true each time that one instruction iterated over a set of several members."""
+
+    def __init__(self, code: CodeType, offset: int) -> None:
+        self.code = code  # kept, so that its address is not reused
+        first, last, _, _ = next(islice(code.co_positions(), offset // 2, None))
+        self.first_line = first or code.co_firstlineno
+        self.last_line = last or sys.maxsize
+        self.is_sortable = True
+        self.harmless = {Iteration.CANCEL, Iteration.GATHER}  # the uses that show no order
+
+    def add(self, members: Sequence[Any]) -> None:
+        self.is_sortable = self.is_sortable and is_sortable(members)
+        if not all(issubclass(type(member), asyncio.Task) for member in members):
+            self.harmless.clear()
+        # With only one task that has more to do than to end, there is nothing to reorder.
+        if self.harmless and sum(map(reacts_to_cancel, members)) > 1:
+            self.harmless.discard(Iteration.CANCEL)
+        # `gather` raises the first exception that it finds.
+        if self.harmless and sum(map(has_failed, members)) > 1:
+            self.harmless.discard(Iteration.GATHER)
+
+
+class SetWatch:
+    """The sightings in all steps of one network."""
+
+    def __init__(self) -> None:
+        self.sightings: dict[tuple[int, int], Sighting] = {}  # by the code's address, and offset
+        self.slots = iteration_slots()
+
+    @contextmanager
+    def applied(self) -> Iterator[None]:
+        """Watch one step."""
+        if native.is_built():
+            extension.divert_function(set.pop, before_pop)  # until the barrier is lowered
+        before = [(slot, slot.value) for slot, _ in self.slots]
+        WATCHES.append(self)
+        try:
+            for slot, diverted in self.slots:
+                slot.value = diverted
+            yield
+        finally:
+            for slot, original in before:
+                slot.value = original
+            WATCHES.remove(self)
+
+    def note(self, members: list[Any], frame: FrameType) -> None:
+        key = id(frame.f_code), frame.f_lasti
+        if key not in self.sightings:
+            self.sightings[key] = Sighting(frame.f_code, frame.f_lasti)
+        self.sightings[key].add(members)
+
+    def within(self, file: str, first_line: int, last_line: int) -> list[Sighting]:
+        """Return the sightings whose source overlaps these lines."""
+        in_file = (each for each in self.sightings.values() if each.code.co_filename == file)
+        return [s for s in in_file if s.first_line <= last_line and first_line <= s.last_line]
+
+    def progress(self) -> object:
+        return [(each.is_sortable, len(each.harmless)) for each in self.sightings.values()]
+
+
+def note_caller(members: Any, frame: FrameType) -> None:
+    if WATCHES and origin_of(frame.f_globals) is Origin.USER:
+        WATCHES[-1].note([*plain_iterator(members)], frame)
+
+
+def plain_iterator(members: Any) -> Iterator[Any]:
+    base: Any = set if issubclass(type(members), set) else frozenset
+    iterator: Iterator[Any] = base.__iter__(members)  # which does not go through the slot
+    return iterator
+
+
+def iterate(members: Any) -> Iterator[Any]:
+    if len(members) > 1:
+        untraced(note_caller, members, sys._getframe(1))
+    return plain_iterator(members)
+
+
+def before_pop(members: Any) -> None:
+    if WATCHES and set.__len__(members) > 1:
+        untraced(note_caller, members, sys._getframe(1))
+
+
+@cache
+def iteration_slots() -> list[tuple[ctypes.c_void_p, int]]:
+    """Return each slot and the address that diverts it; none if types have another layout."""
+    prototype = ctypes.PYFUNCTYPE(ctypes.c_void_p, ctypes.py_object, ctypes.c_int)
+    read_slot = prototype(("PyType_GetSlot", ctypes.pythonapi))
+    diverted = read_slot(type("Lender", (), {"__pos__": iterate}), POSITIVE_SLOT)
+    offset = object.__basicsize__ + ITER_WORD * ctypes.sizeof(ctypes.c_void_p)
+    slots = {kind: ctypes.c_void_p.from_address(id(kind) + offset) for kind in (set, frozenset)}
+    if any(slot.value != read_slot(kind, ITER_SLOT) for kind, slot in slots.items()):
+        return []
+    for kind in slots:
+        force_attribute(kind, "__pos__", iterate)
+    return [(slot, diverted) for slot in slots.values()]
+
+
+@cache
+def visible_iterations() -> frozenset[Iteration]:
+    """Return the forms that a watch sees. Some releases of Python copy a set without the slot."""
+
+    def is_seen(*uses: Callable[[Any], object]) -> bool:
+        for use in uses:
+            watch = SetWatch()
+            with watch.applied():
+                use({1, 2})
+            if not watch.sightings:
+                return False
+        return True
+
+    def probe(expression: str) -> Any:
+        return eval(f"lambda s: {expression}", {"__name__": "<probe>"})  # as if the user's
+
+    return frozenset(form for form, texts in PROBES.items() if is_seen(*map(probe, texts)))
+
+
+PROBES = {
+    Iteration.LOOP: ("[x for x in s]", "[x for x in frozenset(s)]", "min(s)", "sum(s)"),
+    Iteration.CANCEL: ("[x for x in s]", "list(s)"),
+    Iteration.COPY: ("list(s)", "tuple(s)", "[*s]", "[*frozenset(s)]", "max(*s)"),
+    Iteration.GATHER: ("max(*s)", "[0, *s]"),
+    Iteration.POP: ("s.pop()",),
+}
+
+
+def is_sortable(members: Sequence[Any]) -> bool:
+    """Return whether `sorted` is certain to accept some values, and to leave no ties."""
+    kinds = {*map(type, members)}
+    if kinds == {tuple} and len({*map(len, members)}) == 1:
+        return all(map(is_sortable, zip(*members, strict=True)))
+    return kinds in ({str}, {bytes}) or kinds <= {int, float, bool}
+
+
+def has_failed(task: Any) -> bool:
+    return task._state == "CANCELLED" or task._exception is not None
+
+
+@lru_cache(1024)
+def handles_cancel(code: CodeType, file: str, offset: int) -> bool:
+    """Return whether the `await` at an offset is in a statement that acts on a cancellation.
+
+    `file` only completes the cache key, since code objects from different files can be equal.
+    """
+    for node, parents in syntax_at(code, offset):
+        while node in parents and not isinstance(node, ast.AsyncFunctionDef):
+            match node := parents[node]:
+                case ast.With(items) | ast.AsyncWith(items):
+                    if any(called_name(item.context_expr) != "timeout" for item in items):
+                        return True
+                case ast.Try(_, handlers, _, last) | ast.TryStar(_, handlers, _, last):
+                    if not all(map(is_logging, last)) or not all(map(lets_cancel_pass, handlers)):
+                        return True
+        return False
+    return catches(code)
+
+
+def lets_cancel_pass(handler: ast.ExceptHandler) -> bool:
+    *logs, last = handler.body
+    if all(map(is_logging, logs)) and ast.unparse(last) == "raise":
+        return True
+    kinds = getattr(handler.type, "elts", [handler.type])
+    names = [ast.unparse(kind).rpartition(".")[2] if kind else "" for kind in kinds]
+    return all(n == "Exception" or (n.endswith("Error") and "Cancel" not in n) for n in names)
+
+
+def reacts_to_cancel(task: Any) -> bool:
+    """Return whether cancelling a task may run more of the program: a handler, or a waiter."""
+    for callback, _ in task._callbacks or ():
+        if type(callback) is not BuiltinMethodType or type(callback.__self__) is not set:
+            return True  # unlike `tasks.discard`
+    awaited = task.get_coro()
+    while type(awaited) is CoroutineType:
+        frame = awaited.cr_frame
+        is_checked = frame is not None and origin_of(frame.f_globals).is_checked
+        if is_checked and handles_cancel(frame.f_code, frame.f_code.co_filename, frame.f_lasti):
+            return True
+        awaited = awaited.cr_await
+    # The cancellation is passed on to what the task awaits, such as another task.
+    is_simple = awaited is None or type(awaited).__name__ == "FutureIter"
+    waiter = task._fut_waiter
+    return not (is_simple and (waiter is None or type(waiter).__name__ == "Future"))

@@ -9,16 +9,16 @@ import weakref
 from collections.abc import Container, Iterable, Iterator, Mapping, Sequence
 from dis import get_instructions
 from functools import partial
-from types import BuiltinFunctionType, CodeType, FunctionType, MappingProxyType, ModuleType
+from types import BuiltinFunctionType, CodeType, ModuleType
 from typing import Any
 
 from roamcheck.nodes.analysis.origins import Origin, format_places, location, origin_of
 from roamcheck.nodes.analysis.syntax_trees import Compiled, Function, callable_name, parse_functions
-from roamcheck.nodes.inspection import is_a, is_routine, stored_attribute, unwrapped
+from roamcheck.nodes.inspection import is_routine, stored_attribute
 from roamcheck.nodes.values.set_order import SkippedOrders
 
 from .external import CONVERSIONS, NO_SOURCE, external_name
-from .reachability import CachedFunction, Scan
+from .reachability import Scan
 from .sets.flow import SetFlow, SetUse
 from .shared_state import SharedState
 
@@ -27,10 +27,6 @@ OWN_SET = SkippedOrders(
     ONE_ORDER + "iterate over sorted(...) if the members can be compared, or keep them in a list"
 )
 LIBRARY_SET = SkippedOrders(ONE_ORDER + "repeat the check with another PYTHONHASHSEED")
-CACHE = (
-    "changes to the results of functools.cache at {} are not detected; if there are none, list"
-    " the function in harmless"
-)
 ENVIRON = "os.environ is used at {}; state kept there is not detected"
 FINALIZE = "weakref.finalize is used at {}; its callback is not checked, so call it yourself"
 INDIRECT = "a clock, randomness or I/O at {} may be called from C, which is not detected"
@@ -54,9 +50,6 @@ class Scope:
 
     closed: Container[str] = ()  # the templates of the warnings that do not apply
     follows_libraries = True  # see `SetFlow`
-
-    def is_risky(self, cache: Any, shared: SharedState) -> bool:
-        return True
 
     def triage(self, functions: list[Function]) -> tuple[list[Function], list[str]]:
         """Return the functions to analyse for sets, and the places where the rest use `hash`."""
@@ -82,10 +75,7 @@ def find_holes(
     """
     relevant = relevant_code(shared.scan, executed)
     functions, unreadable = parse_functions(relevant)
-    caches = library_caches(shared, {name for code, _ in relevant for name in code.co_names})
-    caches = (cache for cache in caches if scope.is_risky(cache, shared))
     places: dict[str, list[str]] = {  # source locations, by the template of their warning
-        CACHE: [location(unwrapped(cache).__code__, None) for cache in caches],
         ENVIRON: [],
         FINALIZE: [],
         INDIRECT: [],
@@ -202,39 +192,6 @@ def order_names(code: CodeType) -> set[str]:
         return set()
     builds_set = any(step.opname == "BUILD_SET" for step in get_instructions(code))
     return ORDER_NAMES.intersection(code.co_names) | ({"set"} if builds_set else set())
-
-
-def library_caches(shared: SharedState, used_names: set[str]) -> Iterator[Any]:
-    """Yield each cached library function that is used and not declared harmless.
-
-    `used_names` are the global and attribute names that the nodes' code mentions. A function is
-    used if they include its own name, or that of a variable that holds it.
-    """
-    aliases = {id(v) for path, v in shared.scan.variables if path.rpartition(".")[2] in used_names}
-    cached: list[Any] = [v for v in shared.scan.visited.values() if type(v) is CachedFunction]
-    for value in cached:
-        function = unwrapped(value)
-        # The results of the user's own cached functions are watched.
-        if (
-            type(function) is not FunctionType
-            or origin_of(function.__globals__) is not Origin.LIBRARY
-        ):
-            continue
-        is_used = id(value) in aliases or function.__name__ in used_names
-        if is_used and not shared.is_harmless(f"{function.__module__}.{function.__qualname__}"):
-            yield value
-
-
-def is_value(result: Any) -> bool:
-    """Return whether an object is hashed by its content, and so is not meant to change."""
-    if is_a(result, tuple | frozenset):
-        return all(map(is_value, result))
-    if type(result) is MappingProxyType:
-        return all(map(is_value, result.values()))
-    if result is None or is_a(result, type) or is_routine(result):
-        return True
-    hasher: object = type(result).__hash__
-    return hasher not in (None, object.__hash__)
 
 
 def external_uses(

@@ -169,7 +169,7 @@ class Guards:
         return hook
 
     def note_cached(self, frame: FrameType, result: object) -> None:
-        """React to the return of one of the user's cached functions."""
+        """React to the return of a cached function."""
         self.shared.add_result(self.shared.cached[id(frame.f_code)], result)
         self.inspect_cache_key(frame)
 

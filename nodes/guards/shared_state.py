@@ -12,10 +12,11 @@ import gc
 import sys
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from itertools import islice
-from types import CellType, CodeType, FunctionType, ModuleType
+from types import CellType, CodeType, FunctionType, MappingProxyType, ModuleType
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from roamcheck.nodes.analysis.origins import Origin, module_origin, origin_of
+from roamcheck.nodes.inspection import contents_of, is_a, is_routine
 
 from .determinism import Traits
 from .reachability import CachedFunction, Scan
@@ -43,6 +44,7 @@ class SharedState:
     """
 
     modelled: frozenset[str] = frozenset()  # the packages that a runtime makes deterministic
+    cache_origins: Collection[Origin] = (Origin.USER, Origin.LIBRARY)  # whose results are watched
 
     def __init__(
         self,
@@ -58,7 +60,7 @@ class SharedState:
         self.traits = Traits(self.scan, self.modelled)
         # What caches hold differs between runs, so it is scanned apart and never gets a name.
         self.results = Scan(self.is_harmless, follows_code=False)
-        self.cached: dict[int, Cache] = {}  # the user's cached functions, by address of their code
+        self.cached: dict[int, Cache] = {}  # the cached functions, by address of their code
         self.result_caches: dict[Watch, Cache] = {}  # by each watch of a part of their results
         self.inspected = 0  # how many of the scan's values `find_caches` has seen
         self.registered = 0  # how many of the scan's variables `references` knows
@@ -84,12 +86,14 @@ class SharedState:
                 self.add(f"{kind.__module__}.{kind.__qualname__}.{name}", members.pop(name))
 
     def find_caches(self) -> None:
-        """Note the user's `functools.cache` functions, and watch the results that they hold."""
+        """Note the `functools.cache` functions under test, and watch the results that they hold."""
         values: list[Any] = [*islice(self.scan.visited.values(), self.inspected, None)]
         self.inspected += len(values)
         for cache in values:
             function = vars(cache).get("__wrapped__") if type(cache) is CachedFunction else None
-            if type(function) is FunctionType and origin_of(function.__globals__) is Origin.USER:
+            if type(function) is not FunctionType:
+                continue
+            if origin_of(function.__globals__) in self.cache_origins:
                 path = f"{function.__module__}.{function.__qualname__}"
                 if not self.is_harmless(path):
                     self.cached[id(function.__code__)] = Cache(path, cache)
@@ -100,12 +104,11 @@ class SharedState:
         """Return a runtime's own warnings about the globals, given the code that has run."""
         return ()
 
-    def shared_results(self, cache: Any) -> list[object]:
-        """Return what a cached function may hand to all nodes."""
-        return cached_results(cache)
-
     def add_result(self, cache: Cache, result: object) -> None:
         """Watch what a cached function has returned, since later calls get the same object."""
+        # A library's value, such as a parsed URL, may still fill in attributes on first use.
+        if module_origin(cache.function.__module__) is Origin.LIBRARY and is_value(result):
+            return
         self.results.add(f"{cache.path}.<result>", result)
         # There may be many, so they take what is left of the budget without a new schedule.
         for watch in self.results.watches:
@@ -284,6 +287,18 @@ def cached_results(cache: Any) -> list[object]:
     tables = [part for part in parts if is_table(part)]
     table = max(reversed(tables), key=len, default=None)  # a result may be an empty dict
     return [part for part in parts if part is not table]
+
+
+def is_value(result: Any) -> bool:
+    """Return whether an object is hashed by its content, and so is not meant to change."""
+    if is_a(result, tuple | frozenset):
+        return all(map(is_value, contents_of(result)))
+    if type(result) is MappingProxyType:
+        return all(map(is_value, result.values()))
+    if result is None or is_a(result, type) or is_routine(result):
+        return True
+    hasher: object = type(result).__hash__
+    return hasher not in (None, object.__hash__)
 
 
 def is_boilerplate(watch: Watch) -> bool:

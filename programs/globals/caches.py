@@ -12,6 +12,7 @@ from __future__ import annotations
 import builtins
 import ctypes
 import re
+from collections.abc import Iterator
 from functools import lru_cache
 from inspect import CO_VARARGS, CO_VARKEYWORDS
 from types import FunctionType
@@ -21,6 +22,7 @@ from roamcheck.model.classes.packets import is_immutable
 from roamcheck.nodes.analysis.bytecode import global_names, imports, nested_code
 from roamcheck.nodes.analysis.origins import Origin, origin_of, top_level
 from roamcheck.nodes.guards.reachability import CachedFunction
+from roamcheck.nodes.guards.shared_state import cached_results, is_value
 from roamcheck.nodes.inspection import is_a, stored_attribute
 from roamcheck.nodes.objects.interpreter import WORD
 
@@ -98,6 +100,37 @@ def may_hold_state(cache: Any) -> bool:
     has_parameters = code.co_argcount or code.co_flags & (CO_VARARGS | CO_VARKEYWORDS)
     origin = origin_of(function.__globals__)
     return origin is Origin.USER or (origin is Origin.LIBRARY and not has_parameters)
+
+
+class LibraryCaches:
+    """The memo tables of libraries, which all programs share.
+
+    That matters only if a result can be changed. `lenders` has the packages that have cached one.
+    """
+
+    def __init__(self) -> None:
+        self.misses: dict[Any, int] = {}  # by cache, as of the last look at its results
+        self.lenders: set[str] = set()
+
+    def add(self, cache: Any) -> None:
+        self.misses[cache] = -1
+
+    def assumptions(self) -> Iterator[str]:
+        """Look at the new results, and yield what a verdict must assume so far."""
+        for cache, seen in self.misses.items():
+            package = top_level(cache.__module__)
+            if package not in self.lenders and (misses := cache.cache_info().misses) != seen:
+                self.misses[cache] = misses
+                if not all(map(is_value, results_of(cache))):
+                    self.lenders.add(package)
+        for package in self.lenders:
+            yield f"no program changes a result that {package} keeps in a functools.cache"
+
+
+def results_of(cache: Any) -> list[object]:
+    if has_known_layout():
+        return [result for _, result in read_entries(cache)]
+    return cached_results(cache)  # with the keys, if the cache is bounded
 
 
 def is_pure(function: Any, seen: tuple[object, ...] = ()) -> bool:

@@ -108,6 +108,8 @@ class OwningGuards(ProgramGuards):
         shared = self.shared
         shared.recover()
         shared.own_changes(node)
+        for assumption in shared.library_caches.assumptions():
+            node._loop.clock.precision.assume(node.name, assumption)
         self.suspects = shared.unswappable
         must_repeat, shared.is_undiscovered = shared.is_undiscovered, False
         if shared.is_outdated:

@@ -37,7 +37,7 @@ from types import CodeType
 from typing import TYPE_CHECKING, Any, Protocol
 
 from roamcheck.model.classes.packets import is_immutable
-from roamcheck.nodes.analysis.origins import is_user_code
+from roamcheck.nodes.analysis.origins import Origin, is_user_code, module_origin
 from roamcheck.nodes.guards.reachability import CachedFunction, is_declaration
 from roamcheck.nodes.guards.shared_state import SharedState
 from roamcheck.nodes.guards.watches import (
@@ -55,7 +55,7 @@ from roamcheck.programs.runtime.discarded import COPIES
 from roamcheck.programs.runtime.refusals import RUNNING
 from roamcheck.programs.sealing import take_finalizers
 
-from .caches import has_known_layout, may_hold_state, read_entries
+from .caches import LibraryCaches, has_known_layout, may_hold_state
 from .classes import StepClasses
 from .real_times import WARNING, real_times
 from .variables import Cache, Environment, Global, Store, Variable, changed_global, native_variable
@@ -101,6 +101,9 @@ class OwnGlobals(SharedState):
         """
         are_programs = all(is_program_class(kind) for kind in kinds)
         self.modelled = ASYNCIO | SERVED_MODULES if are_programs else ASYNCIO
+        if are_programs:  # they run too much of libraries to watch all that those have cached
+            self.cache_origins = (Origin.USER,)
+        self.library_caches = LibraryCaches()
         self.owned: dict[str, Global] = {}  # by label
         self.keys: set[tuple[int, str | None]] = set()  # the targets' addresses, and the names
         self.changers = defaultdict[str, set[str]](set)  # by label, the nodes that changed it
@@ -310,17 +313,16 @@ class OwnGlobals(SharedState):
         """Own each newly scanned `lru_cache` that may hold state: no watch sees its entries."""
         values: list[Any] = [*islice(self.scan.visited.values(), self.inspected, None)]
         for cache in values:
-            if type(cache) is CachedFunction and may_hold_state(cache) and has_known_layout():
-                path = f"{cache.__module__}.{vars(cache).get('__qualname__')}"
-                if not self.is_harmless(path):
-                    self.own(self.new_label(f"{path}()"), Cache(cache))
+            if type(cache) is not CachedFunction:
+                continue
+            path = f"{cache.__module__}.{vars(cache).get('__qualname__')}"
+            if self.is_harmless(path):
+                continue
+            if may_hold_state(cache) and has_known_layout():
+                self.own(self.new_label(f"{path}()"), Cache(cache))
+            elif module_origin(cache.__module__) is Origin.LIBRARY:
+                self.library_caches.add(cache)
         super().find_caches()
-
-    def shared_results(self, cache: Any) -> list[object]:
-        """Return the results that a cached function hands to all nodes: none, if it is owned."""
-        if not has_known_layout():
-            return super().shared_results(cache)
-        return [] if (id(cache), None) in self.keys else [r for _, r in read_entries(cache)]
 
     def add_running(self, code: CodeType, namespace: dict[str, Any]) -> None:
         """Watch the globals that `code` names, before it first runs. `namespace` is its module's.

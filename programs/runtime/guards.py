@@ -174,7 +174,7 @@ class ProgramGuards(Guards):
         return ProgramScope() if self.has_only_programs else MixedScope()
 
     def progress(self) -> object:
-        """Keep warnings from being reused: those of programs depend on what caches hold by now."""
+        """Keep warnings from being reused: those of programs depend on what steps have read."""
         if self.has_only_programs:
             return object()
         references: Any = self.shared.references

@@ -1,20 +1,18 @@
 """Which *holes*, places where code may hide behaviour from the checker, to report for programs.
 
-Programs run libraries that were not written to be checked, and nearly all of those have caches and
-sets. A warning for each would bury the few on which the user can act.
+Programs run libraries that were not written to be checked, and nearly all of those have sets. A
+warning for each would bury the few on which the user can act.
 """
 
 from __future__ import annotations
 
 import ast
 from collections.abc import Container, Iterator
-from typing import Any
 
 from roamcheck.nodes.analysis.origins import Origin, location, origin_of
 from roamcheck.nodes.analysis.syntax_trees import Function
 from roamcheck.nodes.guards import holes
 from roamcheck.nodes.guards.sets.flow import SetUse
-from roamcheck.nodes.guards.shared_state import SharedState
 from roamcheck.nodes.values.set_order import SkippedOrders
 
 from .set_watch import SetWatch, visible_iterations
@@ -52,10 +50,6 @@ class ProgramScope(MixedScope):
     """For programs alone. Their environment and finalizers are state, and their sets ordinary."""
 
     closed = (holes.ENVIRON, holes.FINALIZE, holes.NUMPY_GENERATOR, holes.EXACT_TYPE)
-
-    def is_risky(self, cache: Any, shared: SharedState) -> bool:
-        """Pass over a `functools.cache` whose results nobody can change, such as strings."""
-        return not all(map(holes.is_value, shared.shared_results(cache)))
 
     def triage(self, functions: list[Function]) -> tuple[list[Function], list[str]]:
         """Return the user's functions, and the places where a library shards by `hash`.

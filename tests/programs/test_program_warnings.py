@@ -4,6 +4,7 @@ import sys
 
 import pytest
 
+from support.commands import roamcheck
 from support.one_program import OneProgram
 
 LIBRARY = """
@@ -37,6 +38,17 @@ def warnings_of(body, folder):
     return OneProgram(body, module="import installed").check(folder).warnings
 
 
+@pytest.mark.parametrize("options", [(), ("--deviations", "1")])
+@pytest.mark.parametrize(("function", "is_assumed"), [("table", True), ("text", False)])
+def test_a_cache_of_mutable_results_is_an_assumption(
+    function, is_assumed, options, library, tmp_path
+):
+    path = OneProgram(f"installed.{function}(1)", module="import installed").write(tmp_path)
+    done = roamcheck("check", path, "--strict", *options, cwd=tmp_path)
+    assert done.returncode == 0, done.stderr
+    assert ("changes a result that installed keeps" in done.stdout) == is_assumed
+
+
 def test_ordinary_library_code_gets_no_warning(library, tmp_path):
     assert not warnings_of("installed.text(1), installed.close_all(), installed.slot(1)", tmp_path)
 
@@ -44,10 +56,6 @@ def test_ordinary_library_code_gets_no_warning(library, tmp_path):
 @pytest.mark.parametrize(
     ("body", "start"),
     [
-        (
-            "installed.table(1)",
-            "changes to the results of functools.cache at site-packages/installed.py:7",
-        ),
         ("installed.shard(1)", "hash() is used at site-packages/installed.py:14"),
         ("self.result = [*{1, 2}]", "a set may be iterated at subject.py:10"),
     ],

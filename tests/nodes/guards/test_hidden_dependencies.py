@@ -324,7 +324,9 @@ def library(tmp_path_factory, monkeypatch):
     folder = tmp_path_factory.mktemp("library") / "site-packages"
     folder.mkdir()
     (folder / "stateful.py").write_text(
+        "import functools\n"
         "CACHE, SEEN = {}, set()\n"
+        "@functools.cache\ndef table(n): return [n]\n"
         "def double(n): return CACHE.setdefault(n, 2 * n)\n"
         "def highest(n): SEEN.add(n); return max(SEEN)"
     )
@@ -340,6 +342,14 @@ def test_library_may_keep_a_cache_but_no_state(run, kind):
     assert "stateful.CACHE changes" in warning
     with pytest.raises(ModelError, match=r"depends on earlier calls \(stateful\.SEEN"):
         run(kind, "import stateful", "if stateful.highest(n) != n: return False")
+
+
+@pytest.mark.usefixtures("library")
+@pytest.mark.parametrize("kind", KINDS)
+def test_a_cached_result_of_a_library_gets_a_warning_only_if_it_changes(run, kind):
+    assert not run(kind, "import stateful", "stateful.table(n)").warnings
+    (warning,) = run(kind, "import stateful", "stateful.table(0).append(0)").warnings
+    assert "stateful.table changes" in warning
 
 
 @pytest.mark.parametrize("kind", ["frozen", "move", "property"])

@@ -21,6 +21,7 @@ from typing import Any
 
 from roamcheck.checker.core.live.structure import Shape, shape_of
 from roamcheck.nodes.class_caches import class_cache
+from roamcheck.nodes.inspection import is_a
 from roamcheck.nodes.objects.adapters import frame_variables
 from roamcheck.programs.disk.mounting import DISK_READERS
 from roamcheck.programs.runtime.readers import READERS as FREEZER_READERS
@@ -95,7 +96,7 @@ READERS: dict[type, Callable[[Any], dict[str, Any]]] = {
 
 def are_redefined(*values: Any) -> bool:
     """Return whether two copies have each defined the class that these values are, or have."""
-    one, other = (value if isinstance(value, type) else type(value) for value in values)
+    one, other = (value if is_a(value, type) else type(value) for value in values)
     return one is not other and one.__qualname__ == other.__qualname__
 
 

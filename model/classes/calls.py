@@ -38,7 +38,7 @@ from roamcheck.nodes.outcomes import HandlerCall
 from roamcheck.nodes.recording import untraced
 from roamcheck.nodes.runtime import ChoosesCuts
 from roamcheck.nodes.values.identity import attributes, is_atomic
-from roamcheck.nodes.values.set_order import order_error
+from roamcheck.nodes.values.set_order import SORT_OR_LIST, order_error
 from roamcheck.nodes.values.sets import ORDERS, ScriptedOrders
 
 from .packets import Packer, is_immutable
@@ -307,7 +307,7 @@ def all_choices(
         if len(scripts) > MAX_RUNS:
             raise ModelError(
                 f"{call} has more than {MAX_RUNS:,} combinations of choices and set orders; choose"
-                " among fewer options, and iterate over sorted(...)"
+                f" among fewer options, and {SORT_OR_LIST}"
             )
     # Deferring after some `choose` results is fine, since the others still let the event happen. An
     # order of a set in which every choice defers could block it.

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from enum import Enum, auto
+from enum import Enum, Flag, auto
 
 
 class Usage(Enum):
@@ -13,11 +13,12 @@ class Usage(Enum):
     UNKNOWN = auto()
 
 
-class Iteration(Enum):
+class Iteration(Flag):
     """How a line takes the members of a built-in set, for a runtime that can watch it do so."""
 
     LOOP = auto()  # one by one, as `for` and `zip` do
     COPY = auto()  # all at once, as `list` and `*` do
     POP = auto()
+    # These two add the purpose to one of the above.
     CANCEL = auto()  # `for task in tasks: task.cancel()`
     GATHER = auto()  # `await gather(*tasks)`, whose results are dropped

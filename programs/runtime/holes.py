@@ -11,6 +11,7 @@ from collections.abc import Container, Iterator
 
 from roamcheck.nodes.analysis.origins import Origin, location, origin_of
 from roamcheck.nodes.analysis.syntax_trees import Function
+from roamcheck.nodes.analysis.usage import Iteration
 from roamcheck.nodes.guards import holes
 from roamcheck.nodes.guards.sets.flow import SetUse
 from roamcheck.nodes.values.set_order import SkippedOrders
@@ -38,8 +39,9 @@ class MixedScope(holes.Scope):
             return warning
         code = use.function.code
         seen = self.watch.within(code.co_filename, use.first_line, use.last_line)
-        is_watched = use.form in visible_iterations() and id(code) not in self.unwatched
-        if is_watched and all(use.form in each.harmless for each in seen):
+        form = use.form or Iteration(0)
+        is_watched = not visible_iterations().isdisjoint(form) and id(code) not in self.unwatched
+        if is_watched and all(form & each.harmless for each in seen):
             return None
         if not seen:
             return warning

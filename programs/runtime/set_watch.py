@@ -47,18 +47,18 @@ class Sighting:
         self.first_line = first or code.co_firstlineno
         self.last_line = last or sys.maxsize
         self.is_sortable = True
-        self.harmless = {Iteration.CANCEL, Iteration.GATHER}  # the uses that show no order
+        self.harmless = Iteration.CANCEL | Iteration.GATHER  # the purposes that show no order
 
     def add(self, members: Sequence[Any]) -> None:
         self.is_sortable = self.is_sortable and is_sortable(members)
         if not all(issubclass(type(member), asyncio.Task) for member in members):
-            self.harmless.clear()
+            self.harmless = Iteration(0)
         # With only one task that has more to do than to end, there is nothing to reorder.
         if self.harmless and sum(map(reacts_to_cancel, members)) > 1:
-            self.harmless.discard(Iteration.CANCEL)
+            self.harmless &= ~Iteration.CANCEL
         # `gather` raises the first exception that it finds.
         if self.harmless and sum(map(has_failed, members)) > 1:
-            self.harmless.discard(Iteration.GATHER)
+            self.harmless &= ~Iteration.GATHER
 
 
 class SetWatch:
@@ -96,7 +96,7 @@ class SetWatch:
         return [s for s in in_file if s.first_line <= last_line and first_line <= s.last_line]
 
     def progress(self) -> object:
-        return [(each.is_sortable, len(each.harmless)) for each in self.sightings.values()]
+        return [(each.is_sortable, each.harmless) for each in self.sightings.values()]
 
 
 def note_caller(members: Any, frame: FrameType) -> None:
@@ -157,9 +157,7 @@ def visible_iterations() -> frozenset[Iteration]:
 
 PROBES = {
     Iteration.LOOP: ("[x for x in s]", "[x for x in frozenset(s)]", "min(s)", "sum(s)"),
-    Iteration.CANCEL: ("[x for x in s]", "list(s)"),
-    Iteration.COPY: ("list(s)", "tuple(s)", "[*s]", "[*frozenset(s)]", "max(*s)"),
-    Iteration.GATHER: ("max(*s)", "[0, *s]"),
+    Iteration.COPY: ("list(s)", "tuple(s)", "[0, *s]", "[*frozenset(s)]", "max(*s)"),
     Iteration.POP: ("s.pop()",),
 }
 

@@ -86,3 +86,15 @@ def test_order_that_is_also_kept(use, members, tmp_path):
 def test_broadcast_that_logs_and_counts(message, count, tmp_path):
     use = f"for to in s: log.debug(to); self.send(to, {message}); self.sent += 1"
     assert len(warnings_of(use, "set('ab')", tmp_path)) == count
+
+
+@pytest.mark.parametrize(
+    ("members", "cure"),
+    [("self.members", "sorted(self.members)"), ("{None, 1}", "[None, 1]")],
+)
+def test_both_cures_of_the_advice_work(members, cure, tmp_path):
+    use = "self.order = [*s]"
+    (warning,) = warnings_of(use, members, tmp_path)
+    assert "sorted(...) if the members can be compared" in warning
+    assert warning.endswith("a list")
+    assert not warnings_of(use, cure, tmp_path)

@@ -270,12 +270,12 @@ class BlindUses:
         user = self.parents[node]
         match user:
             case ast.For(ast.Name(task), _, body, []) if only_cancels(body, task):
-                return Iteration.CANCEL
+                return form | Iteration.CANCEL
             case ast.Call() if type(node) is ast.Starred and called_name(user) == "gather":
                 waiting = self.parents[user]
                 is_dropped = type(waiting) is ast.Await and type(self.parents[waiting]) is ast.Expr
                 if is_dropped and "gather" not in self.definitions.by_name:
-                    return Iteration.GATHER
+                    return form | Iteration.GATHER
         return form
 
     def is_per_member(self, statement: ast.stmt, member: str) -> bool:

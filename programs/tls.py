@@ -18,7 +18,8 @@ from collections.abc import Callable, Iterable
 from typing import Any, NoReturn
 
 from roamcheck.nodes.analysis.origins import Origin, origin_of
-from roamcheck.nodes.class_node import handler_effects
+from roamcheck.nodes.class_node import CURRENT, handler_effects
+from roamcheck.nodes.errors import ModelError
 
 from .runtime.precision import precision_of
 from .runtime.readers import Reader
@@ -34,7 +35,7 @@ EXTRAS = {"peercert": "getpeercert", "cipher": "cipher"}
 UNKNOWN = "unknown without a handshake"  # what it gets from them
 REAL_BUFFER = ssl.MemoryBIO
 REAL_WRAP = ssl.SSLContext._wrap_bio  # type: ignore[attr-defined]
-REAL_EXTRA_INFO = SSLProtocol._get_extra_info
+REAL_END_HANDSHAKE = SSLProtocol._on_handshake_complete
 
 
 class Buffer:
@@ -70,6 +71,11 @@ class Buffer:
 
 def refuse_question(method: str) -> NoReturn:
     path = f"ssl.SSLObject.{method}"
+    if CURRENT.value is None:
+        raise ModelError(
+            f"a property needs {path}(), but TLS passes as plain bytes; ask in the program, and"
+            " keep the answer in an attribute"
+        )
     stub = f'stubs = {{"{path}": lambda node, tls, *args, **options: ANSWER}}'
     refuse(path, f"TLS passes as plain bytes, so the answer is unknown; give it with {stub}")
 
@@ -81,7 +87,7 @@ def unanswerable(method: str) -> Callable[..., NoReturn]:
 def unknown(method: str) -> str:
     """Refuse a call of this method of `ssl.SSLObject`, unless asyncio only stores the answer."""
     asker = sys._getframe(3)  # above the methods of `PlainSession` and `ssl.SSLObject`
-    if asker.f_code is not SSLProtocol._on_handshake_complete.__code__:
+    if asker.f_code is not REAL_END_HANDSHAKE.__code__:
         refuse_question(method)
     return UNKNOWN
 
@@ -183,12 +189,21 @@ def load_cert_chain(
         os.stat(keyfile)
 
 
-def extra_info(_node: object, protocol: SSLProtocol, name: str, default: object = None) -> object:
-    """Refuse an unknown answer that asyncio has stored, now that the program asks for it."""
-    value = REAL_EXTRA_INFO(protocol, name, default)
-    if value is UNKNOWN:
-        refuse_question(EXTRAS[name])
-    return value
+class Extras(dict[str, object]):
+    """Holds asyncio's answers for `get_extra_info`, and refuses the unknown ones when asked.
+
+    A stub for that method would miss a property that calls it.
+    """
+
+    def __getitem__(self, name: str) -> object:
+        if (value := super().__getitem__(name)) is UNKNOWN:
+            refuse_question(EXTRAS[name])
+        return value
+
+
+def end_handshake(_node: object, protocol: Any, error: BaseException | None) -> None:
+    protocol._extra = Extras(protocol._extra)
+    REAL_END_HANDSHAKE(protocol, error)
 
 
 def read_protocol(protocol: SSLProtocol) -> Iterable[object]:
@@ -200,6 +215,6 @@ TLS_STUBS: dict[str, Callable[..., Any]] = {
     "ssl.MemoryBIO": lambda _node: Buffer(),
     "ssl.SSLContext._wrap_bio": begin_session,
     "ssl.SSLContext.load_cert_chain": load_cert_chain,
-    "asyncio.sslproto.SSLProtocol._get_extra_info": extra_info,
+    "asyncio.sslproto.SSLProtocol._on_handshake_complete": end_handshake,
 }
 TLS_READERS: dict[type, Reader] = {SSLProtocol: Reader(read_protocol, is_whole=True)}

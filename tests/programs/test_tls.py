@@ -222,6 +222,13 @@ def test_what_needs_no_handshake_is_answered(question, answer, tmp_path):
     assert asking(question, expected=f"subject.result == {answer}").check(tmp_path).ok
 
 
+@pytest.mark.parametrize("question", ["('peercert')", "('ssl_object').getpeercert()"])
+def test_a_property_gets_no_made_up_certificate(question, tmp_path):
+    program = asking("writer", expected=f"bool(subject.result.get_extra_info{question})")
+    with pytest.raises(ModelError, match=r"a property needs ssl\.SSLObject\.getpeercert"):
+        program.check(tmp_path)
+
+
 def test_a_callback_that_would_never_run_is_refused(tmp_path):
     with pytest.raises(ModelError, match="sni_callback"):
         asking("None", before="own.sni_callback = print").check(tmp_path)

@@ -35,8 +35,8 @@ class LinkOrders:
         results = []
         try:
             for script in scripts:  # the list grows during the loop
-                self.script = script
-                self.widths = widths = []
+                widths: list[int] = []
+                self.script, self.widths = script, widths
                 results.append(tuple(step(*arguments)))
                 if not widths:  # nearly always
                     break

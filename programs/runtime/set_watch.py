@@ -209,7 +209,7 @@ def reacts_to_cancel(task: Any) -> bool:
             return True  # unlike `tasks.discard`
     awaited = task.get_coro()
     while type(awaited) is CoroutineType:
-        frame = awaited.cr_frame
+        frame: Any = awaited.cr_frame  # None once it has ended
         is_checked = frame is not None and origin_of(frame.f_globals).is_checked
         if is_checked and handles_cancel(frame.f_code, frame.f_code.co_filename, frame.f_lasti):
             return True

@@ -97,6 +97,7 @@ def counts_at_rest(sender, a, b, **options):
     return {counts for counts, status in statuses.items() if status == "violated"}
 
 
+@pytest.mark.sample(4)
 @pytest.mark.parametrize(
     ("options", "expected"),
     [

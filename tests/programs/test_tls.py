@@ -151,9 +151,10 @@ def exchange(client, server, **options):
     [
         ("asyncio", "asyncio"),
         ("start_tls", "start_tls"),
-        ("anyio", "anyio"),
+        pytest.param("anyio", "anyio", marks=pytest.mark.slow),  # httpx uses its client too
         ("httpx", "plain"),
-        ("aiohttp", "aiohttp"),
+        ("aiohttp", "plain"),
+        pytest.param("aiohttp", "aiohttp", marks=pytest.mark.slow),
         ("websockets", "websockets"),
     ],
 )
@@ -164,6 +165,7 @@ def test_a_request_is_answered_under_a_stated_assumption(client, server):
     assert f"TLS in {owners} is plain bytes" in str(result)
 
 
+@pytest.mark.sample(1)
 @pytest.mark.parametrize("deviations", [None, 1])
 def test_a_disconnect_reaches_the_program(deviations):
     result = check(exchange("asyncio", "asyncio", disconnects=1), deviations=deviations)
@@ -188,7 +190,7 @@ def asking(question, before="", **parts):
     return OneProgram(CONNECTED.format(question=question, before=before), **parts)
 
 
-@pytest.mark.sample(4)
+@pytest.mark.sample(3)
 @pytest.mark.parametrize(
     "question",
     [

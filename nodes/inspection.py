@@ -22,7 +22,6 @@ from types import (
     MethodDescriptorType,
     MethodType,
     MethodWrapperType,
-    UnionType,
     WrapperDescriptorType,
 )
 from typing import Any, TypeGuard, TypeVar, overload
@@ -40,9 +39,9 @@ MISSING = object()
 
 
 @overload
-def is_a(value: object, kinds: type[T]) -> TypeGuard[T]: ...
+def is_a(value: object, kinds: Callable[..., T]) -> TypeGuard[T]: ...
 @overload
-def is_a(value: object, kinds: UnionType | tuple[Any, ...]) -> TypeGuard[Any]: ...
+def is_a(value: object, kinds: object) -> TypeGuard[Any]: ...
 def is_a(value: object, kinds: Any) -> bool:
     """Like `isinstance`, but by the real class, whatever the object's `__class__` claims."""
     return issubclass(type(value), kinds)
@@ -62,6 +61,17 @@ def stored_attribute(value: object, name: str, default: Any = None) -> Any:
     if own is not MISSING:
         return own
     return default if member is MISSING else member
+
+
+def store_attribute(value: object, name: str, part: object) -> None:
+    """Set an instance's slot or entry of `__dict__`, past any descriptor. MISSING deletes it."""
+    member = class_member(type(value), name)
+    if type(member) in NATIVE_FIELDS:
+        member.__delete__(value) if part is MISSING else member.__set__(value, part)
+    elif part is MISSING:
+        del own_dict(value)[name]
+    else:
+        own_dict(value)[name] = part
 
 
 def unwrapped(function: object) -> Any:

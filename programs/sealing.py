@@ -17,7 +17,7 @@ So such a package is *sealed*:
 
 from __future__ import annotations
 
-from collections.abc import Callable, Container
+from collections.abc import Callable, Collection
 from types import FunctionType
 from typing import Any
 
@@ -34,18 +34,30 @@ NO_PARTS = Shape(None, (), (), frozenset(), is_mutable=False, is_value=False, ha
 READABLE = (*PROGRAM_TYPES, str, int, BaseException)  # code, or values that mean what they show
 
 
+class SealedGlobals(dict[str, Any]):
+    """A program's changed globals, by label, if any of them lies within a sealed object.
+
+    They count as unreadable too. What a global engine has cached depends on the package's shared
+    variables, and so differs between copies that behave alike.
+    """
+
+
 def sealed_assumption(package: str) -> str:
     return f"the globals of {package} are only caches (it is sealed, so all programs share them)"
 
 
-def is_opaque(kind: type, packages: Container[str]) -> bool:
+def is_opaque(kind: type, packages: Collection[str]) -> bool:
     """Return whether the instances of a class count as unreadable."""
+    if kind is SealedGlobals:
+        return True
     return is_sealed(kind.__module__, packages) and not issubclass(kind, READABLE)
 
 
 def public_name(name: str, references: References) -> str:
     """Return what a verdict calls the unreadable class `name`. Sealed ones are mostly private."""
     kind = references.resolve(name)
+    if kind is SealedGlobals:
+        return "global of a sealed package"
     is_private = is_opaque(kind, references.sealed)
     return f"object of {top_level(kind.__module__)}" if is_private else name
 
@@ -57,17 +69,17 @@ def opaque_layout(kind: type) -> ClassLayout:
 
 
 def shape_unless_sealed(
-    shapes: Callable[[Any], Shape], packages: Container[str], kind: Any
+    shapes: Callable[[Any], Shape], packages: Collection[str], kind: Any
 ) -> Shape:
     """Return `shapes(kind)`, or a shape that makes the audit skip what no state has either."""
     return NO_PARTS if is_opaque(kind, packages) else shapes(kind)
 
 
 def refuse_to_read(value: object) -> Any:
-    raise UnsupportedState(f"an object of {top_level(type(value).__module__)}, which is sealed")
+    raise UnsupportedState(f"a {type(value).__name__} of a sealed package")
 
 
-def take_finalizers(registry: dict[Any, Any], packages: Container[str]) -> dict[Any, Any]:
+def take_finalizers(registry: dict[Any, Any], packages: Collection[str]) -> dict[Any, Any]:
     """Remove from a program's `weakref.finalize` registry the callbacks of sealed packages.
 
     Only the copy that first fills a cache registers its clean-up, so states must not have them.

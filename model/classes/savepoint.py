@@ -17,7 +17,14 @@ from types import CellType, FunctionType, MethodType, ModuleType
 from typing import Any
 
 from roamcheck.model.runtime.containers import CONTAINERS, content_of, refill
-from roamcheck.nodes.inspection import contents_of, is_a, own_dict, stored_attribute
+from roamcheck.nodes.inspection import (
+    MISSING,
+    contents_of,
+    is_a,
+    own_dict,
+    store_attribute,
+    stored_attribute,
+)
 from roamcheck.nodes.values.identity import SCALARS, attributes
 
 SHARED = (type, ModuleType, Enum, Logger)  # never part of a node's state
@@ -84,7 +91,7 @@ def restore_slots(value: object, stored: dict[str, Any]) -> None:
     """Give an object exactly the `stored` attributes, bypassing its `__setattr__`."""
     current = attributes(value)
     for name in current.keys() - stored.keys():
-        object.__delattr__(value, name)
+        store_attribute(value, name, MISSING)
     for name, part in stored.items():
         if name not in current or current[name] is not part:
-            object.__setattr__(value, name, part)
+            store_attribute(value, name, part)

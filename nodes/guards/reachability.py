@@ -95,6 +95,7 @@ class Scan:
     ) -> None:
         self.sealed = sealed
         self.sealed_met: set[str] = set()
+        self.sealed_paths: tuple[str, ...] = ()  # how those within a sealed object begin
         self.is_harmless = is_harmless
         self.follows_code = follows_code
         self.visited: dict[int, Any] = {}  # by address
@@ -166,8 +167,10 @@ class Scan:
     def visit_data(self, path: str, value: object) -> None:
         """Watch an object that is not code, and queue its class and members."""
         kind = type(value)
-        if self.stops_at(kind.__module__) and is_declaration(value):
-            return
+        if self.stops_at(kind.__module__):
+            if is_declaration(value):
+                return
+            self.sealed_paths += f"{path}.", f"{path}["
         # The sets of a restored node belong to a subclass that the checker defines.
         if kind not in (list, dict, set) and not (issubclass(kind, set) and is_roamcheck(kind)):
             # Calls of the `random` module's generator are refused separately, by the profile hook.

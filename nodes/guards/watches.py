@@ -29,7 +29,7 @@ from typing import Any, TypeAlias
 
 from roamcheck import native
 from roamcheck.nodes.class_caches import class_cache
-from roamcheck.nodes.inspection import dict_reader, is_a, stored_attribute
+from roamcheck.nodes.inspection import MISSING, dict_reader, is_a, store_attribute, stored_attribute
 from roamcheck.nodes.objects.adapters import is_sealed_iterator
 from roamcheck.nodes.objects.class_layout import is_native
 
@@ -198,7 +198,9 @@ class AttributeWatch(Watch):
         """Set or, for UNSET, delete an attribute, without running the user's `__setattr__`."""
         kind: type = type(self.target)
         base: Any = native_base(kind)
-        if value is UNSET:
+        if base is object:
+            store_attribute(self.target, name, MISSING if value is UNSET else value)
+        elif value is UNSET:
             base.__delattr__(self.target, name)
         else:
             base.__setattr__(self.target, name, value)

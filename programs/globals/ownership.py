@@ -37,7 +37,7 @@ from types import CodeType
 from typing import TYPE_CHECKING, Any, Protocol
 
 from roamcheck.model.classes.packets import is_immutable
-from roamcheck.nodes.analysis.origins import Origin, is_user_code, module_origin
+from roamcheck.nodes.analysis.origins import Origin, is_user_code, module_origin, top_level
 from roamcheck.nodes.guards.reachability import CachedFunction, is_declaration
 from roamcheck.nodes.guards.shared_state import SharedState
 from roamcheck.nodes.guards.watches import (
@@ -53,7 +53,7 @@ from roamcheck.nodes.inspection import is_a, stored_attribute
 from roamcheck.programs.kinds import is_program_class
 from roamcheck.programs.runtime.discarded import COPIES
 from roamcheck.programs.runtime.refusals import RUNNING
-from roamcheck.programs.sealing import take_finalizers
+from roamcheck.programs.sealing import SealedGlobals, take_finalizers
 
 from .caches import LibraryCaches, has_known_layout, may_hold_state
 from .classes import StepClasses
@@ -105,6 +105,7 @@ class OwnGlobals(SharedState):
             self.cache_origins = (Origin.USER,)
         self.library_caches = LibraryCaches()
         self.owned: dict[str, Global] = {}  # by label
+        self.sealed_labels: set[str] = set()  # of those within sealed objects
         self.keys: set[tuple[int, str | None]] = set()  # the targets' addresses, and the names
         self.changers = defaultdict[str, set[str]](set)  # by label, the nodes that changed it
         self.changed_harmless: dict[str, None] = {}  # the paths that were seen to change
@@ -189,7 +190,9 @@ class OwnGlobals(SharedState):
         """Add versions to a program's state, sorted so that the order of discovery is ignored."""
         if changed:
             loop = COPIES.hold(program).loop
-            loop.globals = dict(sorted((loop.globals | changed).items()))
+            versions = loop.globals | changed
+            kind = dict if self.sealed_labels.isdisjoint(versions) else SealedGlobals
+            loop.globals = kind(sorted(versions.items()))
             name = loop.clock.name
             for label in changed:
                 self.changers[label].add(name)
@@ -231,6 +234,9 @@ class OwnGlobals(SharedState):
         label = self.references.portable_path(ADDRESS.sub("", path))
         while label in self.owned:
             label += "'"
+        # The path of a closure's variable begins with the module of its function.
+        if path.startswith(self.scan.sealed_paths) or top_level(path) in self.scan.sealed_met:
+            self.sealed_labels.add(label)
         return label
 
     def own_changes(self, program: ProgramNode | None) -> None:

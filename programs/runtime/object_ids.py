@@ -20,6 +20,7 @@ from typing import Any
 
 from roamcheck.nodes.analysis.origins import origin_of
 from roamcheck.nodes.class_node import CURRENT, handler_effects
+from roamcheck.nodes.guards.reachability import is_sealed
 
 from .environment import process_id
 
@@ -32,6 +33,12 @@ ONE_NUMBERING = "only one numbering of objects by id() is tried in {}"
 
 def is_program_call(frame: FrameType) -> bool:
     """Return whether `id` is called by the user's code or a library's, not by Python's own."""
+    # A sealed package keeps addresses in its globals, which all copies share.
+    effects: Any = CURRENT.value
+    if effects is not None and is_sealed(
+        frame.f_globals.get("__name__"), effects.references.sealed
+    ):
+        return False
     # `__deepcopy__` shares its table of addresses with the module `copy`.
     return origin_of(frame.f_globals).is_checked and frame.f_code.co_name != "__deepcopy__"
 

@@ -14,7 +14,14 @@ import gc
 import re
 import sys
 import weakref
-from collections.abc import AsyncGenerator, Callable, Container, Iterable, Iterator, Mapping
+from collections.abc import (
+    AsyncGenerator,
+    Callable,
+    Collection,
+    Iterable,
+    Iterator,
+    Mapping,
+)
 from contextvars import Context, ContextVar, Token
 from types import GenericAlias
 from typing import Any
@@ -48,7 +55,7 @@ class Reader:
 
 
 def reader_layout(
-    kind: Any, readers: Mapping[type, Reader], sealed: Container[str] = ()
+    kind: Any, readers: Mapping[type, Reader], sealed: Collection[str] = ()
 ) -> ClassLayout:
     """Return where instances keep their state: as the nearest base's reader says, or as usual."""
     if is_opaque(kind, sealed):

@@ -16,14 +16,19 @@ from types import CoroutineType, FrameType, FunctionType, MethodType, ModuleType
 from typing import Any
 
 from roamcheck.nodes.analysis.origins import Origin, module_origin
-from roamcheck.nodes.inspection import contents_of, is_a, stored_attribute, tuple_fields
+from roamcheck.nodes.inspection import (
+    contents_of,
+    is_a,
+    store_attribute,
+    stored_attribute,
+    tuple_fields,
+)
 from roamcheck.nodes.objects.text import Verbatim
 from roamcheck.nodes.values.identity import SCALARS, attributes
 from roamcheck.programs.runtime.discarded import COPIES
 from roamcheck.programs.runtime.settings import RULES
 from roamcheck.programs.runtime.time.stand_ins import Elapsed, Instant
 from roamcheck.programs.runtime.waits import peer_of
-from roamcheck.programs.sealing import is_opaque
 
 MAX_VISITS = 5_000  # objects behind one value; a larger one is summarized too
 RANDOM_WORDS = 625  # in the state of a `random.Random`, which would tell the reader nothing
@@ -45,14 +50,13 @@ def outline(program: Any) -> Outline:
     copier = Copier(program)
     result = Outline()
     vars(result).update(copier.public_attributes(program))
-    shared = COPIES.hold(program).shared
     for label, value in program._loop.globals.items():
         module, _, name = label.partition(".")
         is_own = module.startswith("<") or module_origin(module) is Origin.USER
         # Leave out caches, private attributes, and what a library keeps in the user's objects.
         is_library = module_origin(type(value).__module__) is Origin.LIBRARY
-        is_sealed = is_opaque(type(shared.owned[label].target), shared.scan.sealed)
-        is_internal = is_library or is_sealed or name.endswith("()") or "._" in name
+        is_library |= label in COPIES.hold(program).shared.sealed_labels
+        is_internal = is_library or name.endswith("()") or "._" in name
         if is_own and not is_internal and not (type(value) is tuple and len(value) == RANDOM_WORDS):
             vars(result)[f"global {name}"] = copier.copy(value)
     for name in RULES:  # the verdict states them
@@ -101,7 +105,7 @@ class Copier:
             # Register it first, since its attributes may refer back to it.
             self.copies[id(value)] = empty
             for name, part in self.public_attributes(value).items():
-                object.__setattr__(empty, name, part)
+                store_attribute(empty, name, part)
         return self.copies[id(value)]
 
     def key(self, value: Any) -> Any:

@@ -62,6 +62,9 @@ def model(is_global=False, visitors=0, names="a"):
 LIBRARY = """
 __version__ = "1.2"
 CALLS = []
+MISSING = []
+SPECIAL = {id(MISSING)}
+def is_missing(value): return id(value) in SPECIAL
 class Tally:
     count = 0
     def add(self):
@@ -77,7 +80,7 @@ def check_orm(folder, *options):
     return done.returncode, " ".join(done.stdout.split())
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 def test_the_orm_runs_and_its_release_is_stated(tmp_path):
     import sqlalchemy
 
@@ -87,22 +90,23 @@ def test_the_orm_runs_and_its_release_is_stated(tmp_path):
     assert "while it holds an unreadable object of sqlalchemy" in text
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 def test_each_program_has_its_own_version_of_a_global_engine(tmp_path):
     options = "--set", "is_global=true", "--set", "names=ab", "--deviations", "0"
     code, text = check_orm(tmp_path, *options)
     assert code == 0, text
 
 
-@pytest.mark.slow
+@pytest.mark.integration
 def test_a_global_engine_survives_an_exhaustive_search(tmp_path):
     code, text = check_orm(tmp_path, "--set", "is_global=true")
     assert code == 0, text
+    assert "- the globals of sqlalchemy 2." in text
 
 
 @pytest.mark.slow
 def test_a_lost_update_is_found(tmp_path):
-    code, text = check_orm(tmp_path, "--set", "visitors=2", "--deviations", "1")
+    code, text = check_orm(tmp_path, "--set", "visitors=2", "--deviations", "1", "--first")
     assert code == 1, text
     assert "counted violated" in text
 
@@ -113,7 +117,7 @@ def test_a_trace_leaves_out_what_a_global_engine_stores(tmp_path):
     path = OneProgram("ENGINE.connect().close()", "False", module).write(tmp_path)
     done = roamcheck("check", path, cwd=tmp_path)
     assert done.returncode == 1, done.stderr
-    assert "unreadable object of sqlalchemy" in " ".join(done.stdout.split())
+    assert "while it holds an unreadable" in " ".join(done.stdout.split())
     assert "global ENGINE" not in done.stdout
 
 
@@ -141,6 +145,12 @@ def test_a_named_package_shares_its_globals_but_not_its_objects(tally, library, 
     assert code == 0, text
     assert "the globals of tallies 1.2 are only caches" in text
     assert sys.modules["tallies"].CALLS
+
+
+def test_a_program_with_numbered_ids_leaves_a_sealed_package_its_addresses(library, tmp_path):
+    body = "self.key = id(self)\nself.result = tallies.is_missing(tallies.MISSING)"
+    program = OneProgram(body, "subject.result", "import tallies", options="sealed=['tallies']")
+    assert program.check(tmp_path).ok
 
 
 def test_no_other_package_is_sealed_unless_named(library, tmp_path):

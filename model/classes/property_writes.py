@@ -64,17 +64,18 @@ def repeat_reads(fresh: Any, used: Any, seen: set[int]) -> None:
     if fresh is used or type(fresh) is not type(used) or id(used) in seen:
         return
     seen.add(id(used))
-    if is_a(used, defaultdict):
+    kind = type(used)
+    if issubclass(kind, defaultdict):
         for key in [*used][len(fresh) :]:
             fresh[key]
-    if is_a(used, dict):
+    if issubclass(kind, dict):
         for pair in zip(fresh.values(), used.values(), strict=False):
             repeat_reads(*pair, seen)
-    elif is_a(used, list | tuple | deque):
+    elif issubclass(kind, list | tuple | deque):
         for pair in zip(fresh, used, strict=False):
             repeat_reads(*pair, seen)
     for name, value in own_dict(used).items():
         if name in own_dict(fresh):
             repeat_reads(own_dict(fresh)[name], value, seen)
-        elif is_a(stored_attribute(type(used), name), cached_property):
+        elif is_a(stored_attribute(kind, name), cached_property):
             repeat_reads(getattr(fresh, name), value, seen)

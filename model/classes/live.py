@@ -148,7 +148,7 @@ class LiveNode:
             with self.stubs:
                 return self.dispatch(effects, call)
         except ModelError as error:
-            raise ModelError(f"{call}: {error}") from None
+            raise ModelError(self.definition.guards.refusal or f"{call}: {error}") from None
         finally:
             if effects.precision.needed:  # which also voids an exception
                 effects.precision.verify()

@@ -19,6 +19,11 @@ PYTHON_MISMATCH = (
     "the executors have Python {0}, the driver {1}: set PYSPARK_PYTHON, or --conf"
     " spark.pyspark.python=PATH, so that both use the same version"
 )
+LONG_SOCKET_PATH = (
+    "executors have too long a path for Unix sockets: set"
+    " spark.python.unix.domain.socket.enabled=false"
+)
+BROKEN_PYTHON = "executors have a Python that does not start: {0}"  # its last line of output
 JVM_EXITED = "the JVM has exited"
 # (pattern in Spark's error text, message with the pattern's groups). The first match applies.
 HINTS = (
@@ -28,6 +33,8 @@ HINTS = (
     (r"^Error while sending or receiving", JVM_EXITED),
     # Py4J's messages when the JVM does not respond at all.
     (r"^An error occurred while calling [^\n]*\Z|does not exist in the JVM\Z", JVM_EXITED),
+    (r'Cannot run program "([^"]*)"', "executors have no program {0} that they can run"),
+    (r"(?:AF_UNIX|Unix domain) path too long", LONG_SOCKET_PATH),
     (
         r"invalid null input: name",
         "Spark needs a user name for the current UID; add one to /etc/passwd, or run without Spark",
@@ -43,10 +50,8 @@ HINTS = (
     ),
     (
         r"No module named '(roamcheck)'",
-        (
-            "executors have no {0}: install it there, or ship the wheel: --conf"
-            " spark.submit.pyFiles=…whl"
-        ),
+        "executors have no {0}: install it there, or ship the wheel: --conf"
+        " spark.submit.pyFiles=…whl",
     ),
     (
         r"No module named '([\w.]+)'",
@@ -56,6 +61,7 @@ HINTS = (
         r"Python in worker has different version: ([\d.]+) than that in driver: ([\d.]+)",
         PYTHON_MISMATCH,
     ),
+    (r"Error from python worker:\n(?:.*?\n)?? *([^\n]*)\s*PYTHONPATH was:", BROKEN_PYTHON),
 )
 
 
@@ -84,7 +90,7 @@ def translate_spark_error(error: BaseException) -> Exception:
         return ShippingError(message)
     if kind == VersionMismatchError.__name__:
         return EngineSetupError(message)
-    # "executors have" occurs in the messages about a missing module or another Python version.
+    # "executors have" occurs in the messages about faults that running again cannot cure.
     is_misconfigured = any(
         marker in summary for marker in (VersionMismatchError.__name__, "executors have")
     )
@@ -142,12 +148,6 @@ def summarize_error(error: BaseException) -> str:
 
 def python_exception(text: str) -> str:
     """Return the line of Spark's error text that holds a Python exception, or an empty string."""
-    # A worker that could not start: Spark quotes its output, which ends with the exception.
-    failed_start = re.search(
-        r"Error from python worker:\n(.*?)\n\s*PYTHONPATH was:", text, re.DOTALL
-    )
-    if failed_start:
-        return failed_start[1].strip().splitlines()[-1].strip()
     _, heading, last_traceback = text.rpartition("Traceback (most recent call last)")
     if not heading:
         return ""

@@ -23,7 +23,7 @@ from roamcheck.checker.core.support.interrupts import defer_interrupts
 from roamcheck.nodes.errors import EngineSetupError, UsageError
 
 from .failures import summarize_error
-from .gateway import Gateway, spark_home
+from .gateway import Gateway, Site, read_site
 
 if TYPE_CHECKING:
     from pyspark.sql import SparkSession as SparkSession
@@ -36,7 +36,7 @@ BASE_PROPERTIES = {
     "spark.ui.enabled": "false",
     "spark.ui.showConsoleProgress": "false",
     "spark.sql.catalogImplementation": "in-memory",
-    "spark.python.worker.reuse": "true",
+    "spark.sql.artifact.isolation.enabled": "false",
     # If enabled, SQL queries and RDDs would use separate Python workers.
     "spark.sql.execution.pyspark.udf.simplifiedTraceback.enabled": "false",
 }
@@ -46,6 +46,7 @@ DRIVER_VARIABLE = "ROAMCHECK_DRIVER_ID"
 DRIVER_ID = uuid4().hex
 CONNECT_SCHEME = "sc://"
 DEFAULT_PORTS = {"spark://": "7077", CONNECT_SCHEME: "15002"}
+ADDRESS_SETTINGS = {"spark.driver.host", "spark.driver.bindAddress", "SPARK_LOCAL_IP"}
 GATEWAY_VARIABLES = ("PYSPARK_GATEWAY_PORT", "PYSPARK_GATEWAY_SECRET")
 
 
@@ -62,26 +63,39 @@ def spark_session(
     """Yield the caller's session, or a new one on `master` that is stopped afterwards.
 
     The caller's session is `session`, or else the active one. It is never stopped or reconfigured,
-    so `master` and `properties` must agree with it. `defaults` apply only to a new classic session.
-    `fast_start` trades the speed of long-running Java code for start-up time.
+    so `master` and `properties` must agree with it. In a new classic session, `properties` override
+    the site's configuration, which overrides `defaults`. `fast_start` trades the speed of
+    long-running Java code for start-up time.
 
     Raises EngineSetupError, UsageError. Pass exceptions from inside the block to `summarize_error`.
     """
     overrides = dict(properties or {})
-    master = master or overrides.pop("spark.master", None) or overrides.pop("spark.remote", None)
+    named = [master, overrides.pop("spark.master", None), overrides.pop("spark.remote", None)]
+    master = next(filter(None, named), "")
     # A Spark Connect URL always gets a new session, even if another is active.
-    if session is None and not (master or "").startswith(CONNECT_SCHEME):
+    if session is None and not master.startswith(CONNECT_SCHEME):
         session = active_session()
-    master = master or (os.environ.get("SPARK_REMOTE") if session is None else None)
-    with ExitStack() as stack:
-        if session is not None:
-            require_matching_session(session, master, overrides)
-            yield session
-        elif master is not None and master.startswith(CONNECT_SCHEME):
-            yield stack.enter_context(connect_session(master, overrides))
-        else:
-            settings = {**(defaults or {}), **overrides}
-            yield stack.enter_context(classic_session(master, settings, name, fast_start))
+    if session is not None:
+        require_matching_session(session, master, overrides)
+        yield session
+        return
+    origin = "--master" if master else "SPARK_REMOTE"
+    # A client of Spark Connect may have no Spark installation, and so no site.
+    master = master or os.environ.get("SPARK_REMOTE", "")
+    site = None
+    if not master.startswith(CONNECT_SCHEME) and GATEWAY_VARIABLES[0] not in os.environ:
+        site = read_site()
+        if not master:
+            origin, master = site_master(site)
+    if master:
+        validate_master(master, origin)
+    if master.startswith(CONNECT_SCHEME):
+        opened = connect_session(master, overrides)
+    else:
+        defaults = {"spark.app.name": name, **(defaults or {})}
+        opened = classic_session(master, site, overrides, defaults, fast_start)
+    with opened as session:
+        yield session
 
 
 def is_connect(session: object) -> bool:
@@ -107,9 +121,7 @@ def active_session() -> SparkSession | None:
     return None
 
 
-def require_matching_session(
-    session: SparkSession, master: str | None, properties: Mapping[str, str]
-) -> None:
+def require_matching_session(session: SparkSession, master: str, conf: Mapping[str, str]) -> None:
     """Raise UsageError unless the caller's session is running with this master and properties."""
     if not hasattr(session, "createDataFrame"):
         raise UsageError(f"expected a SparkSession, got {type(session).__name__}")
@@ -117,12 +129,12 @@ def require_matching_session(
         raise UsageError("the SparkSession has been stopped; pass a running one")
     current = "Spark Connect" if is_connect(session) else str(session.sparkContext.master)
     # Compare in one spelling: "local[2]" and "local[2,4]" (four task attempts) are the same.
-    if master is not None and with_retries(master) != with_retries(current):
+    if master and with_retries(master) != with_retries(current):
         raise UsageError(
             f"--master {public_url(master)}: this process has a SparkSession on {current}; omit"
             " the master to use it, or stop it first"
         )
-    for key, value in properties.items():
+    for key, value in conf.items():
         if session.conf.get(key, None) != value:
             raise UsageError(f"--conf {key}: set it on the SparkSession that is already running")
 
@@ -130,7 +142,6 @@ def require_matching_session(
 @contextmanager
 def connect_session(url: str, properties: Mapping[str, str]) -> Iterator[SparkSession]:
     """Yield a new session on a Spark Connect server. Raises EngineSetupError."""
-    validate_master(url)
     with ExitStack() as stack:
         # PySpark's functions dispatch on the first variable, and `stop` deletes both.
         variables = {"SPARK_CONNECT_MODE_ENABLED": "1", "SPARK_REMOTE": url}
@@ -143,7 +154,7 @@ def connect_session(url: str, properties: Mapping[str, str]) -> Iterator[SparkSe
             ) from None
         try:
             session: Any = ConnectSession(url)
-            stack.callback(stop_session, session, owns_gateway=False)
+            stack.callback(stop_session, session)
             policies = session.client.get_retry_policies()
             session.client.set_retry_policies([])  # PySpark would retry a wrong port for 10 minutes
             session.conf.get("spark.sql.session.timeZone")  # any request, to test the connection
@@ -159,79 +170,64 @@ def connect_session(url: str, properties: Mapping[str, str]) -> Iterator[SparkSe
 
 @contextmanager
 def classic_session(
-    master: str | None, overrides: Mapping[str, str], name: str, fast_start: bool
+    master: str,
+    site: Site | None,
+    overrides: Mapping[str, str],
+    defaults: Mapping[str, str],
+    fast_start: bool,
 ) -> Iterator[SparkSession]:
-    """Yield a new session on `master` (default: spark-submit's master, or all local cores).
+    """Yield a new session. Without a `site`, spark-submit has started and configured the JVM."""
+    from pyspark import SparkConf, SparkContext
 
-    In local mode, failed tasks are retried and Spark listens on loopback only. Local files go to a
-    temporary folder. The caller's SIGINT handler is preserved.
-
-    `overrides` are Spark properties that replace the defaults, and `name` is the application's
-    name. `fast_start` trades the JVM's peak speed for start-up time.
-    """
-    submitted = GATEWAY_VARIABLES[0] in os.environ  # spark-submit has started the JVM
-    # None keeps the master that spark-submit was given.
-    url = None if submitted and master is None else with_retries(master or DEFAULT_MASTER)
-    spark_home()  # reports a missing pyspark first
-    if url is not None:
-        validate_master(url)
+    if site is None:
+        SparkContext._ensure_initialized()  # connects, so that SparkConf sees the JVM's properties
+    given = {**(site.properties if site else dict(SparkConf().getAll())), **overrides}
+    environment = site.environment if site else os.environ
+    master = with_retries(master or given.get("spark.master", DEFAULT_MASTER))
+    python = given.get("spark.pyspark.python") or environment.get("PYSPARK_PYTHON")
     with ExitStack() as stack:
         folder = stack.enter_context(scratch())
-        settings = {**default_properties(url, folder), **overrides}
+        defaults = {**default_properties(master, given, folder), **defaults}
+        # An address of the user's would not be reachable if Spark listened on loopback.
+        if is_loopback(master) and not ADDRESS_SETTINGS & {*given, *environment}:
+            defaults |= {"spark.driver.host": "127.0.0.1", "spark.driver.bindAddress": "127.0.0.1"}
+            environment = {**environment, "SPARK_LOCAL_IP": "127.0.0.1"}
         # If Spark ships roamcheck, it arrives too late for the daemon to import it.
-        if not submitted and not overrides.get("spark.submit.pyFiles"):
-            settings.setdefault("spark.python.daemon.module", DAEMON_MODULE)
-        default_python = os.environ.get("PYSPARK_PYTHON", sys.executable)
-        python = overrides.get("spark.pyspark.python", default_python)
-        stack.enter_context(temporary_environment({"PYSPARK_PYTHON": python}))
+        if site and not given.get("spark.submit.pyFiles"):
+            defaults["spark.python.daemon.module"] = DAEMON_MODULE
+        settings = {key: value for key, value in defaults.items() if key not in given}
+        settings |= {**overrides, "spark.master": master}
         gateway = None
-        variables = {}
-        if not submitted:
-            gateway = Gateway(
-                {**settings, "spark.master": str(url)},
-                folder,
-                loopback=is_loopback(url),
-                fast_start=fast_start,
-            )
+        variables = {"PYSPARK_PYTHON": python or sys.executable, "SPARK_REMOTE": None}
+        if site:
+            settings.setdefault("spark.submit.deployMode", "client")  # this process is the driver
+            gateway = Gateway(Site(environment, site.defaults_text), settings, folder, fast_start)
             stack.callback(gateway.stop)
-            variables = dict(
-                zip(GATEWAY_VARIABLES, (str(gateway.port), gateway.secret), strict=True)
-            )
+            stack.callback(reset_gateway)
+            variables |= zip(GATEWAY_VARIABLES, (str(gateway.port), gateway.secret), strict=True)
+            # spark-submit took the others, and resolved their paths. Do not undo that.
+            settings = {key: settings[key] for key in settings if not key.startswith("spark.")}
         # Set these only briefly: a subprocess that inherited them would assume spark-submit.
         with temporary_environment(variables):
-            session = start_session(url, settings, name, gateway)
-        stack.callback(stop_session, session, owns_gateway=gateway is not None)
+            session = start_session(master, settings, gateway)
+        stack.callback(stop_session, session)
         ship_wheels(session, folder)
         yield session
 
 
-def start_session(
-    master: str | None, settings: Mapping[str, str], name: str, gateway: Gateway | None
-) -> SparkSession:
-    """Create the session on a running JVM. Raises EngineSetupError.
-
-    `gateway` is the JVM that this process started, or None if spark-submit started it. A `master`
-    of None keeps the one that spark-submit was given.
-    """
+def start_session(master: str, settings: dict[str, Any], gateway: Gateway | None) -> SparkSession:
+    """Create the session on `gateway`, or else on spark-submit's JVM. Raises EngineSetupError."""
     from pyspark.sql import SparkSession
 
-    builder = SparkSession.builder.appName(name)
-    for key, value in settings.items():
-        builder = builder.config(key, value)
-    if master is not None:
-        builder = builder.master(master)
     try:
         with defer_interrupts(), preserve_sigint_handler(), warnings.catch_warnings():
             warnings.simplefilter("ignore")
-            session = builder.getOrCreate()
+            session = SparkSession.builder.config(map=settings).getOrCreate()
     except Exception as error:  # Py4J and PySpark raise many types
         summary = summarize_error(error)
         if gateway is not None and (logged := gateway.first_error()):
             summary += f" ({logged})"
-        reset_gateway()
-        raise EngineSetupError(
-            f"cannot start a Spark session on {master or 'the master of spark-submit'}: {summary}"
-        ) from None
+        raise EngineSetupError(f"cannot start a Spark session on {master}: {summary}") from None
     # Silence the traceback that this private server prints when the JVM dies. The next call to
     # Spark reports the failure, so nothing is lost if the attribute disappears.
     with suppress(AttributeError):
@@ -257,10 +253,7 @@ def preserve_sigint_handler() -> Iterator[None]:
 
 
 def ship_wheels(session: SparkSession, scratch: Path) -> None:
-    """Ship the wheels in spark.submit.pyFiles as .zip files, so that executors import them.
-
-    Raises EngineSetupError.
-    """
+    """Ship the wheels in spark.submit.pyFiles as .zip files. Raises EngineSetupError."""
     context = session.sparkContext
     for url in context.getConf().get("spark.submit.pyFiles", "").split(","):
         path = Path(urlsplit(url).path)
@@ -273,16 +266,11 @@ def ship_wheels(session: SparkSession, scratch: Path) -> None:
                 ) from None
 
 
-def stop_session(session: SparkSession, owns_gateway: bool) -> None:
-    """Stop the session, so that this process can start another.
-
-    `owns_gateway` says that this process started the JVM, so PySpark must forget its connection.
-    """
+def stop_session(session: SparkSession) -> None:
+    """Stop the session, so that this process can start another."""
     with suppress(Exception), warnings.catch_warnings():  # the JVM may have exited
         warnings.simplefilter("ignore")
         session.stop()
-    if owns_gateway:
-        reset_gateway()
 
 
 def reset_gateway() -> None:
@@ -295,42 +283,36 @@ def reset_gateway() -> None:
     SparkContext._gateway = SparkContext._jvm = None
 
 
-def default_properties(master: str | None, scratch: Path) -> dict[str, str]:
-    """Return the Spark properties that apply unless the user overrides them.
-
-    `scratch` is the temporary folder for Spark's local files.
-    """
-    properties = {
-        **BASE_PROPERTIES,
-        "spark.local.dir": str(scratch),
-        "spark.sql.warehouse.dir": str(scratch / "warehouse"),
-        "spark.sql.artifact.isolation.enabled": "false",
-    }
-    # This variable tells the Python workers that they can read the driver's files directly.
-    if is_local(master):
+def default_properties(master: str, given: Mapping[str, str], scratch: Path) -> dict[str, str]:
+    """Return the defaults that suit the user's `given` properties. Files go to `scratch`."""
+    properties = {**BASE_PROPERTIES, "spark.local.dir": str(scratch)}
+    properties["spark.sql.warehouse.dir"] = str(scratch / "warehouse")
+    if master.startswith("local"):
         properties[f"spark.executorEnv.{DRIVER_VARIABLE}"] = DRIVER_ID
-    if is_loopback(master):
-        properties |= {"spark.driver.host": "127.0.0.1", "spark.driver.bindAddress": "127.0.0.1"}
-    # The sockets are created in that folder, and the length of their paths is limited.
-    if len(str(scratch)) <= MAX_SOCKET_DIR_LENGTH:
-        properties["spark.python.unix.domain.socket.enabled"] = "true"  # lowers per-task overhead
+        # The workers start in the user's folder, whose files must not hide Python's modules.
+        properties["spark.executorEnv.PYTHONSAFEPATH"] = "1"
+        # Unix sockets lower the cost of a task, but need a short path, which only here is known.
+        sockets = "spark.python.unix.domain.socket"
+        if len(os.fsencode(given.get(f"{sockets}.dir", scratch))) <= MAX_SOCKET_DIR_LENGTH:
+            properties |= {f"{sockets}.enabled": "true", f"{sockets}.dir": str(scratch)}
     return properties
 
 
 # ---- the master ----------------------------------------------------------------------------------
 
 
-def is_local(master: str | None) -> bool:
-    """Return whether `master` selects local mode."""
-    return master is not None and master.startswith("local")
+def site_master(site: Site) -> tuple[str, str]:
+    """Return the setting that names the site's master, and its value."""
+    settings = {**site.environment, **site.properties}
+    for name in ("spark.remote", "SPARK_REMOTE", "spark.master", "MASTER"):
+        if settings.get(name):
+            return name, settings[name]
+    return "--master", DEFAULT_MASTER
 
 
-def is_loopback(master: str | None) -> bool:
+def is_loopback(master: str) -> bool:
     """Return whether the whole cluster is on this machine."""
-    return is_local(master) or (
-        master is not None
-        and re.fullmatch(r"spark://(127\.[\d.]+|localhost)(:\d+)?", master) is not None
-    )
+    return re.fullmatch(r"local.*|spark://(127\.[\d.]+|localhost)(:\d+)?", master) is not None
 
 
 def with_retries(master: str) -> str:
@@ -344,15 +326,12 @@ def public_url(master: str) -> str:
     return master.partition(";")[0].rstrip("/") if ";" in master else master
 
 
-def validate_master(master: str) -> None:
-    """Raise EngineSetupError if the master URL is malformed or unreachable.
-
-    Spark itself would retry for a minute or more.
-    """
+def validate_master(master: str, origin: str = "--master") -> None:
+    """Raise EngineSetupError if the URL is malformed or unreachable. Spark would retry for long."""
     master = public_url(master)
     if not re.match(r"(local($|\[|-cluster\[)|spark://|sc://|yarn$|k8s://)", master):
         raise EngineSetupError(
-            f"--master {master}: invalid Spark master; expected local[*], local[N],"
+            f"{origin} {master}: invalid Spark master; expected local[*], local[N],"
             " spark://HOST:PORT, sc://HOST:PORT, yarn or k8s://HOST:PORT"
         )
     # The other masters, local mode and YARN, have no address to try.
@@ -370,21 +349,21 @@ def validate_master(master: str) -> None:
         except (OSError, ValueError) as error:
             detail = f"{address}: {getattr(error, 'strerror', None) or error}"
     raise EngineSetupError(
-        f"--master {master}: cannot connect ({detail}); check the address and that the master is"
+        f"{origin} {master}: cannot connect ({detail}); check the address and that the master is"
         " running"
     )
 
 
 @contextmanager
-def temporary_environment(values: Mapping[str, str]) -> Iterator[None]:
-    """Set environment variables, and restore them on exit."""
-    before = {name: os.environ.get(name) for name in values}
-    os.environ.update(values)
+def temporary_environment(values: Mapping[str, str | None]) -> Iterator[None]:
+    """Set environment variables, or unset them for None, and restore them on exit."""
+    before = {name: os.environ[name] for name in values if name in os.environ}
+    for name in before:
+        del os.environ[name]
+    os.environ.update({name: value for name, value in values.items() if value is not None})
     try:
         yield
     finally:
-        for name, value in before.items():
-            if value is None:
-                os.environ.pop(name, None)
-            else:
-                os.environ[name] = value
+        for name in values:
+            os.environ.pop(name, None)
+        os.environ.update(before)

@@ -16,13 +16,36 @@ import pytest
 
 from roamcheck.checker.cluster.gateway import (
     FAST_START_FLAGS,
-    JVM_FLAGS,
     LOG4J_CONFIG,
     find_java,
     spark_home,
 )
 
 STARTUP_TIMEOUT = 180  # seconds
+OPENED_PACKAGES = (  # JDK internals that Spark accesses by reflection
+    "java.lang",
+    "java.lang.invoke",
+    "java.lang.reflect",
+    "java.io",
+    "java.net",
+    "java.nio",
+    "java.util",
+    "java.util.concurrent",
+    "java.util.concurrent.atomic",
+    "jdk.internal.ref",
+    "sun.nio.ch",
+    "sun.nio.cs",
+    "sun.security.action",
+    "sun.util.calendar",
+)
+JVM_FLAGS = (
+    *(f"--add-opens=java.base/{package}=ALL-UNNAMED" for package in OPENED_PACKAGES),
+    "--add-opens=java.security.jgss/sun.security.krb5=ALL-UNNAMED",
+    "-Djdk.reflect.useDirectMethodHandle=false",
+    "-Dio.netty.tryReflectionSetAccessible=true",
+    "--sun-misc-unsafe-memory-access=allow",
+    "--enable-native-access=ALL-UNNAMED",
+)
 SLOTS = 6
 EXECUTOR = "CoarseGrainedExecutorBackend"
 EXECUTOR_PROPERTIES = {

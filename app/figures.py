@@ -45,7 +45,7 @@ def write_figures(folder: Path, figures: Mapping[str, Callable[[], Figure]]) -> 
         import matplotlib
     except ModuleNotFoundError:
         raise EngineSetupError(
-            f"matplotlib is not installed: {install_hint('spark')}, or leave out --figures"
+            f"matplotlib is not installed: {install_hint('sweeps')}, or leave out --figures"
         ) from None
     matplotlib.use("agg")  # a backend that needs no display
     # A fixed salt, and no date or version in the metadata, make the files reproducible.

@@ -9,6 +9,7 @@ import click
 from roamcheck.checker.core.storage.files import require_writable_folder
 from roamcheck.checker.core.support.extras import install_hint
 from roamcheck.checker.core.support.options import MAX_RUN_LENGTH, STRATEGIES
+from roamcheck.checker.sweeps.locations import parse_location
 from roamcheck.model.scenario import ASSUMPTIONS, WORLDS
 from roamcheck.nodes.errors import EngineSetupError, UsageError
 from roamcheck.spec.readings import NAMED_SETS
@@ -163,16 +164,22 @@ SPARK_OPTIONS = (
 )
 
 
-def require_pyarrow() -> None:
-    """Exit with an installation hint if pyarrow is missing."""
-    if find_spec("pyarrow") is None:
-        sys.exit(refuse(EngineSetupError(f"pyarrow is not installed: {install_hint('spark')}")))
+def require_extra(folder: str, *, on_spark: bool) -> None:
+    """If a package is missing, exit with a hint that names the smallest extra that will do."""
+    has_pyarrow = find_spec("pyarrow") is not None
+    if on_spark and find_spec("pyspark") is None:
+        advice = install_hint("spark")
+        if isinstance(parse_location(folder), Path):  # only Spark can open a URI
+            condition = "" if has_pyarrow else ", which needs only the extra `sweeps`"
+            advice = f"pass --master {NO_SPARK}{condition}, or {advice}"
+        sys.exit(refuse(EngineSetupError(f"pyspark is not installed: {advice}")))
+    if not has_pyarrow:
+        advice = install_hint("spark" if on_spark else "sweeps")
+        sys.exit(refuse(EngineSetupError(f"pyarrow is not installed: {advice}")))
 
 
 def local_folder(option: str, value: str | None) -> Path | None:
     """Return the writable folder that a path or a `file:` URI names. Raises RoamcheckError."""
-    from roamcheck.checker.sweeps.storage import parse_location
-
     if value is None:
         return None
     if not isinstance(location := parse_location(value), Path):

@@ -30,7 +30,7 @@ from roamcheck.app.sweep_options import (
     NO_SPARK,
     SPARK_OPTIONS,
     SweepOptions,
-    require_pyarrow,
+    require_extra,
 )
 from roamcheck.checker import loader
 from roamcheck.checker.cluster.failures import SparkJobError
@@ -139,7 +139,7 @@ def sweep(
     kept).
     """
 
-    require_pyarrow()
+    require_extra(out, on_spark=options["master"] != NO_SPARK)
     from roamcheck.checker.sweeps.pipeline import sweep_session
     from roamcheck.checker.sweeps.storage import open_store, parse_location
 

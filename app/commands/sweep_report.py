@@ -20,9 +20,10 @@ from roamcheck.app.options import (
     warn_unused,
 )
 from roamcheck.app.sweep_options import (
+    NO_SPARK,
     SPARK_OPTIONS,
     local_folder,
-    require_pyarrow,
+    require_extra,
     spark_properties,
 )
 from roamcheck.checker.cluster.failures import SparkJobError
@@ -33,6 +34,7 @@ from roamcheck.checker.core.storage.files import (
 from roamcheck.checker.core.support.interrupts import defer_interrupts
 from roamcheck.checker.core.verdicts.exit_code import ExitCode
 from roamcheck.checker.pubsub.coverage.line_coverage import printed_lines
+from roamcheck.checker.sweeps.locations import parse_location
 from roamcheck.nodes.errors import RoamcheckError
 from roamcheck.spec.protocols import KNOWN_PROTOCOLS
 
@@ -89,11 +91,11 @@ def sweep_report(
 
     Exit code: 0 success, 2 bad input, 3 Spark failed, 130 interrupted.
     """
-    require_pyarrow()
     lines = report.JsonLines(json_to)
     if html is None:
         warn_unused(["model"], "without --html")
     try:
+        require_extra(folder, on_spark=needs_spark(folder, master, conf))
         default_traces = inspect_location(folder)
         if traces is None and not lines.quiet:
             traces = default_traces
@@ -131,10 +133,16 @@ def sweep_report(
     sys.exit(ExitCode.HOLDS)
 
 
+def needs_spark(folder: str, master: str | None, conf: Collection[str]) -> bool:
+    # Arrow reads a local folder many times faster than a Spark session on the same machine.
+    is_local = isinstance(parse_location(folder), Path)
+    return master != NO_SPARK and bool(master or conf or not is_local)
+
+
 def inspect_location(folder: str) -> str:
     """Reject a local folder without a sweep before Spark starts; return the default --traces."""
     from roamcheck.checker.sweeps.report.migration import sweep_manifest
-    from roamcheck.checker.sweeps.storage import LocalStore, parse_location
+    from roamcheck.checker.sweeps.storage import LocalStore
 
     # A URI on a cluster is not inspected here, and its traces go to a local folder.
     if not isinstance(location := parse_location(folder), Path):
@@ -150,20 +158,15 @@ def run_queries(folder: str, master: str | None, properties: dict[str, str]) -> 
     Spark session.
     """
     from roamcheck.checker.cluster.session import spark_session
-    from roamcheck.checker.sweeps.pipeline import NO_SPARK
     from roamcheck.checker.sweeps.report.migration import open_sweep
     from roamcheck.checker.sweeps.report.summary import summarize
-    from roamcheck.checker.sweeps.storage import parse_location
 
-    # Arrow reads a local folder many times faster than a Spark session on the same machine.
-    is_local = isinstance(parse_location(folder), Path)
-    needs_spark = master != NO_SPARK and bool(master or properties or not is_local)
     with (
         report.status() as set_status,
         defer_interrupts(),
         (
             spark_session(master, properties, "roamcheck report", defaults=SESSION_DEFAULTS)
-            if needs_spark
+            if needs_spark(folder, master, properties)
             else nullcontext()
         ) as session,
     ):

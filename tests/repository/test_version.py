@@ -22,6 +22,11 @@ def test_the_changelog_has_this_version() -> None:
     assert re.search(rf"^## \[{re.escape(roamcheck.__version__)}\]", changelog, re.MULTILINE)
 
 
+def test_the_spark_extra_includes_the_sweeps_extra() -> None:
+    extras = PYPROJECT["project"]["optional-dependencies"]
+    assert set(extras["sweeps"]) < set(extras["spark"])
+
+
 def test_every_package_is_declared_in_pyproject() -> None:
     declared = PYPROJECT["tool"]["setuptools"]["packages"]
     examples = {f"roamcheck.examples{folder}" for folder in ("", ".classes", ".programs")}

@@ -22,9 +22,10 @@ from roamcheck.app.options import (
 )
 from roamcheck.app.sampling_options import SEED
 from roamcheck.app.sweep_options import (
+    NO_SPARK,
     SPARK_OPTIONS,
     local_folder,
-    require_pyarrow,
+    require_extra,
     spark_properties,
 )
 from roamcheck.checker.cluster.failures import SparkJobError
@@ -106,7 +107,7 @@ def evaluate(
     Exit code: 0 finished, 2 bad input, 3 a run or Spark failed, 130 interrupted. Finished runs are
     always kept.
     """
-    require_pyarrow()
+    require_extra(out, on_spark=master != NO_SPARK)
     from roamcheck.checker.sweeps.pipeline import sweep_session
     from roamcheck.checker.sweeps.storage import open_store
 

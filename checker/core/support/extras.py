@@ -16,8 +16,9 @@ from typing import TYPE_CHECKING, Literal
 if TYPE_CHECKING:
     from importlib.metadata import Distribution
 
-Extra = Literal["guides", "spark"]
-EXTRA_MODULES = {"guides": "z3", "spark": "pyspark"}  # shows that the extra is installed
+Extra = Literal["guides", "sweeps", "spark"]
+# The module that shows that an extra is installed.
+EXTRA_MODULES = {"guides": "z3", "sweeps": "pyarrow", "spark": "pyspark"}
 
 
 def install_hint(extra: Extra) -> str:

@@ -10,12 +10,13 @@ from typing import TYPE_CHECKING, Any
 from roamcheck.checker.core.storage.files import FileError
 from roamcheck.checker.core.support.extras import install_hint
 from roamcheck.checker.core.support.text import escape_controls
-from roamcheck.checker.sweeps.report.hunt_overview import Discoveries, discoveries
-from roamcheck.checker.sweeps.report.overview import HeatMap, heat_map, violation_rates
 from roamcheck.nodes.errors import EngineSetupError
 
 if TYPE_CHECKING:
     from matplotlib.figure import Figure
+
+    from roamcheck.checker.sweeps.report.hunt_overview import Discoveries
+    from roamcheck.checker.sweeps.report.overview import HeatMap
 
 Row = Mapping[str, Any]
 FORMATS = ("svg", "png")
@@ -26,6 +27,10 @@ CELL_COLOURS = {"holds": "#d9edf7", "undecided": "#ffe5a8", "error": "#d9c8ec"}
 
 def draw_sweep_figures(folder: Path, summary: Row) -> list[Path]:
     """Write a sweep's figures and return their paths. Raises FileError, EngineSetupError."""
+    # These need pyarrow, without which a command must still load, to print its install hint.
+    from roamcheck.checker.sweeps.report.hunt_overview import discoveries
+    from roamcheck.checker.sweeps.report.overview import heat_map, violation_rates
+
     if "hunts" in summary:
         return write_figures(folder, {"causes": lambda: plot_discoveries(discoveries(summary))})
     figures = {"verdicts": lambda: plot_verdicts(heat_map(summary))}

@@ -1,6 +1,5 @@
 """The options of the commands that run or read a sweep: its configurations, limits and session."""
 
-import sys
 from importlib.util import find_spec
 from pathlib import Path
 
@@ -14,7 +13,7 @@ from roamcheck.model.scenario import ASSUMPTIONS, WORLDS
 from roamcheck.nodes.errors import EngineSetupError, UsageError
 from roamcheck.spec.readings import NAMED_SETS
 
-from .options import BOTH_WORLDS, EnumerationOptions, parse_assignments, refuse, warn_unused
+from .options import BOTH_WORLDS, EnumerationOptions, parse_assignments, warn_unused
 
 ALL = "all"
 DEFAULT_SEEDS = 3
@@ -165,17 +164,17 @@ SPARK_OPTIONS = (
 
 
 def require_extra(folder: str, *, on_spark: bool) -> None:
-    """If a package is missing, exit with a hint that names the smallest extra that will do."""
+    """Raise EngineSetupError if a package is missing, and name the smallest extra that will do."""
     has_pyarrow = find_spec("pyarrow") is not None
     if on_spark and find_spec("pyspark") is None:
         advice = install_hint("spark")
         if isinstance(parse_location(folder), Path):  # only Spark can open a URI
             condition = "" if has_pyarrow else ", which needs only the extra `sweeps`"
             advice = f"pass --master {NO_SPARK}{condition}, or {advice}"
-        sys.exit(refuse(EngineSetupError(f"pyspark is not installed: {advice}")))
+        raise EngineSetupError(f"pyspark is not installed: {advice}")
     if not has_pyarrow:
         advice = install_hint("spark" if on_spark else "sweeps")
-        sys.exit(refuse(EngineSetupError(f"pyarrow is not installed: {advice}")))
+        raise EngineSetupError(f"pyarrow is not installed: {advice}")
 
 
 def local_folder(option: str, value: str | None) -> Path | None:

@@ -38,8 +38,6 @@ from roamcheck.checker.sweeps.locations import parse_location
 from roamcheck.nodes.errors import RoamcheckError
 from roamcheck.spec.protocols import KNOWN_PROTOCOLS
 
-from .sweep_tables import print_report
-
 REMOTE_TRACES = "roamcheck-traces"  # for a sweep that is not on this machine
 SESSION_DEFAULTS = {
     # The tallies are small, so a task should not open a file for each of 200 partitions.
@@ -123,6 +121,8 @@ def sweep_report(
     except RoamcheckError as error:
         sys.exit(refuse(error))
     if not lines.quiet:
+        from .sweep_tables import print_report  # needs pyarrow
+
         print_report(folder, summary)
     for row in summary["errors"]:
         # Name a failed job by its parameters or else its origin, without repeating that prefix.

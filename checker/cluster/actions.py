@@ -8,6 +8,7 @@ can cancel them like any others.
 
 from __future__ import annotations
 
+import logging
 import threading
 from collections.abc import Callable, Collection, Iterator
 from concurrent.futures import Future
@@ -21,14 +22,17 @@ from uuid import uuid4
 from roamcheck.checker.core.support.interrupts import check_interrupt, defer_interrupts
 from roamcheck.nodes.errors import EngineSetupError
 
-from .failures import translate_spark_error
+from .failures import SparkJobError, translate_spark_error
 from .session import is_connect
 
+LOG = logging.getLogger("roamcheck")
 T = TypeVar("T")
 
 POLL_SECONDS = 0.2
 CANCEL_TIMEOUT = 15  # seconds
-EXECUTOR_TIMEOUT = 300  # seconds until the first executor must have registered
+EXECUTOR_TIMEOUT = 300  # seconds that tasks may wait without any executor
+NOTE_SECONDS = 30  # of that wait; starting an executor usually takes less
+MAX_POLL_GAP = 5  # seconds; a longer one lies between two actions
 SETTLE_SECONDS = 1.5  # without a new executor, after which the cluster counts as complete
 PROBE_ROWS = 100_000  # more than any cluster has cores
 # The local properties of an action's thread, unless the caller has set them.
@@ -210,28 +214,66 @@ def spark_errors() -> Iterator[None]:
         raise translate_spark_error(error) from None
 
 
-def task_slots(session: Any) -> int:
-    """Return how many tasks can run at once, after waiting for executors to register.
+class ExecutorWatch:
+    """Gives up on a cluster without executors, for which Spark itself would wait forever.
 
-    Raises EngineSetupError if none does.
+    Only the time in which tasks wait counts, since dynamic allocation releases idle executors. It
+    adds up over the actions of a sweep, so that those which follow a failure do not wait again.
     """
-    # In local mode, such as "local[4]", there are no executors to wait for.
-    if not is_connect(session) and session.sparkContext.master.partition("[")[0] == "local":
-        return parallelism(session)
-    deadline = monotonic() + EXECUTOR_TIMEOUT
 
-    def require_executor(_: TaskProgress) -> None:
-        if monotonic() > deadline:
+    def __init__(self, session: Any, advice: str = "") -> None:
+        self.session = session
+        self.advice = advice  # ends the message if no executor ever arrives
+        self.has_seen_one = False
+        self.waited = 0.0  # seconds
+        self.polled = monotonic()
+        self.done = 0
+
+    def has_executor(self, tasks: TaskProgress) -> bool:
+        if is_connect(self.session):  # which hides its executors, so only progress shows them
+            return tasks.running > 0 or tasks.done > self.done
+        with suppress(Exception):  # if the JVM has exited, the action reports it
+            tracker = self.session.sparkContext._jsc.sc().statusTracker()
+            # The list includes the driver.
+            return runs_in_driver(self.session) or len(tracker.getExecutorInfos()) > 1
+        return True
+
+    def poll(self, tasks: TaskProgress) -> None:
+        """Call this often while actions run. Raises EngineSetupError, SparkJobError."""
+        before, now = self.waited, monotonic()
+        if self.has_executor(tasks):
+            self.has_seen_one, self.waited = True, 0
+        elif tasks.total:
+            self.waited += min(now - self.polled, MAX_POLL_GAP)
+        self.polled, self.done = now, tasks.done
+        state = "is left to run tasks" if self.has_seen_one else "has arrived"
+        if before < NOTE_SECONDS <= self.waited:
+            LOG.warning("note: no Spark executor %s; waiting up to %d s", state, EXECUTOR_TIMEOUT)
+        if self.waited > max(before, EXECUTOR_TIMEOUT):
+            reason = f"no Spark executor ran a task within {EXECUTOR_TIMEOUT} seconds"
+            if self.has_seen_one:
+                raise SparkJobError(reason)
             raise EngineSetupError(
-                f"no Spark executor ran a task within {EXECUTOR_TIMEOUT} seconds; check that a"
-                " worker has spark.executor.memory and spark.executor.cores free"
+                f"{reason}; check that a worker has spark.executor.memory and"
+                f" spark.executor.cores free{self.advice}"
             )
 
+
+def runs_in_driver(session: Any) -> bool:
+    """Return whether the driver runs the tasks itself, as with "local[4]"."""
+    return not is_connect(session) and session.sparkContext.master.partition("[")[0] == "local"
+
+
+def task_slots(session: Any, watch: ExecutorWatch | None = None) -> int:
+    """Return how many tasks can run at once, after waiting for executors to register."""
+    if runs_in_driver(session):
+        return parallelism(session)
+    poll = (watch or ExecutorWatch(session)).poll
     # Under dynamic allocation, only a pending task makes Spark request an executor.
-    run_with_progress(session, lambda: session.range(0, 1, 1, 1).collect(), require_executor)
+    run_with_progress(session, lambda: session.range(0, 1, 1, 1).collect(), poll)
     # Executors register one by one, so poll until the number stops growing.
     previous = 0
-    slots = run_with_progress(session, lambda: parallelism(session))
+    slots = run_with_progress(session, lambda: parallelism(session), poll)
     while slots > previous and not is_connect(session):
         sleep(SETTLE_SECONDS)
         previous = slots

@@ -15,7 +15,6 @@ from typing import TYPE_CHECKING, Any, TypeVar
 
 import pyarrow as pa
 
-from roamcheck.checker.cluster.actions import run_with_progress
 from roamcheck.checker.core.storage.files import FileError
 
 from . import frames, store
@@ -42,7 +41,7 @@ class ClusterStore(Store):
     def rows(self, columns: Sequence[str] | None = None) -> Iterator[JobRow]:
         with self.translating_errors():
             frame = self.frame().select(*columns or ["*"])
-            table = run_with_progress(self.session, frame.toArrow)
+            table = self.run(frame.toArrow)
         yield from table_rows(table)
 
     def scan(self, summary: frames.Summary[T], columns: Sequence[str]) -> list[T]:
@@ -97,7 +96,7 @@ class RemoteStore(ClusterStore):
         if (frame := self.open_text(MANIFEST)) is None:
             return None
         with self.translating_errors():
-            rows = run_with_progress(self.session, frame.collect)
+            rows = self.run(frame.collect)
         text = "".join({row.value for row in rows})  # a repeated task leaves identical files
         return store.parse_manifest(text, f"{self.location}/{MANIFEST}")
 
@@ -133,7 +132,7 @@ class RemoteStore(ClusterStore):
             frame = self.session.createDataFrame(pa.table({"value": [manifest]})).coalesce(1)
             writer = frame.write.mode("append")
             uri = f"{self.location}/{MANIFEST}"
-            run_with_progress(self.session, lambda: writer.text(uri, compression="none"))
+            self.run(lambda: writer.text(uri, compression="none"))
 
     def table(self, name: str, schema: pa.Schema) -> DataFrame:
         """Return the Parquet files of a subfolder, or an empty DataFrame if there are none."""
@@ -175,7 +174,7 @@ class RemoteStore(ClusterStore):
             # The anti join keeps the violations that are not exported yet.
             new = violations.join(exported, ["job", "property"], "anti").select(VIOLATIONS.names)
             uri = f"{self.location}/violations"
-            run_with_progress(self.session, lambda: frames.append_parquet(new, uri))
+            self.run(lambda: frames.append_parquet(new, uri))
 
 
 @dataclass
@@ -206,5 +205,5 @@ class CachedStore(ClusterStore):
         with self.translating_errors():
             merged = self.frame().persist()
             self.waves.append(merged)  # to be released if it is not completed
-            run_with_progress(self.session, merged.count)  # `persist` is lazy
+            self.run(merged.count)  # `persist` is lazy
         return self.waves.pop()

@@ -256,7 +256,8 @@ class LocalStore(Store):
         # In local mode, the executors run on this machine. Otherwise a Spark job must ask them.
         if re.fullmatch(r"local(\[.*\])?", str(self.session.sparkContext.master)):
             return True
-        return is_seen_by_executors(self.session, self.slots, self.mark())
+        with self.translating_errors():
+            return is_seen_by_executors(self, self.mark())
 
     def mark(self) -> FolderMark:
         """Return the mark by which an executor can tell whether it sees this folder."""

@@ -13,11 +13,10 @@ from typing import TYPE_CHECKING
 
 import pyarrow as pa
 
-from roamcheck.checker.cluster.actions import run_with_progress
 from roamcheck.checker.cluster.failures import package_versions, require_same_versions
 
 if TYPE_CHECKING:
-    from pyspark.sql import SparkSession
+    from .store import Store
 
 
 @dataclass(frozen=True)
@@ -45,11 +44,12 @@ def file_identity(path: str) -> tuple[int, ...] | None:
     return status.st_ino, status.st_ctime_ns, os.getuid(), os.access(Path(path).parent, os.W_OK)
 
 
-def is_seen_by_executors(session: SparkSession, slots: int, mark: FolderMark) -> bool:
+def is_seen_by_executors(store: Store, mark: FolderMark) -> bool:
     """Return whether the executors see the same file as the driver, which `mark` identifies.
 
-    It runs `slots` tasks, as many as fit at once. Executors that join later are not covered.
+    It runs as many tasks as fit at once. Executors that join later are not covered.
     """
+    assert store.session is not None
     versions = dict(package_versions())
 
     def probe(batches: Iterable[pa.RecordBatch]) -> Iterator[pa.RecordBatch]:
@@ -57,5 +57,5 @@ def is_seen_by_executors(session: SparkSession, slots: int, mark: FolderMark) ->
         for _ in batches:
             yield pa.RecordBatch.from_pydict({"visible": [mark.is_visible()]})
 
-    frame = session.range(0, slots, 1, slots).mapInArrow(probe, "visible boolean")
-    return all(row.visible for row in run_with_progress(session, frame.collect))
+    frame = store.session.range(0, store.slots, 1, store.slots).mapInArrow(probe, "visible boolean")
+    return all(row.visible for row in store.run(frame.collect))

@@ -20,7 +20,7 @@ from uuid import uuid4
 
 import pyarrow as pa
 
-from roamcheck.checker.cluster.actions import Action, cancel_all, spark_errors
+from roamcheck.checker.cluster.actions import Action, TaskProgress, cancel_all, spark_errors
 from roamcheck.checker.cluster.daemon import warm_up_worker
 from roamcheck.checker.cluster.failures import package_versions, require_same_versions
 from roamcheck.checker.core.support.interrupts import check_interrupt, defer_interrupts
@@ -78,6 +78,8 @@ def run_on_spark(
                 failed = sum(tasks.failed for tasks in progress.values())
                 retried = f", {failed:,} failed and retried" if failed else ""
                 on_progress(f"{done:,} of {total:,} jobs, {running:,} running{retried}")
+                known = sum(tasks.total for tasks in progress.values())
+                store.watch.poll(TaskProgress(done=done, total=known, running=running))
                 slots = max(least_slots, running)  # executors may have joined
                 size = slots * TASKS_PER_SLOT if is_cached else ceil(slots / WAVES_PER_CLUSTER)
                 submitted = sum(max(1, len(waves[w]) - progress[w].done) for w in waves)

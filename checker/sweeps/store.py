@@ -24,7 +24,7 @@ from typing import TYPE_CHECKING, Any, TypeVar, cast
 
 import pyarrow as pa
 
-from roamcheck.checker.cluster.actions import run_with_progress, task_slots
+from roamcheck.checker.cluster.actions import ExecutorWatch, run_with_progress, task_slots
 from roamcheck.checker.cluster.failures import summarize_error
 from roamcheck.checker.core.storage.files import FileError
 from roamcheck.checker.core.storage.jsonlines import parse_object
@@ -61,7 +61,15 @@ class Store(ABC):
     @cached_property
     def slots(self) -> int:
         """The number of tasks that the session can run at once."""
-        return task_slots(self.session)
+        return task_slots(self.session, self.watch)
+
+    @cached_property
+    def watch(self) -> ExecutorWatch:
+        return ExecutorWatch(self.session, advice=", then pass --resume to continue a sweep")
+
+    def run(self, action: Callable[[], T]) -> T:
+        """Return the result of a Spark action, unless the cluster stays without executors."""
+        return run_with_progress(self.session, action, self.watch.poll)
 
     @abstractmethod
     def rows(self, columns: Sequence[str] | None = None) -> Iterator[JobRow]:
@@ -108,8 +116,7 @@ class Store(ABC):
     def scan_frame(self, frame: DataFrame, summary: Summary[T], columns: Sequence[str]) -> list[T]:
         """Have the executors compute `summary` for each partition of `frame`."""
         with self.translating_errors():
-            action = partial(summarize_partitions, frame.select(*columns), summary)
-            return run_with_progress(self.session, action)
+            return self.run(partial(summarize_partitions, frame.select(*columns), summary))
 
     def frame_spans(self, frame: DataFrame) -> list[Span]:
         return [span for part in self.scan_frame(frame, *self.span_finder()) for span in part]

@@ -13,8 +13,9 @@ from typing import Any
 import pytest
 
 from roamcheck import EngineSetupError, sweep
+from roamcheck.checker.cluster import actions
 from roamcheck.checker.cluster.failures import SparkJobError
-from roamcheck.checker.sweeps import local_store, results
+from roamcheck.checker.sweeps import local_store, results, spark_runner
 from roamcheck.checker.sweeps.pipeline import sweep_session
 from roamcheck.checker.sweeps.sharing import FolderMark
 from roamcheck.checker.sweeps.storage import LocalStore
@@ -240,3 +241,21 @@ def test_spark_executor_version_mismatch_is_reported(
     with pytest.raises(EngineSetupError, match=message):
         sweep_into(tmp_path / "out", small_plan(SCENARIO), session)
     assert not LocalStore(tmp_path / "out").files()
+
+
+@pytest.mark.integration
+def test_sweep_that_has_lost_its_executors_ends_and_can_be_resumed(
+    session: Any, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    command = ("sweep", *SCENARIO, "--out", tmp_path / "out")
+    answers = iter([True])
+    with monkeypatch.context() as patch:
+        patch.setattr(actions, "EXECUTOR_TIMEOUT", 0)
+        patch.setattr(actions.ExecutorWatch, "has_executor", lambda *_: next(answers, False))
+        patch.setattr(actions.Action, "progress", lambda _: actions.TaskProgress(total=1))
+        patch.setattr(spark_runner, "POLL_SECONDS", 0)
+        ended = roamcheck(*command)
+    assert ended.returncode == 3
+    assert "no Spark executor ran a task" in ended.stderr
+    assert "--resume" in ended.stderr
+    assert roamcheck(*command, "--resume").returncode == roamcheck("check", *SCENARIO).returncode

@@ -29,6 +29,7 @@ from roamcheck.app.sweep_options import (
     spark_properties,
 )
 from roamcheck.checker.cluster.failures import SparkJobError
+from roamcheck.checker.core.storage.files import FileError
 from roamcheck.checker.core.verdicts.verdict import ExitCode
 from roamcheck.checker.sweeps import grid
 from roamcheck.nodes.errors import RoamcheckError, UsageError
@@ -133,7 +134,12 @@ def evaluate(
             store = open_store(out, session, SCHEMA)
             with store.locked():
                 code = run_evaluation(evaluation, jobs, store, resume)
-                records = collect_records(store, jobs)
+                try:
+                    records = collect_records(store, jobs)
+                except FileError:
+                    if code:  # after an early end, Spark may be unable to read the results
+                        sys.exit(code)
+                    raise
         finished = [record for record in records if "error" not in record]
         figure_paths = [] if figure_folder is None else save_figures(figure_folder, finished)
     except RoamcheckError as error:
@@ -184,7 +190,7 @@ def run_evaluation(
     except KeyboardInterrupt:
         report.warn(f"interrupted; {RESUME_HINT}")
         return ExitCode.INTERRUPTED
-    except (SparkJobError, OSError, MemoryError) as error:
+    except (FileError, SparkJobError, OSError, MemoryError) as error:
         report.warn(f"error: {str(error) or 'out of memory'}; {RESUME_HINT}")
         return ExitCode.UNDECIDED
     return ExitCode.HOLDS

@@ -64,6 +64,8 @@ def source_arguments(distribution: Distribution, extras: str) -> list[str]:
         origin = json.loads(distribution.read_text("direct_url.json") or "{}")
         url = origin["url"]
         if "vcs_info" in origin:
+            # The pip that comes with Python 3.11 rejects a named requirement's URL without a host.
+            url = re.sub("^file:///", "file://localhost/", url)
             url = f"{origin['vcs_info']['vcs']}+{url}@{origin['vcs_info']['commit_id']}"
         parts = urlsplit(url)
     except (ValueError, LookupError, TypeError):

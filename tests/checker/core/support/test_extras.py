@@ -44,6 +44,11 @@ def test_repository_is_named_with_the_installed_commit(command):
     assert command(GIT, installer="uv") == [*["uv", "pip", "install", "--python"], PIP[0], FROM_GIT]
 
 
+def test_local_repository_is_named_with_a_host(command):
+    source = "roamcheck[guides] @ git+file://localhost/r.git@abc"
+    assert command({**GIT, "url": "file:///r.git"}) == [*PIP, source]
+
+
 @pytest.mark.parametrize("origin", [None, [], {"url": "file:///deleted/roamcheck.whl"}])
 def test_without_a_source_the_packages_are_named_and_never_roamcheck(command, origin):
     assert command(origin) == [*PIP, "z3>=4"]

@@ -14,6 +14,7 @@ a float and reports how it is used, so that states need hold little of the time.
 
 from __future__ import annotations
 
+import sys
 from collections.abc import Callable, Collection, Mapping
 from functools import partial
 from inspect import iscoroutinefunction
@@ -44,6 +45,8 @@ from .runtime.settings import bounds_of, changed_setting, setting_errors, settin
 from .runtime.sockets.kernel import Kernel
 from .runtime.sockets.sizes import REAL_SIZES, Sizes
 from .runtime.time.clock import Clock
+from .runtime.time.dates import holds_date
+from .runtime.time.decisions import WATCH
 from .runtime.time.stand_ins import with_plain_numbers
 
 T = TypeVar("T")
@@ -170,6 +173,9 @@ class Program(Node):
         """
         if self._loop.clock.readings.is_exposed:  # otherwise the program has no reading
             word = handler_effects("note").unguarded(with_plain_numbers, word)
+        # A monitor is no program, so what it does with a date is not watched.
+        if (watch := WATCH.value) is not None and holds_date(word, in_objects=True):
+            watch.note(sys._getframe())
         try:
             with lasting("note"):  # a crash may be tried just before or after it
                 super().note(to, word)

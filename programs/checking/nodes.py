@@ -123,7 +123,6 @@ class ProgramNodes(ClassNodes):
             programs=(*sorted(programs, key=str),),
             is_tcp=network.transport == "tcp",
             missing_options=dict(missing_options(network, programs)),
-            has_class_nodes=any(name not in programs for name, _ in node_classes(network)),
         )
         self.precision = Precision(self.surroundings)
         # For properties that read a clock: note which result of each would decide a verdict.

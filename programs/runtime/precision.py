@@ -36,7 +36,6 @@ class Surroundings(NamedTuple):
     is_tcp: bool
     # For each node that crashes only between steps, the options that would crash it within one.
     missing_options: Mapping[str, str] = {}
-    has_class_nodes: bool = False
 
 
 class Precision(Caveats):

@@ -9,6 +9,11 @@ pytestmark = pytest.mark.integration
 MODULE = """
 import dataclasses, email.utils, gzip, heapq, json, operator, sqlite3, struct
 from datetime import UTC, date, datetime, timedelta
+from roamcheck import Node
+
+class Monitor(Node):
+    def noted(self, word):
+        self.word = word
 
 @dataclasses.dataclass(order=True)
 class Record:
@@ -84,6 +89,8 @@ def checked(statements, folder, receiver="pass", **parts):
     program = OneProgram(body, module=MODULE.replace("RECEIVER", receiver), **parts)
     if "'peer'" in statements:
         program.source = program.source.replace("Subject()}", "Subject(), 'peer': Peer()}")
+    if "'monitor'" in statements:
+        program.source = program.source.replace("Subject()}", "Subject(), 'monitor': Monitor()}")
     result = check(program.write(folder), max_states=300)
     assert result.ok
     return program, result
@@ -125,3 +132,9 @@ def test_a_property_that_compares_dates_needs_a_tick_and_then_gets_no_warning(tm
     with_tick = "tick = 1\nclock_limit = 2"
     result = checked(stamps, tmp_path, expected=ordered, members=with_tick)[1]
     assert not any("reads the clock" in text for text in result.warnings)
+
+
+@pytest.mark.parametrize(("word", "is_warned"), [("'stored'", False), ("self.result", True)])
+def test_a_monitor_may_decide_by_a_date_that_it_is_told(word, is_warned, tmp_path):
+    _, result = checked(f"self.result = {TEXT}\nself.note('monitor', {word})", tmp_path)
+    assert bool(result.warnings) == is_warned

@@ -168,7 +168,7 @@ class Uses:
     def watch_date(self, place: str) -> bool:
         """Have the search look for decisions by the date from `place`. Return whether it can."""
         precision = self.precision
-        if precision.limits is None or precision.surroundings.has_class_nodes:
+        if precision.limits is None:  # it cannot start again
             return False
         precision.assume(self.name, UNSEEN_DATES)
         precision.need(WATCHED_DATES, 1)

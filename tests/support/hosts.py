@@ -19,6 +19,7 @@ from roamcheck.checker.cluster.gateway import spark_home
 from support.spark_cluster import wait_for_log
 
 MASTER_URL = "spark://master:7077"
+DISK = "/tmp"  # where each host sees its own disk
 UNSHARE = ("unshare", "--net", "--mount", "--uts", "--pid", "--fork", "--mount-proc")
 # Runs in the host's disk. Its arguments are the name, and the folders to keep visible in /tmp.
 BOOT = """
@@ -57,7 +58,7 @@ class Host:
         entries = {"localhost": "127.0.0.1", **addresses}
         (disk / "hosts").write_text("".join(f"{ip} {host}\n" for host, ip in entries.items()))
         installation = {Path(__file__).parents[2], Path(sys.prefix), Path(sys.base_prefix)}
-        kept = sorted(folder for folder in installation if folder.is_relative_to("/tmp"))
+        kept = sorted(folder for folder in installation if folder.is_relative_to(DISK))
         self.holder = subprocess.Popen(
             [*UNSHARE, "sh", "-ec", BOOT, "boot", name, *kept],
             cwd=disk,
@@ -74,8 +75,8 @@ class Host:
         """Start a command whose output goes to the file `log` on the disk."""
         pid = self.holder.pid
         enter = ["nsenter", f"--target={pid}", "--net", "--mount", "--uts"]
-        enter += [f"--pid=/proc/{pid}/ns/pid_for_children", "env", "--chdir=/tmp"]
-        environment = {"PATH": os.environ["PATH"], "HOME": "/tmp", "LANG": "C.UTF-8", **variables}
+        enter += [f"--pid=/proc/{pid}/ns/pid_for_children", "env", f"--chdir={DISK}"]
+        environment = {"PATH": os.environ["PATH"], "HOME": DISK, "LANG": "C.UTF-8", **variables}
         with (self.disk / log).open("wb") as file:
             process = subprocess.Popen(
                 [*enter, *command], env=environment, stdout=file, stderr=file
@@ -99,7 +100,7 @@ class Host:
         self.start_spark("master.Master", "--host", self.name, ready="elected leader")
 
     def start_worker(self) -> None:
-        options = ("--cores", "1", "--memory", "1g", "--work-dir", "/tmp/work")
+        options = ("--cores", "1", "--memory", "1g", "--work-dir", f"{DISK}/work")
         self.start_spark("worker.Worker", *options, MASTER_URL, ready="Successfully registered")
 
     def crash(self) -> None:

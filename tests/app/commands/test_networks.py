@@ -129,3 +129,23 @@ def test_aodv_has_a_routing_loop_only_if_a_sequence_number_rule_is_disabled(
     trace = result["no_loop"].trace
     assert (trace and trace.length) == length
     assert result.stats.complete
+
+
+@pytest.mark.integration
+def test_aodv_that_assigns_sequence_numbers_loops_in_a_triangle() -> None:
+    params = {"compares": False, "triangle": True, "crash": False}
+    result = check(load(EXAMPLES / "aodv.py", params=params), max_states=300_000)
+    assert result["no_loop"].trace.length == 14
+
+
+@pytest.mark.parametrize(
+    "params",
+    [
+        pytest.param({"compares": False}, marks=pytest.mark.integration),
+        pytest.param({"triangle": True, "crash": False}, marks=pytest.mark.slow),
+    ],
+)
+def test_aodv_has_no_loop_with_only_the_assignment_or_only_the_triangle(params: dict) -> None:
+    result = check(load(EXAMPLES / "aodv.py", params=params))
+    assert result["no_loop"].trace is None
+    assert result.stats.complete

@@ -1,11 +1,17 @@
-"""Replay TR19 Figures 2a, 2b, 3 and 4 message by message, including the payloads."""
+"""Replay TR19 Figures 2a, 2b, 3 and 4 message by message, including the payloads.
+
+RP16 Figure 1 shows no messages, so only what its text says of them is tested.
+"""
 
 from __future__ import annotations
 
 import pytest
 
-from roamcheck.model.interface import fire
+from roamcheck.checker.pubsub.scenario_files import bundled_scenarios
+from roamcheck.model.interface import Disabled, fire
+from roamcheck.model.scenario import parse_scenario
 from support.figures import FIGURES, follow, step_of
+from support.ideal_world import ideal_config
 
 MESSAGES = {
     "figure-2a": 13,
@@ -43,3 +49,32 @@ def test_migration_message_in_paper_figure_4_reaches_broker_6_with_hop_count_2()
     (bmig,) = state[model.layout.index("b5→b6")]
     assert bmig.h == 2
     assert dict(state[model.layout.index("b6")].timestamps)["s6"] == (1, 1)
+
+
+def migration(broker, old_parent):
+    """Return the moves in which a broker loses its parent and migrates to b2."""
+    return (
+        f'[[moves]]\nid = "loses"\ndo = "link-down"\nlink = ["{broker}", "{old_parent}"]\n'
+        f'[[moves]]\nid = "joins"\ndo = "migrate"\nbroker = "{broker}"\nto = "b2"\n'
+        'after = ["loses"]\n'
+    )
+
+
+@pytest.mark.parametrize(
+    "moves", [migration("b5", "b4"), migration("b4", "b3"), None], ids=["1b", "1c", "1d"]
+)
+def test_migrations_of_rp16_figure_1_notify_every_broker_but_b6(moves):
+    text = bundled_scenarios()["rp16-figure-1d"]
+    if moves:
+        text = text.partition("[[moves]]")[0] + moves
+    model = ideal_config(parse_scenario(text, where="figure"), protocol="modular-2016").model()
+    notified, pending = set(), [*model.initial_states]
+    while pending:
+        state = pending.pop()
+        for step in model.steps:
+            after = fire(model, step, state)
+            if not isinstance(after, Disabled):
+                pending.append(after)
+                if step.action == "deliver":
+                    notified.add(dict(step.arguments)["to"])
+    assert notified - {"s1", "s2"} == {"b1", "b2", "b3", "b4", "b5"}

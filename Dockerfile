@@ -22,5 +22,5 @@ COPY . /src
 RUN ROAMCHECK_EXTENSION=required pip install --no-cache-dir '/src[spark]' "pyspark==${SPARK}" ${PACKAGES}
 
 USER 185
-WORKDIR /home/spark
+WORKDIR /opt/spark/work-dir
 ENTRYPOINT ["/opt/entrypoint.sh"]

@@ -173,10 +173,10 @@ def test_unix_sockets_are_used_only_where_their_path_is_known_to_be_short():
         properties = default_properties(master, {}, Path(folder))
         return "spark.python.unix.domain.socket.enabled" in properties
 
-    assert is_enabled("local[2,4]", "/tmp/a")
+    assert is_enabled("local[2,4]", "/short")
     assert not is_enabled("local[2,4]", "/" + "é" * 40)
-    assert not is_enabled("spark://127.0.0.1:7077", "/tmp/a")
-    assert not is_enabled("yarn", "/tmp/a")
+    assert not is_enabled("spark://127.0.0.1:7077", "/short")
+    assert not is_enabled("yarn", "/short")
 
 
 # ---- error messages ------------------------------------------------------------------------------

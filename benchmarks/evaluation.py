@@ -1,9 +1,11 @@
 """Summarize the output of `roamcheck evaluate` for the findings.
 
-    roamcheck evaluate --set shadow=0 --out evaluation.d
-    roamcheck evaluate --set shadow=0 --set publisher_acks=1 --set replay_acks=1 --out acks.d
-    python benchmarks/evaluation.py evaluation.d acks.d [DIR…]
+    roamcheck evaluate C2 C4 C8 --seeds 5 --speeds 2,10 --out small.d
+    roamcheck evaluate C2 C4 C8 --seeds 5 --speeds 2,10 --protocols mft-pubsub,mft-pubsub-r \\
+        --set publisher_acks=1 --set replay_acks=1 --out small-acks.d
+    python benchmarks/evaluation.py small.d small-acks.d [DIR…]
 
+docs/appendix/findings.md lists the other configurations, seeds and speeds that were run.
 Writes medians to benchmarks/results/evaluation.json and evaluation-acks.json, and figures to
 docs/pictures/.
 """

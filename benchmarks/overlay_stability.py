@@ -17,11 +17,10 @@ from roamcheck.spec.readings import REPAIRED
 
 SEEDS = 10
 SETTLING_SECONDS = 120
-SETTINGS = (("C2", 0.0), ("C4", 0.0), ("C8", 0.0), ("C16", 0.0), ("C16", 0.05))  # jitter in s
 
 
-def is_stable(configuration: str, jitter: float, seed: int) -> bool:
-    world = RadioParameters(shadow=0, spreads=jitter)
+def is_stable(configuration: str, seed: int) -> bool:
+    world = RadioParameters()
     readings = parse_readings(REPAIRED, "printed", {"next-hop": "patient"})
     run = Experiment(CONFIGURATIONS[configuration], REPAIRED, readings, world, seed)
     run.advance(world.publishes)
@@ -33,9 +32,9 @@ def is_stable(configuration: str, jitter: float, seed: int) -> bool:
 
 
 def main() -> None:
-    for configuration, jitter in SETTINGS:
-        stable = sum(is_stable(configuration, jitter, seed) for seed in range(SEEDS))
-        print(f"{configuration}, spreads={jitter}: {stable} of {SEEDS} stable", flush=True)
+    for configuration in ("C2", "C4", "C8", "C16"):
+        stable = sum(is_stable(configuration, seed) for seed in range(SEEDS))
+        print(f"{configuration}: {stable} of {SEEDS} stable", flush=True)
 
 
 if __name__ == "__main__":

@@ -24,7 +24,7 @@ from roamcheck.simulator.radio.published import MFT_PUBSUB
 
 RESULTS = Path(__file__).parent / "results" / "published_data.json"
 SOURCE = "Ugaitz Amozarrain and Mikel Larrea, github.com/ugaitz/MFTPubSubData"
-SEEDS = {"C2": 10, "C4": 10, "C8": 10, "C16": 3, "C32": 3}  # as in evaluation.json
+SEEDS = {"C2": 5, "C4": 5, "C8": 5, "C16": 3, "C32": 1}  # as in evaluation.json
 SPEEDS = ("2", "10")  # m/s
 # Only the rows of subscribers have a count of PUB.
 COUNTS_QUERY = """
@@ -75,9 +75,7 @@ def published_runs(database: sqlite3.Connection, name: str, speed: str) -> list[
 
 
 def simulated_run(name: str, speed: str, seed: int) -> list[Counts]:
-    config = parse_config(
-        name, speed, "mft-pubsub", readings="", reading={}, overrides={"shadow": "0"}
-    )
+    config = parse_config(name, speed, "mft-pubsub", readings="", reading={}, overrides={})
     run = run_experiment(config, seed)
     return [
         Counts(

@@ -33,6 +33,7 @@ from .papers.radio_simulation import (
     DEFAULT_RADIO_RUNS,
     parse_config,
     simulate_radio,
+    warn_about_parameters,
     warn_unused_by_aodv,
     warn_unused_readings,
 )
@@ -178,6 +179,7 @@ def simulate(
                 overrides=params,
                 mutant=mutant,
             )
+            warn_about_parameters(params)
             if protocol == "aodv":
                 warn_unused_by_aodv(params)
             warn_unused_readings([config.protocol], readings)

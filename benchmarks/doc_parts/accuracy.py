@@ -1,6 +1,7 @@
 """Tables of the radio simulation's distance from the data that the papers' authors published."""
 
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Mapping, Sequence
+from itertools import product
 from typing import NamedTuple
 
 from roamcheck.app.commands.papers.radio_simulation import published_metrics
@@ -8,8 +9,18 @@ from roamcheck.simulator.radio.parameters import CONFIGURATIONS, RadioParameters
 
 from .tables import Record, load_results, table
 
-SIZES = {"C2 to C8": ("C2", "C4", "C8"), "C16": ("C16",), "C32": ("C32",)}
-EVALUATED = RadioParameters(shadow=0)
+SMALL = ("C2", "C4", "C8")
+FITTED_SPEEDS = ("2", "10")  # m/s
+OTHER_SPEEDS = ("4", "6", "8")
+Cells = Collection[tuple[str, str]]  # each a configuration and a speed
+FITTED_CELLS = set(product(SMALL, FITTED_SPEEDS))
+HELD_OUT_CELLS = set(product(CONFIGURATIONS, FITTED_SPEEDS + OTHER_SPEEDS)) - FITTED_CELLS
+GROUPS = {
+    "fitted: C2 to C8": FITTED_CELLS,
+    "C2 to C8, other speeds": {cell for cell in HELD_OUT_CELLS if cell[0] in SMALL},
+    "C16": {cell for cell in HELD_OUT_CELLS if cell[0] == "C16"},
+    "C32": {cell for cell in HELD_OUT_CELLS if cell[0] == "C32"},
+}
 
 
 class Measure(NamedTuple):
@@ -25,6 +36,8 @@ RATE = Measure("mft-pubsub", "rate", "points")
 DELAY = Measure("mft-pubsub", "delay", "times")
 MEDIAN_DELAY = DELAY._replace(statistic="median")
 MIGRATIONS = Measure("mft-pubsub", "migrations", "times")
+HOPS = Measure("mft-pubsub", "hops", "hops")
+FRAMES = Measure("mft-pubsub", "sent", "times")
 AODV_RATE = Measure("aodv", "overall_rate", "points")
 ROWS = {
     "delivery rate, points": RATE,
@@ -34,35 +47,26 @@ ROWS = {
     "delay against the published median, times": MEDIAN_DELAY,
     "migrations per subscriber, times": MIGRATIONS,
     "counted events, times": Measure("mft-pubsub", "to_receive", "times"),
-    "frames per node, times": Measure("mft-pubsub", "sent", "times"),
-    "hops, difference": Measure("mft-pubsub", "hops", "hops"),
+    "frames per node, times": FRAMES,
+    "hops, difference": HOPS,
     "AODV: share of all events, points": AODV_RATE,
     # The published means have three decimals, too few for AODV's 2 ms in C2.
     "AODV: delay against the published median, times": MEDIAN_DELAY._replace(protocol="aodv"),
     "AODV: frames per node, times": Measure("aodv", "sent", "times"),
 }
 
-JOINT_FIT = "the published means of C2 to C8"
+SUMMARIZED = (RATE, DELAY, HOPS, MIGRATIONS, FRAMES, AODV_RATE)
+
+JOINT_FIT = "fitted"
 # By parameter: its meaning, and what its value was chosen to match.
 FITTED = {
-    "shadow": (
-        "dB of random shadowing; 0 also turns off `skew`",
-        "the published delivery rate and hops, first in C2. Castalia's default is 4",
-    ),
     "misses": ("missed heartbeats before a node changes its next hop", JOINT_FIT),
-    "joins": ("dBm that a new next hop needs", JOINT_FIT),
-    "tries": ("transmissions before a link counts as down, also in AODV", JOINT_FIT),
-    "patience": ("seconds to wait for an acknowledgement, also in AODV", JOINT_FIT),
-    "replay_acks": ("REP is transmitted once", "the published delivery rates"),
-    "publisher_acks": (
-        "a publisher transmits each event once",
-        "a guess, kept because it fits the published share of all events",
-    ),
-    "spreads": (
-        "seconds of jitter before a heartbeat is relayed",
-        "the published paths of two to three hops",
-    ),
-    "period": ("seconds between heartbeats", "read from the published data"),
+    "tries": ("transmissions before a link counts as down", JOINT_FIT),
+    "patience": ("seconds to wait for an acknowledgement", JOINT_FIT),
+    "shadow": ("dB of shadowing, 4 in Castalia", "C2 loses few publications"),
+    "replay_acks": ("REP is transmitted once", "subscribers' frame counts"),
+    "publisher_acks": ("a publisher transmits each event once", "publishers' frame counts"),
+    "period": ("seconds between heartbeats", "read from the data"),
 }
 
 
@@ -85,44 +89,43 @@ def distance(simulated: float, published: float, unit: str) -> float:
 def format_distance(value: float, unit: str) -> str:
     if unit == "times":
         return f"{value:.2f}" if value < 1 else f"{value:.1f}"
-    return f"{value:+.0f}" if unit == "points" else f"{value:+.1f}"
+    return f"{value:+z.0f}" if unit == "points" else f"{value:+z.1f}"
 
 
-def distance_range(measure: Measure, names: Collection[str] = CONFIGURATIONS) -> str:
-    """Return the least and the greatest distance in the named configurations, at any speed."""
+def distance_range(measure: Measure, cells: Cells) -> str:
+    """Return the least and the greatest distance in those of the cells that were run."""
     medians = load_results("published_data")["medians"]
     distances = [
         distance(row[measure.key], published_value(measure, row, medians), measure.unit)
         for row in load_results("evaluation")
-        if row["protocol"] == measure.protocol and row["configuration"] in names
+        if row["protocol"] == measure.protocol and (row["configuration"], row["speed"]) in cells
     ]
     return " to ".join(format_distance(end(distances), measure.unit) for end in (min, max))
 
 
+def distance_rows(measures: Collection[Measure], groups: Mapping[str, Cells]) -> str:
+    rows = [
+        [label, *(distance_range(measure, cells) for cells in groups.values())]
+        for label, measure in ROWS.items()
+        if measure in measures
+    ]
+    return table(["simulated against published", *groups], rows, 1)
+
+
 def distance_summary() -> str:
-    return (
-        f"* The printed protocol's **delivery rate** differs by {distance_range(RATE)} points.\n"
-        f"* Its **delay** is {distance_range(DELAY)} times the published mean,"
-        f" and {distance_range(MEDIAN_DELAY)} times the published median.\n"
-        f"* Its subscribers **migrate** {distance_range(MIGRATIONS)} times as often.\n"
-        f"* **Our AODV** delivers more than theirs, by {distance_range(AODV_RATE)} points."
-    )
+    return distance_rows(SUMMARIZED, {"fitted": FITTED_CELLS, "held out": HELD_OUT_CELLS})
 
 
 def distance_table() -> str:
-    rows = [
-        [label, *(distance_range(measure, names) for names in SIZES.values())]
-        for label, measure in ROWS.items()
-    ]
-    return table(["simulated against published", *SIZES], rows, 1)
+    return distance_rows(ROWS.values(), GROUPS)
 
 
 def fitted_table() -> str:
     rows = [
-        [f"`{name}`", f"{getattr(EVALUATED, name):g}", meaning, target]
+        [f"`{name}`", f"{getattr(RadioParameters(), name):g}", meaning, target]
         for name, (meaning, target) in FITTED.items()
     ]
-    return table(["Parameter", "Value", "Meaning", "Fitted to"], rows)
+    return table(["Parameter", "Value", "Meaning", "Evidence"], rows)
 
 
 def replay_table() -> str:

@@ -103,7 +103,7 @@ def package_versions() -> Mapping[str, str]:
     return {
         "python": "{}.{}".format(*sys.version_info),
         "roamcheck": __version__,
-        "roamcheck sources": sources.digest(*sources.VERDICT_PACKAGES, "roamcheck.simulator"),
+        "roamcheck sources": sources.digest(*sources.VERDICT_PACKAGES),
         # An executor without it would be many times slower, and its note would reach nobody.
         "roamcheck's C extension": "built" if native.is_built() else "missing",
         **{name: metadata.version(name) for name in PACKAGES},

@@ -3,16 +3,21 @@
 A frame is received if it has no bit error; the error rate depends on the
 signal-to-interference-plus-noise ratio (SINR). A node that senses an idle channel transmits its
 whole queue.
+
+As in Castalia, carrier sensing looks back: the radio reports the mean power of the recent past.
+That includes a frame that has just ended, so a node that answers or relays it first backs off for a
+random time. If it listened only from then on, all relays of a broadcast would start at once.
 """
 
 from __future__ import annotations
 
 from collections import deque
 from collections.abc import Callable, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass
+from functools import lru_cache
 from math import erfc, exp, log1p, sqrt
 from random import Random
-from typing import Any, NamedTuple
+from typing import Any
 
 from .parameters import RadioParameters
 
@@ -20,19 +25,21 @@ MIN_LOG_PROBABILITY = -20.0  # below this, a reception is abandoned
 NEGLIGIBLE_ERROR_SINR = 25  # linear; above this, bit errors are ignored
 
 
-class RadioFrame(NamedTuple):
+@dataclass(slots=True)
+class RadioFrame:
     sender: int
     to: int | None  # None for a broadcast
     size: int  # bytes
     payload: Any
 
 
-@dataclass(slots=True)
+@dataclass(slots=True, eq=False)
 class Transmission:
     """A frame that is being transmitted."""
 
     frame: RadioFrame
-    log_probability: dict[int, float] = field(default_factory=dict)  # of reception, by receiver
+    start: float
+    log_probability: dict[int, float]  # of reception, by receiver
 
 
 def bit_error_rate(sinr: float, world: RadioParameters) -> float:
@@ -70,11 +77,15 @@ class RadioChannel:
         self.power: Sequence[Sequence[float]] = [[0.0] * nodes] * nodes  # mW, [sender][receiver]
         self.noise = 10 ** (world.noise / 10)  # from dBm to mW
         self.sensitivity = 10 ** (world.hears / 10)
+        # Positions are rounded to cells, so the same few ratios recur.
+        self.log_bit_success = lru_cache(10_000)(lambda sinr: log1p(-bit_error_rate(sinr, world)))
         self.queues: list[deque[RadioFrame]] = [deque() for _ in range(nodes)]
         self.attempts = [0] * nodes  # consecutive times that a node found the channel busy
         self.busy = [False] * nodes  # contending or transmitting
         self.is_transmitting = [False] * nodes
         self.transmissions: list[Transmission] = []
+        # For each recent frame: when it leaves the window of carrier sensing, and its sender.
+        self.ended = deque[tuple[float, int]]()
         self.updated_at = 0.0  # the time up to which bit errors are accounted for
         self.sent = [0] * nodes
         self.dropped = 0
@@ -91,39 +102,48 @@ class RadioChannel:
         self.queues[sender].append(frame)
         if not self.busy[sender]:
             self.busy[sender] = True
-            self.schedule(self.world.senses, self.sense, sender)
+            self.sense(sender)
 
     def sense(self, sender: int) -> None:
-        """Transmit if the channel is idle; otherwise back off and sense again."""
-        # The total power, in mW, that reaches this node from the ongoing transmissions.
-        heard = sum([self.power[other.frame.sender][sender] for other in self.transmissions])
-        if heard < self.sensitivity:
+        """Transmit if the channel has been idle; otherwise back off and sense again."""
+        now = self.now
+        window = self.world.senses
+        level = self.noise  # the mean power in the window, in mW
+        for forgotten_at, other in self.ended:
+            if forgotten_at <= now:
+                continue
+            if other == sender:  # it could not listen while it transmitted
+                self.schedule(window, self.sense, sender)
+                return
+            level += self.power[other][sender] * (forgotten_at - now) / window
+        for ongoing in self.transmissions:
+            age = now - ongoing.start
+            share = age / window if age < window else 1.0
+            level += self.power[ongoing.frame.sender][sender] * share
+        if level <= self.sensitivity:
             self.attempts[sender] = 0
             self.schedule(self.world.turns, self.start_transmission, sender)
         else:
             self.attempts[sender] += 1
-            backoff = self.rng.uniform(0, self.world.backs_off * self.attempts[sender])
-            self.schedule(backoff + self.world.senses, self.sense, sender)
+            backoff = self.rng.random() * self.world.backs_off * self.attempts[sender]
+            self.schedule(backoff + window, self.sense, sender)
 
     def start_transmission(self, sender: int) -> None:
         """Put the sender's next frame on the air, for the receivers that can hear its start."""
-        self.accumulate_errors()
-        frame = self.queues[sender].popleft()
-        power = self.power[sender]
-        receivers = range(len(power)) if frame.to is None else (frame.to,)
-        transmission = Transmission(frame)
-        for receiver in receivers:
-            if (
-                receiver != sender
-                and not self.is_transmitting[receiver]
-                and power[receiver] >= self.sensitivity
-            ):
-                transmission.log_probability[receiver] = 0.0  # log(1): no bit error so far
-        for other in self.transmissions:
-            other.log_probability.pop(sender, None)  # the radio is half duplex
-        self.transmissions.append(transmission)
+        if self.transmissions:
+            self.accumulate_errors()
+            for other in self.transmissions:
+                other.log_probability.pop(sender, None)  # the radio is half duplex
+        self.updated_at = self.now
         self.is_transmitting[sender] = True
         self.sent[sender] += 1
+        frame = self.queues[sender].popleft()
+        power = self.power[sender]
+        transmission = Transmission(frame, self.now, {})
+        for receiver in range(len(power)) if frame.to is None else (frame.to,):
+            if power[receiver] >= self.sensitivity and not self.is_transmitting[receiver]:
+                transmission.log_probability[receiver] = 0.0  # log(1): no bit error so far
+        self.transmissions.append(transmission)
         self.schedule(frame.size * 8 / self.world.bits, self.end_transmission, transmission)
 
     def end_transmission(self, transmission: Transmission) -> None:
@@ -132,6 +152,9 @@ class RadioChannel:
         self.transmissions.remove(transmission)
         sender = transmission.frame.sender
         self.is_transmitting[sender] = False
+        self.ended.append((self.now + self.world.senses, sender))
+        while self.ended[0][0] < self.now:
+            self.ended.popleft()
         if self.queues[sender]:
             self.start_transmission(sender)
         else:
@@ -154,22 +177,14 @@ class RadioChannel:
             return
         for transmission in self.transmissions:
             strength = self.power[transmission.frame.sender]
-            others = [
-                self.power[other.frame.sender]
-                for other in self.transmissions
-                if other is not transmission
-            ]
-            for receiver, log_probability in [*transmission.log_probability.items()]:
-                interference = (
-                    self.noise + sum([power[receiver] for power in others])
-                    if others
-                    else self.noise
-                )
+            for receiver in [*transmission.log_probability]:
+                interference = self.noise
+                for other in self.transmissions:
+                    if other is not transmission:
+                        interference += self.power[other.frame.sender][receiver]
                 sinr = strength[receiver] / interference
                 if sinr > NEGLIGIBLE_ERROR_SINR:
                     continue
-                log_probability += bits * log1p(-bit_error_rate(sinr, self.world))
-                if log_probability > MIN_LOG_PROBABILITY:
-                    transmission.log_probability[receiver] = log_probability
-                else:
+                transmission.log_probability[receiver] += bits * self.log_bit_success(sinr)
+                if transmission.log_probability[receiver] <= MIN_LOG_PROBABILITY:
                     del transmission.log_probability[receiver]

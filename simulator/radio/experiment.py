@@ -127,7 +127,6 @@ class Experiment:
             on_received=self.on_received,
             on_transmitted=self.on_transmitted,
         )
-        self.join_threshold = 10 ** (world.joins / 10)  # from dBm to mW
         # By subscriber: the events that it should receive.
         self.expected: dict[str, set[str]] = {s: set() for s in subscribers}
         # By subscriber and event: the hops and the delay of the first delivery.
@@ -140,9 +139,9 @@ class Experiment:
         self.move_nodes()
         for mote in self.motes.values():
             if isinstance(mote, BrokerMote):
-                self.schedule(rng.uniform(0, world.period), mote.update_timer)
+                self.schedule(rng.uniform(0, world.starts), mote.update_timer)
         for p in publishers:
-            phase = rng.uniform(0, 1)
+            phase = rng.uniform(0, world.starts)
             for n in range(int(world.publishes)):
                 self.schedule(n + phase, self.publish, p, f"{p}-{n}")
 
@@ -204,10 +203,6 @@ class Experiment:
             payload,
         )
         self.radio.send(frame)
-
-    def is_in_range(self, first: str, second: str) -> bool:
-        u, v = self.index[first], self.index[second]
-        return min(self.radio.power[u][v], self.radio.power[v][u]) >= self.join_threshold
 
     def on_transmitted(self, frame: RadioFrame) -> None:
         if frame.to is not None:

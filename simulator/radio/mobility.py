@@ -54,7 +54,8 @@ class RandomWaypoint:
 
         The path loss in dB grows with the logarithm of the distance, from `near` at one metre.
         Gaussian shadowing adds a part that both directions share (`shadow`), and a part in which
-        they differ (`skew`). There is no loss within a cell.
+        they differ (`skew`). There is no loss within a cell. A signal below `floor` does not arrive
+        at all, so it does not interfere.
         """
         world = self.world
         x, y = np.divmod(np.arange(self.cells_per_side**2), self.cells_per_side)
@@ -68,4 +69,5 @@ class RandomWaypoint:
                 directional - directional.T
             )
         np.fill_diagonal(loss, 0.0)
+        loss[-loss < world.floor] = np.inf
         return np.asarray(10 ** (-loss / 10))

@@ -16,7 +16,7 @@ from random import Random
 from typing import Any, Protocol
 
 from roamcheck.nodes.answers import parse_outcomes
-from roamcheck.nodes.interface import LATER, Close, Note, Open
+from roamcheck.nodes.interface import LATER, Close, Note, Open, Sends
 from roamcheck.spec.heartbeats import Heartbeat, Member, Station
 from roamcheck.spec.messages import Rep
 from roamcheck.spec.pubsub import ANEW, BrokerNode, Party, SubscriberNode
@@ -41,9 +41,6 @@ class MoteEnvironment(Protocol):
 
     def send(self, name: str, to: str | None, payload: Any) -> None:
         """Transmit a frame. If `to` is None, broadcast it."""
-
-    def is_in_range(self, first: str, second: str) -> bool:
-        """Return whether the signal is strong enough for a link, in both directions."""
 
     def expect_delivery(self, subscriber: str, event: str) -> None:
         """Record that the subscriber should receive the event."""
@@ -156,10 +153,9 @@ class Mote:
             self.handle("returned", to, data.message)
 
     def on_frame(self, sender: str, payload: Any) -> None:
-        """Dispatch a received frame. A beacon from an unlinked node needs a strong signal."""
+        """Dispatch a received frame."""
         if isinstance(payload, Beacon):
-            if self.node.linked(sender) or self.env.is_in_range(self.name, sender):
-                self.on_beacon(sender, payload)
+            self.on_beacon(sender, payload)
         elif isinstance(payload, DataAck):
             queue = self.unacknowledged.get(sender)
             if queue and queue[0].sequence == payload.sequence:
@@ -243,18 +239,19 @@ class BrokerMote(Mote):
         if name == self.timer:
             self.apply_overlay(self.station.timeout(name))
 
-    def apply_overlay(self, result: Any) -> None:
+    def apply_overlay(self, result: tuple[Station, Sends]) -> None:
         """Apply an overlay handler's result: change the broker's links and broadcast heartbeats.
 
         The overlay elects a leader and gives each broker a next hop towards it, which is None at
-        the leader. `result` is its new state, perhaps with sends.
+        the leader. `result` is its new state and its sends.
         """
         before = self.station.member
-        ((station, sends),) = parse_outcomes(result, self.station, "overlay")
+        station, sends = result
         hop = station.member.hop
         if hop is None and before.hop is not None:
             self.env.record_attachment(self.name, None)
-        self.station = replace(station, hears=(BROADCAST,) if hop is None else (BROADCAST, hop))
+        hears = (BROADCAST,) if hop is None else (BROADCAST, hop)
+        self.station = station if station.hears == hears else replace(station, hears=hears)
         for send in sends:
             if isinstance(send, Close) and self.node.linked(send.other):
                 self.disconnect(send.other)
@@ -265,9 +262,7 @@ class BrokerMote(Mote):
                 # The broker migrates from its previous next hop, which a leader keeps in `last`.
                 self.handle("opened", send.other, before.hop or before.last)
             elif isinstance(send, tuple) and send[0] == BROADCAST:
-                is_relayed = send[1].leader != self.name
-                delay = self.env.rng.uniform(0, self.env.world.spreads) if is_relayed else 0.0
-                self.env.schedule(delay, self.broadcast_beacon, send[1], hop)
+                self.env.schedule(0.0, self.broadcast_beacon, send[1], hop)
         self.update_timer()
 
     def broadcast_beacon(self, beat: Heartbeat, hop: str | None) -> None:

@@ -47,32 +47,37 @@ class RadioParameters:
     cell: float = 5.0  # m, within which there is no path loss; default
     near: float = 55.0  # dB, the path loss at one metre; default
     exponent: float = 2.4  # of the path loss; default
-    # Castalia's default is 4. The findings set 0, and the other values were fitted with that.
-    shadow: float = 4.0  # dB, the standard deviation of shadowing per pair of cells; fitted as 0
+    # Castalia's default is 4, which loses more publications in C2 than the published runs did.
+    shadow: float = 0.0  # dB, the standard deviation of shadowing per pair of cells; inferred
     skew: float = 1.0  # dB, the standard deviation between the two directions; default
     noise: float = -100.0  # dBm; default
+    floor: float = -100.0  # dBm, the weakest signal that interferes; default
     hears: float = -95.0  # dBm, the receiver sensitivity and carrier-sense threshold; default
     bits: float = 250_000.0  # bit/s; default
     width: float = 194_000.0  # Hz, the noise bandwidth; default
-    senses: float = 128e-6  # s, the duration of carrier sensing; default
+    senses: float = 128e-6  # s, how far carrier sensing looks back; default
     turns: float = 10e-6  # s, the turnaround from receiving to transmitting; default
     backs_off: float = 0.016  # s, the maximum backoff per attempt; stated ("CSMA of Castalia")
     buffer: int = 32  # frames; default
+    starts: float = 0.05  # s, within which all nodes start; default
     period: float = 1.0  # s from one heartbeat to the next; inferred
-    spreads: float = 0.0  # s, the maximum jitter before relaying a heartbeat; fitted
-    joins: float = -93.0  # dBm, the weakest signal of a new next hop; fitted
-    misses: int = 15  # missed heartbeats before a node changes its next hop; fitted
+    misses: int = 6  # missed heartbeats before a node changes its next hop; fitted
     tries: int = 10  # transmissions of a message before the link counts as down; fitted
     patience: float = 0.4  # s, the acknowledgement timeout; fitted
-    publisher_acks: int = 0  # 1: publishers retransmit until acknowledged, as AODV does; fitted
-    replay_acks: int = 0  # 1: REP is acknowledged, and returned on failure, like PUB; fitted
+    publisher_acks: int = 0  # 1: publishers retransmit until acknowledged, as in AODV; inferred
+    replay_acks: int = 0  # 1: REP is acknowledged, and returned on failure, like PUB; inferred
 
 
-PUBSUB_ONLY = frozenset({"period", "spreads", "joins", "misses", "publisher_acks", "replay_acks"})
+# Parameters of earlier releases, which are accepted but ignored, and why.
+REMOVED = {
+    "spreads": "carrier sensing delays a relayed heartbeat",
+    "joins": "any audible broker can be a next hop",
+}
+PUBSUB_ONLY = frozenset({"period", "misses", "publisher_acks", "replay_acks"})
 # These readings concern a scenario's moves and links, which the radio's link layer replaces.
 SCENARIO_READINGS = frozenset({"reroot", "merges", "losses-left", "old-link", "short-break"})
 POSITIVE = frozenset({"cell", "bits", "width", "period"})
-DECIBELS = frozenset({"near", "noise", "hears", "joins"})
+DECIBELS = frozenset({"near", "noise", "floor", "hears"})
 SWITCHES = frozenset({"publisher_acks", "replay_acks"})
 MAX_DECIBELS = 1_000
 

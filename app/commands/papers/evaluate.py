@@ -40,6 +40,7 @@ from .radio_simulation import (
     medians,
     print_metrics,
     published_metrics,
+    warn_about_parameters,
     warn_unused_by_aodv,
     warn_unused_readings,
 )
@@ -128,6 +129,7 @@ def evaluate(
             warn_unused(["reading"], "on aodv, which has no readings")
             warn_unused_by_aodv(evaluation.params)
         jobs = [*evaluation.jobs(points)]
+        warn_about_parameters(evaluation.params)
         figure_folder = local_folder("--figures", figures)
         warn_unused_readings((p["protocol"].partition(" ")[0] for p in points), evaluation.reading)
         with sweep_session(master, spark_properties(master, conf)) as session:

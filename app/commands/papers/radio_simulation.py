@@ -24,6 +24,7 @@ from roamcheck.simulator.radio.history import DeliveryFailure, failure_scenario
 from roamcheck.simulator.radio.parameters import (
     CONFIGURATIONS,
     PUBSUB_ONLY,
+    REMOVED,
     SCENARIO_READINGS,
     RadioParameters,
     unmet_requirement,
@@ -77,6 +78,8 @@ def parse_parameters(
         types |= dict.fromkeys(Careful._fields, int)
     changes: dict[str, Any] = {}
     for name, text in overrides.items():
+        if name in REMOVED:
+            continue
         if name not in types:
             raise UsageError(f"--set {name}: no such parameter; choose from {', '.join(types)}")
         try:
@@ -88,6 +91,17 @@ def parse_parameters(
             raise UsageError(f"{name}={text}: expected {requirement}")
     aodv_options = {name: changes.pop(name) for name in Careful._fields if name in changes}
     return replace(RadioParameters(), **changes), Careful(**aodv_options)
+
+
+def warn_about_parameters(overrides: Mapping[str, str]) -> None:
+    """Warn about each valid `--set` parameter that is ignored, or that silences the radio."""
+    for name in sorted(REMOVED.keys() & overrides.keys()):
+        report.warn(f"warning: --set {name} is ignored; {REMOVED[name]}")
+    world, _ = parse_parameters(overrides, "aodv")  # which accepts every name
+    if "skew" in overrides and not world.shadow:
+        report.warn("warning: --set skew has no effect without --set shadow")
+    if world.hears < world.noise:
+        report.warn("warning: `hears` is below `noise`, so no node ever finds the channel idle")
 
 
 def warn_unused_by_aodv(overrides: Mapping[str, str]) -> None:
@@ -233,7 +247,8 @@ def run_record(
         "protocol": config.protocol_name,
         "seed": seed,
         **metrics_json(metrics),
-        "world": asdict(config.world),
+        # No key of --json may vanish, so the removed parameters have the values that now apply.
+        "world": {**asdict(config.world), "spreads": 0.0, "joins": config.world.hears},
     }
 
 

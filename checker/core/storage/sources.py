@@ -12,7 +12,7 @@ from roamcheck import __version__
 from roamcheck.native.sources import is_source as is_native_source
 from roamcheck.nodes.analysis.origins import OWN_PACKAGES
 
-WITHOUT_VERDICTS = ("roamcheck.app.", "roamcheck.server.", "roamcheck.simulator.")
+WITHOUT_VERDICTS = ("roamcheck.app.", "roamcheck.server.")
 VERDICT_PACKAGES = tuple(name.rstrip(".") for name in OWN_PACKAGES if name not in WITHOUT_VERDICTS)
 
 
@@ -36,5 +36,5 @@ def source_files(folder: Traversable, name: str) -> Iterator[tuple[str, bytes]]:
 
 
 def version() -> str:
-    """Return the release number with a hash of all the code that can affect a verdict."""
+    """Return the release number with a hash of all the code that can affect a stored result."""
     return f"{__version__}, sources {digest(*VERDICT_PACKAGES)}"

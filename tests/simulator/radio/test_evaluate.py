@@ -10,6 +10,7 @@ import pyarrow.parquet as pq
 import pytest
 
 from roamcheck.app.commands.papers.radio_simulation import medians, run_record
+from roamcheck.checker.core.storage import sources
 from support.commands import roamcheck
 from support.stored import SAMPLES
 
@@ -64,6 +65,47 @@ def test_resumed_evaluation_restores_its_derived_files(tmp_path: Path) -> None:
     assert again.stdout == first.stdout == lines.read_text(encoding="utf-8")
     assert pq.read_table(tmp_path / "kept" / "runs.parquet").num_rows == 4
     assert len([*(tmp_path / "drawn").glob("*.svg")]) == 7
+
+
+def test_resume_does_not_reuse_the_runs_of_another_simulator(tmp_path, monkeypatch) -> None:
+    options = ("C2", *SMALL, "--protocols=aodv", "--master=none", "--set=shadow=0")
+    digest = sources.digest
+    with monkeypatch.context() as patch:
+        # Only the simulator's sources differ, and neither the release nor the options.
+        patch.setattr(
+            sources,
+            "digest",
+            lambda *packages: digest(*(p for p in packages if p != "roamcheck.simulator")),
+        )
+        assert evaluate(*options, cwd=tmp_path).returncode == 0
+    resumed = evaluate(*options, "--resume", "--seeds=1", cwd=tmp_path)
+    assert (resumed.returncode, resumed.stderr.count("not reused")) == (0, 1)
+    assert pq.read_table(tmp_path / "kept" / "runs.parquet").num_rows == 1
+    assert pq.read_table(tmp_path / "kept" / "previous-1" / "runs.parquet").num_rows == 2
+
+
+@pytest.mark.parametrize(
+    "command", ["simulate C2", "evaluate C2 --master=none --speeds=2 --protocols=mft-pubsub"]
+)
+@pytest.mark.parametrize("setting", ["spreads=0.05", "joins=-80", "skew=9"])
+def test_ignored_parameter_is_accepted_with_a_warning(command, setting, tmp_path) -> None:
+    def run(name, *extra):
+        out = [f"--out={name}"] if command.startswith("evaluate") else []
+        options = "--runs=1", "--set=lasts=10", "--json=-"
+        return roamcheck(*command.split(), *options, *out, *extra, cwd=tmp_path)
+
+    plain, result = run("plain"), run("set", f"--set={setting}")
+    assert result.returncode == 0
+    assert "warning" not in plain.stderr
+    assert result.stderr.count(f"warning: --set {setting.partition('=')[0]} ") == 1
+    assert json.loads(result.stdout)["delay"] == json.loads(plain.stdout)["delay"]
+    assert {"spreads", "joins"} <= json.loads(result.stdout)["world"].keys()
+
+
+def test_noise_that_keeps_the_channel_busy_gets_a_warning() -> None:
+    result = roamcheck("simulate", "C2", "--runs=1", "--set=lasts=5", "--set=noise=-90", "--json=-")
+    assert "no node ever finds the channel idle" in result.stderr
+    assert json.loads(result.stdout)["sent"] == 0
 
 
 def test_medians_of_an_earlier_release_omit_the_metrics_that_it_lacks() -> None:

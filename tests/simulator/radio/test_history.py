@@ -52,7 +52,7 @@ def test_no_scenario_is_extracted_from_a_simulation_with_a_routing_loop() -> Non
 
 @pytest.mark.integration
 def test_radio_simulation_saves_a_replayable_counterexample(tmp_path: Path) -> None:
-    options = ["--speed", "10", "--set", "lasts=60", "--set", "publishes=40", "--seed", "2"]
+    options = ["--speed", "10", "--set", "lasts=60", "--set", "publishes=40", "--seed", "3"]
     command = [sys.executable, "-m", "roamcheck"]
     simulated = subprocess.run(
         [*command, "simulate", "C8", "--seeds", "1", *options, "--log", tmp_path, "--json", "-"],

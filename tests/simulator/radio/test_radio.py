@@ -19,7 +19,7 @@ from roamcheck.spec.aodv import Packet
 from roamcheck.spec.messages import Mig, Pub, PubFor, Rep
 from roamcheck.spec.readings import PRINTED
 
-WORLD = RadioParameters(shadow=0.0)
+WORLD = RadioParameters()
 SIZE = 130  # bytes of an event with all overhead
 
 
@@ -79,6 +79,74 @@ def test_sender_backs_off_while_the_channel_is_busy() -> None:
     assert [frame.payload for _, frame in clock.received] == ["a", "b"]
 
 
+def test_relays_of_one_broadcast_back_off_and_do_not_collide() -> None:
+    clock = RadioHarness([[milliwatts(5)] * 4] * 4)
+
+    def relay(at: int, frame: RadioFrame) -> None:
+        clock.received.append((at, frame))
+        if frame.sender == 0 and at != 3:
+            clock.radio.send(RadioFrame(at, 3, SIZE, "relayed"))
+
+    clock.radio.on_received = relay
+    clock.radio.send(RadioFrame(0, None, SIZE, "heartbeat"))
+    clock.run()
+    assert {frame.sender for at, frame in clock.received if at == 3} == {0, 1, 2}
+
+
+@pytest.mark.parametrize(
+    ("dbm", "microseconds", "backs_off"),
+    [
+        (-70, 120, True),
+        (-70, 130, False),
+        (-96, 1, True),  # too weak alone, but not together with the noise
+        (-96, 64, False),  # the mean of the window counts, not its peak
+    ],
+)
+def test_carrier_sensing_averages_the_past_128_microseconds(dbm, microseconds, backs_off) -> None:
+    clock = RadioHarness([[10 ** (dbm / 10)] * 2] * 2)
+    clock.radio.send(RadioFrame(0, 1, SIZE, "a"))
+    clock.run()
+    clock.radio.now += microseconds * 1e-6
+    clock.radio.send(RadioFrame(1, 0, SIZE, "b"))
+    assert clock.radio.attempts[1] == backs_off
+
+
+def test_node_listens_for_a_whole_window_after_its_own_frame() -> None:
+    clock = RadioHarness([[0, 0], [0, 0]])
+    for _ in range(2):
+        clock.radio.send(RadioFrame(0, 1, SIZE, "a"))
+        clock.run()
+    frame_seconds = WORLD.turns + SIZE * 8 / WORLD.bits
+    assert clock.radio.now == pytest.approx(2 * frame_seconds + WORLD.senses)
+
+
+def test_brokers_and_publishers_start_within_50_milliseconds() -> None:
+    run = Experiment(CONFIGURATIONS["C16"], "mft-pubsub", PRINTED, WORLD, 0)
+    run.advance(0.05)
+    assert all(mote.timer for name, mote in run.motes.items() if name.startswith("b"))
+    assert run.published_at.keys() == {"p1-0", "p2-0"}
+    assert len(set(run.published_at.values())) == 2
+
+
+def received_power(metres: float, world: RadioParameters = WORLD, seed: int = 0) -> float:
+    walkers = RandomWaypoint(2, 110.0, world, Random(seed))
+    walkers.positions = [(0.0, 0.0), (metres, 0.0)]
+    return walkers.power()[0][1]
+
+
+def test_signal_below_minus_100_dbm_does_not_arrive() -> None:
+    assert milliwatts(75) < 1e-10 < milliwatts(70)
+    assert received_power(70) / milliwatts(70) == pytest.approx(1)
+    assert received_power(75) == 0
+    assert received_power(75, RadioParameters(floor=-110)) > 0
+
+
+def test_shadowing_is_off_by_default() -> None:
+    assert received_power(20, seed=0) == received_power(20, seed=1)
+    shadowed = RadioParameters(shadow=4)
+    assert received_power(20, shadowed, seed=0) != received_power(20, shadowed, seed=1)
+
+
 def test_frame_dropped_from_a_full_buffer_is_retransmitted() -> None:
     run = Experiment(CONFIGURATIONS["C2"], "aodv", PRINTED, RadioParameters(publishes=0), 0)
     for _ in range(WORLD.buffer):
@@ -103,7 +171,7 @@ def test_random_waypoint_nodes_stay_within_the_speed_limit_and_the_area() -> Non
 
 def simulate(name: str, protocol: str, seed: int = 0, **changes: float) -> Metrics:
     """Return the metrics of a run with one minute of publishing."""
-    world = RadioParameters(shadow=0.0, publishes=60.0, lasts=100.0, **changes)  # type: ignore[arg-type]
+    world = RadioParameters(publishes=60.0, lasts=100.0, **changes)  # type: ignore[arg-type]
     run = Experiment(CONFIGURATIONS[name], protocol, PRINTED, world, seed)
     while run.advance(30.0):
         pass
@@ -149,7 +217,7 @@ def test_repaired_protocol_has_a_higher_delivery_rate_than_the_published_one() -
 
 @pytest.mark.parametrize(("publisher_acks", "frames"), [(0, 1), (1, 10)])
 def test_publisher_retransmits_only_with_publisher_acks(publisher_acks, frames) -> None:
-    world = RadioParameters(publishes=0, shadow=0, publisher_acks=publisher_acks)
+    world = RadioParameters(publishes=0, publisher_acks=publisher_acks)
     run = Experiment(CONFIGURATIONS["C2"], "mft-pubsub-r", PRINTED, world, 0)
     run.advance(10)
     for broker in ("b1", "b2"):
@@ -161,7 +229,7 @@ def test_publisher_retransmits_only_with_publisher_acks(publisher_acks, frames) 
 
 def settled(protocol, readings=PRINTED, **changes):
     """Return a run of C2 whose clients have attached, and the mote of s1's broker."""
-    world = RadioParameters(publishes=1, shadow=0, **changes)
+    world = RadioParameters(publishes=1, **changes)
     run = Experiment(CONFIGURATIONS["C2"], protocol, readings, world, 0)
     run.advance(10)
     run.deliveries["s1"].clear()

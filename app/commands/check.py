@@ -12,6 +12,7 @@ import click
 
 from roamcheck.app import report
 from roamcheck.app.engines import engine_named
+from roamcheck.app.help_sections import SectionedCommand
 from roamcheck.app.options import (
     BOTH_WORLDS,
     ByteSize,
@@ -78,22 +79,11 @@ HELP_SECTIONS = {  # what every model needs comes first
 }
 
 
-class CheckCommand(click.Command):
-    """Groups the options in `--help` by `HELP_SECTIONS`."""
-
-    def format_options(self, context: click.Context, formatter: click.HelpFormatter) -> None:
-        """Write a section of help for each heading, looking up each option by its longest flag."""
-        records = {
-            max(param.opts, key=len): record
-            for param in self.get_params(context)
-            if isinstance(param, click.Option) and (record := param.get_help_record(context))
-        }
-        for title, flags in HELP_SECTIONS.items():
-            with formatter.section(title):
-                formatter.write_dl([records[flag] for flag in flags.split()], col_max=20)
-
-
-@click.command(cls=CheckCommand, epilog="Example: roamcheck check protocol.py --losses 2 --open")
+@click.command(
+    cls=SectionedCommand,
+    sections=HELP_SECTIONS,
+    epilog="Example: roamcheck check protocol.py --losses 2 --open",
+)
 @click.argument("targets", nargs=-1, metavar="MODEL…")
 @world_option(BOTH_WORLDS)
 @config_options

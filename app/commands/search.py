@@ -11,6 +11,7 @@ from typing import Unpack
 import click
 
 from roamcheck.app import report
+from roamcheck.app.help_sections import SectionedCommand
 from roamcheck.app.options import (
     common_options,
     config_options,
@@ -56,8 +57,24 @@ SAMPLING_ONLY = (
     "given",
 )
 
+HELP_SECTIONS = {
+    "Search limits": "--seconds --first --examples --steps --seed",
+    "Model": "--set --property --world --losses",
+    "Hunts, instead of a MODEL": "--brokers --protocol --subscribers --moves --kinds",
+    "Output": "--tell --traces --json --help",
+    "Strategy": "--strategy --guide --reach --no-targets --database --compare --debug",
+    "Bundled publish/subscribe protocols only": (
+        "--readings --reading --in-flight --bounce --client-links --radio --notice --repeats"
+        " --periods --mutant"
+    ),
+}
 
-@click.command(epilog="Example: roamcheck search --brokers 2-32 --seconds 60 --first")
+
+@click.command(
+    cls=SectionedCommand,
+    sections=HELP_SECTIONS,
+    epilog="Example: roamcheck search --brokers 2-32 --seconds 60 --first",
+)
 @click.argument("targets", nargs=-1, metavar="[MODEL…]")
 @world_option()
 @config_options

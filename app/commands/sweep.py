@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Any, Unpack
 import click
 
 from roamcheck.app import report
+from roamcheck.app.help_sections import SectionedCommand
 from roamcheck.app.options import (
     BOTH_WORLDS,
     EnumerationOptions,
@@ -73,12 +74,28 @@ SCENARIO_AXES = (
 )
 RESUME_HINT = "finished jobs are kept; pass --resume to continue"
 
+HELP_SECTIONS = {
+    "Output and Spark": "--out --resume --master --conf --json --debug --help",
+    "What to compare": "--protocol --set --property --world --loss",
+    "Hunts and generated scenarios": "--brokers --subscribers --moves --kinds",
+    "Search limits": "--seeds --seed --max-states --strategy --examples --steps",
+    "Bundled publish/subscribe protocols only": (
+        "--readings --reading --mutant --in-flight --bounce --client-links --radio"
+    ),
+    "Generated scenarios only": (
+        "--enumerate --generate --components --publishers --filters --events --overlay --leaders"
+        " --unordered --where --at-most --yes"
+    ),
+}
+
 
 @click.command(
+    cls=SectionedCommand,
+    sections=HELP_SECTIONS,
     epilog=(
         "Example: roamcheck sweep bundled --protocol all --readings all --radio reliable --radio"
         " silent:1 --out sweep.d"
-    )
+    ),
 )
 @click.argument("scenarios", nargs=-1, metavar="SCENARIO|FOLDER…")
 @click.option(

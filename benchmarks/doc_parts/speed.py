@@ -157,7 +157,14 @@ def headlines() -> str:
         row = stored[name]
         runs = [row["runs"].get(tool) for tool in ("roamcheck", "spin", "naive")]
         seconds = [f"{median(map(cost, each)):.1f} s" if each else MISSING for each in runs]
-        rows.append([model, style, f"{median_of(row, 'roamcheck', 'states'):,.0f}", *seconds])
+        rows.append(
+            [
+                f"{model} (`{name}`)",
+                style,
+                f"{median_of(row, 'roamcheck', 'states'):,.0f}",
+                *seconds,
+            ]
+        )
     header = ["Model", "Written as", "States", "roamcheck", "Spin", "Naive Python"]
     processors = ", ".join(sorted({stored[name]["processor"] for name in HEADLINES}))
     note = f"CPU time of whole commands on {processors}, with Spin's compilation."

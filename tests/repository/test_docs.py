@@ -102,6 +102,14 @@ def test_the_readme_has_the_demo_and_quotes_its_program():
     assert shown in source.replace("\n\n\n", "\n\n")
 
 
+@pytest.mark.integration
+def test_the_readme_quotes_its_counterexample(folder):
+    [shown] = [text for kind, text in FENCED.findall(PAGES["README.md"]) if kind == "text"]
+    command = "roamcheck check examples/programs/redis_reply.py --deviations 1 --first"
+    printed = " ".join(run_in_shell(command, folder).stdout.split())
+    assert all(" ".join(part.split()) in printed for part in shown.split("…")), printed
+
+
 def test_the_guide_to_variants_quotes_algorithm_6_as_it_is():
     blocks = FENCED.findall(PAGES["docs/guides/variants.md"])
     excerpt = next(text for kind, text in blocks if kind == "python")

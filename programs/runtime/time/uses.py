@@ -30,7 +30,8 @@ from .dates import is_date
 CHECKER = tuple(f"roamcheck.{name}." for name in ("nodes", "programs", "model", "checker", "app"))
 LIBRARY = (*CHECKER, "asyncio.", "contextlib.")
 # These only compare a deadline to decide whether it needs a timer, or only show a reading.
-HARMLESS = (*CHECKER, "asyncio.tasks.", "asyncio.timeouts.", "anyio._", "logging.")
+HARMLESS: tuple[str, ...] = (*CHECKER, "asyncio.tasks.", "asyncio.timeouts.", "anyio._", "logging.")
+HARMLESS += ("sqlalchemy.pool.",)  # by its clock, it only replaces an idle connection
 STANDARD_PACKAGES = sys.stdlib_module_names | GENERAL_PACKAGES
 NEVER_SET_BACK = "the wall clock of {} is never set back"
 UNSEEN_DATES = "no C code decides by the dates that {} stores or sends"
@@ -55,13 +56,13 @@ def caller() -> FrameType:
 
 
 def place_of(frame: FrameType) -> str:
-    """Return the innermost file and line outside asyncio, anyio and the checker."""
+    """Return the innermost file and line outside the checker and general libraries."""
     outer: FrameType | None = frame
     # Beyond the callback that the loop is running, the stack is that of the checker's caller.
     while outer is not None and outer.f_code.co_qualname != "Handle._run":
         module = module_of(outer)
         if (
-            not module.startswith((*CHECKER, "anyio."))
+            not module.startswith((*CHECKER, "anyio.", "sqlalchemy."))
             and module.partition(".")[0] not in STANDARD_PACKAGES
             and outer.f_code.co_filename != "<string>"  # as the `__init__` of a dataclass
         ):

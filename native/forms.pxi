@@ -282,8 +282,10 @@ cdef class FreezerCore:
             if "._attrs_cached_hash" in stored:
                 return self.attributes(value, layout)
             return stored
+        if slots:  # also a `__dict__` that the class hides behind a property, which must not run
+            return self.attributes(value, layout)
         stored = PyObject_GenericGetAttr(value, "__dict__")
-        if slots or self.has_shared_dicts or not has_plain_names(stored):
+        if self.has_shared_dicts or not has_plain_names(stored):
             return self.attributes(value, layout)
         if not (self.unordered and layout.is_frozen):
             self.instance_dicts.append(address_of(<void *>stored))

@@ -9,6 +9,7 @@ import pytest
 from roamcheck import ModelError
 from support.one_program import OneProgram
 
+pytest.importorskip("cryptography")  # the newest Python is tested without the extras
 pytestmark = pytest.mark.integration
 
 PRIMITIVES = "cryptography.hazmat.primitives"

@@ -75,6 +75,7 @@ class Tally:
 
 
 def check_orm(folder, *options):
+    pytest.importorskip("sqlalchemy")  # the newest Python is tested without the extras
     (folder / "orm.py").write_text(ORM)
     done = roamcheck("check", "orm.py", "--strict", *options, cwd=folder)
     return done.returncode, " ".join(done.stdout.split())
@@ -82,8 +83,7 @@ def check_orm(folder, *options):
 
 @pytest.mark.slow
 def test_the_orm_runs_and_its_release_is_stated(tmp_path):
-    import sqlalchemy
-
+    sqlalchemy = pytest.importorskip("sqlalchemy")
     code, text = check_orm(tmp_path)
     assert code == 0, text
     assert f"- the globals of sqlalchemy {sqlalchemy.__version__} are only caches" in text
@@ -113,6 +113,7 @@ def test_a_lost_update_is_found(tmp_path):
 
 @pytest.mark.integration
 def test_a_trace_leaves_out_what_a_global_engine_stores(tmp_path):
+    pytest.importorskip("sqlalchemy")
     module = "import sqlalchemy\nENGINE = sqlalchemy.create_engine('sqlite://')"
     path = OneProgram("ENGINE.connect().close()", "False", module).write(tmp_path)
     done = roamcheck("check", path, cwd=tmp_path)

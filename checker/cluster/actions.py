@@ -240,12 +240,15 @@ class ExecutorWatch:
 
     def poll(self, tasks: TaskProgress) -> None:
         """Call this often while actions run. Raises EngineSetupError, SparkJobError."""
-        before, now = self.waited, monotonic()
+        before = self.waited
+        now = monotonic()
         if self.has_executor(tasks):
-            self.has_seen_one, self.waited = True, 0
+            self.has_seen_one = True
+            self.waited = 0
         elif tasks.total:
             self.waited += min(now - self.polled, MAX_POLL_GAP)
-        self.polled, self.done = now, tasks.done
+        self.polled = now
+        self.done = tasks.done
         state = "is left to run tasks" if self.has_seen_one else "has arrived"
         if before < NOTE_SECONDS <= self.waited:
             LOG.warning("note: no Spark executor %s; waiting up to %d s", state, EXECUTOR_TIMEOUT)

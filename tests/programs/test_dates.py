@@ -7,6 +7,7 @@ from support.one_program import OneProgram
 
 pytestmark = pytest.mark.integration
 MODULE = """
+import collections, re
 import dataclasses, email.utils, gzip, heapq, json, operator, sqlite3, struct
 from datetime import UTC, date, datetime, timedelta
 from roamcheck import Node
@@ -73,6 +74,13 @@ DECIDED = [
     "{}.get(date.today())",
     "{int(time.time()): 1 for _ in 'a'}",
     "str(date.today()) in ['a']",
+    "len(set([date.today(), date.today()]))",
+    "len(set(date.today() for _ in 'ab'))",
+    "len(collections.Counter([date.today()]))",
+    f"getattr({NOW}, 'hour')",
+    f"re.search('T(..)', {TEXT})[1]",
+    f"{NOW}.ctime().split()[0]",
+    f"max(*[{NOW}, {NOW}])",
     "Record() < Record()",
     "sorted([Record(), Record()], key=lambda record: record.at)",
     "min([Record(), Record()], key=operator.attrgetter('at'))",

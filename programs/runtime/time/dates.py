@@ -22,7 +22,8 @@ DATE_CLASSES = (date, time, struct_time)
 CONTAINERS = (tuple, list, dict, set, frozenset, deque)
 # A year beside EPOCH's, a time of day, or a timestamp.
 IN_TEXT = re.compile(r"(?<![\d.])(202[345](\d{4}|\d{10})?(?!\d)|\d\d:\d\d|1[67]\d{8})")
-ONLY_A_DATE = re.compile(r"[-\d:.+/_TZ ]+")
+NAMES = "Mon|Tue|Wed|Thu|Fri|Sat|Sun|Jan|Feb|Mar|Apr|May|Jun|Jul|Aug|Sep|Oct|Nov|Dec|GMT|UTC"
+ONLY_A_DATE = re.compile(rf"([-\d:.,+/_TZ ]|({NAMES})[a-z]*)+")
 MAX_DEPTH = 4  # as in a list of records, each with a tuple of fields
 
 

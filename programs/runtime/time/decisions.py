@@ -41,7 +41,7 @@ from .uses import LIBRARY, is_header, module_of, note_decision
 
 # These only format, parse or copy a date. SQLAlchemy leaves its decisions to SQL.
 CONVERTERS = (
-    *("json.", "email.", "gzip.", "_strptime.", "calendar.", "copy.", "dataclasses.", "re."),
+    *("json.", "email.", "gzip.", "_strptime.", "calendar.", "copy.", "dataclasses.", "re._"),
     *("sqlite3.", "sqlalchemy.", "importlib.", "_frozen_importlib", "wsgiref.handlers."),
 )
 # The result of these attributes is still a date, or has nothing of it.
@@ -53,10 +53,13 @@ KEEPING = {
 SHOWS_DATE = re.compile(r"%[YFTXcs]|%H:%M")
 SORTING = {"sorted", "sort", "min", "max", "heappush", "heapify", "heappushpop", "heapreplace"}
 SORTING |= {f"{name}_{side}" for name in ("bisect", "insort") for side in ("left", "right")}
+# These make keys of all the members of an argument. `Counter` calls the last one.
+HASHING = {"set", "frozenset", "fromkeys", "_count_elements"}
+MATCHING = {"search", "match", "fullmatch", "findall", "finditer", "split", "sub"}  # of a pattern
 # These compare their first argument with something, or take it apart.
 KEYED = {"get", "setdefault", "add", "pop", "remove", "discard", "index", "count", "hash", "divmod"}
 KEYED |= {"startswith", "endswith", "find", "lt", "le", "eq", "ne", "ge", "gt", "sub"}
-CALLS = {CALL, "CALL_KW"}
+CALLS = {CALL, "CALL_KW", "CALL_FUNCTION_EX"}
 WATCH = PerThread["DecisionWatch"]()
 
 
@@ -159,9 +162,14 @@ class DecisionWatch:
             is_operator = instruction.opname == "BINARY_OP"
             argument = instruction.argrepr if is_operator else instruction.argval
             return test(argument, *operands.read(frame, count))
-        # Besides the arguments, there are the function, its `self`, and perhaps their keywords.
-        count = instruction.argval + 2 + (instruction.opname == "CALL_KW")
+        if instruction.opname == "CALL_FUNCTION_EX":  # `f(*values)` has them in one container
+            count = 1 - dis.stack_effect(instruction.opcode, instruction.arg)
+        else:
+            # Besides the arguments, there are the function, its `self`, and perhaps keywords.
+            count = instruction.argval + 2 + (instruction.opname == "CALL_KW")
         function, *arguments = operands.read(frame, count)
+        if function is set or function is frozenset:
+            return self.call_decides(frame, function.__name__, None, arguments)
         if type(function) is MethodDescriptorType:
             return self.call_decides(frame, function.__name__, arguments[0], arguments[1:])
         if type(function) is BuiltinFunctionType:
@@ -172,15 +180,19 @@ class DecisionWatch:
         self, frame: FrameType, name: str, owner: object, arguments: Sequence[object]
     ) -> bool:
         """Return whether a call of a function that is written in C is a decision."""
-        if name in SORTING:
+        if name in SORTING or name in HASHING:
             self.sorting = frame
             if any(type(each) in (FunctionType, MethodType, GeneratorType) for each in arguments):
                 return False  # their results are what is sorted
-            return any(holds_date(each, in_objects=True) for each in (owner, *arguments))
+            return any(holds_date(each, in_objects=name in SORTING) for each in (owner, *arguments))
         if not arguments:
             return False
         if name == "strftime":
             return formats_field(name, owner, arguments[0])
+        if name == "getattr" and len(arguments) > 1:
+            return takes_field(arguments[1], arguments[0])
+        if name in MATCHING and type(owner) is re.Pattern:
+            return any(map(has_fields, arguments))
         return name in KEYED and holds_date(arguments[0])
 
     def note(self, frame: FrameType) -> None:

@@ -5,18 +5,23 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import replace
 from random import Random
+from typing import Literal
 
 from roamcheck.checker.core.engines.memoized.engine import MemoizedSearch
 from roamcheck.checker.core.verdicts.verdict import (
     Counterexample,
     Exploration,
+    Holds,
     Suspected,
     Verdict,
     Violated,
 )
 from roamcheck.checker.explorer.sampling import sampler
 from roamcheck.checker.explorer.sampling.lazy_graph import LazyGraph
+from roamcheck.checker.pubsub.config import make_config
 from roamcheck.model.interface import Model
+from roamcheck.model.scenario import Scenario
+from roamcheck.nodes.errors import RoamcheckError
 
 from .runs import Run
 from .scenarios import model_steps
@@ -26,6 +31,8 @@ PROPERTY = 0  # the index of the one that `with_property` keeps
 MAX_STATES = 5_000  # of a search; most shrunk scenarios have a few hundred
 CONTINUATIONS = 8  # random schedules after the last move
 MAX_CALM_STEPS = 500  # in each of them
+
+BaseOutcome = Literal["holds", "fails", "undecided"]
 
 
 def verdict_of(model: Model, run: Run) -> Verdict:
@@ -69,6 +76,23 @@ def may_fail(model: Model, run: Run) -> bool:
         return True
     exploration = explore(model)
     return exploration.failed is not None or bool(exploration.paths)
+
+
+def base_outcome(scenario: Scenario, name: str) -> BaseOutcome:
+    """Check the property that a variant or mutant violates, with the unchanged protocol.
+
+    Comparing seeds would not tell: one changed message gives a seed another schedule. The scenario
+    names the base protocol, so this runs none of the user's code.
+    """
+    try:
+        exploration = explore(with_property(make_config(scenario).model(), name))
+    except RoamcheckError:
+        return "undecided"
+    if exploration.failed is not None or exploration.paths:
+        return "fails"
+    if exploration.complete and all(isinstance(v, Holds) for v in exploration.verdicts.values()):
+        return "holds"
+    return "undecided"
 
 
 def with_property(model: Model, name: str) -> Model:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Hashable, Mapping
 from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any, NamedTuple
@@ -14,6 +14,9 @@ from roamcheck.checker.core.verdicts.stats import Stats
 from roamcheck.model.scenario import Scenario, to_toml
 
 from .causes import Cause
+from .confirmation import BaseOutcome
+
+BASE_OUTCOMES = {"holds": "holds", "fails": "fails too", "undecided": "is undecided"}
 
 
 class FindingFiles(NamedTuple):
@@ -32,6 +35,7 @@ class SeedFinding:
     result: Result  # of that scenario
     discovery: Discovery
     found_brokers: int  # before shrinking
+    base: BaseOutcome | None  # of a variant's base protocol in that scenario
 
     @property
     def outcome(self) -> PropertyResult:
@@ -41,17 +45,25 @@ class SeedFinding:
     def trace(self) -> Trace | None:
         return self.outcome.trace
 
-    def priority(self) -> tuple[bool, bool, int]:
-        """Return a sort key: violations before suspicions, and short traces first."""
+    def key(self) -> Hashable:
+        """Alike findings are shown once. An inherited one must not hide a variant's own."""
+        return self.name, self.outcome.status, self.cause.key, self.base == "holds"
+
+    def priority(self) -> tuple[bool, bool, bool, int]:
+        """Return a sort key: first violations, then a variant's own, then short traces."""
         trace = self.trace
-        return not self.outcome.failed, trace is None, 0 if trace is None else trace.length
+        length = 0 if trace is None else trace.length
+        return not self.outcome.failed, trace is None, self.base != "holds", length
 
     def origin(self) -> str:
-        """Return the seed, and how far its run was shrunk."""
+        """Return the seed, how far its run was shrunk, and whether a variant is to blame."""
         found = f"{plural(self.found_brokers, 'broker')}, {plural(self.discovery.length, 'step')}"
         brokers = plural(len(self.scenario.brokers), "broker")
         moves = plural(len(self.scenario.moves), "move")
-        return f"seed {self.seed} ({found}), shrunk to {brokers} and {moves}"
+        text = f"seed {self.seed} ({found}), shrunk to {brokers} and {moves}"
+        if self.base is None:
+            return text
+        return f"{text}, where {self.scenario.protocol} {BASE_OUTCOMES[self.base]}"
 
     def to_json(self, files: FindingFiles) -> dict[str, Any]:
         return {
@@ -61,6 +73,7 @@ class SeedFinding:
             "cause_key": self.cause.key,
             "removed_by": dict(self.cause.readings),
             **self.outcome.to_json(files.trace),
+            "base": self.base,
             "found_brokers": self.found_brokers,
             "brokers": len(self.scenario.brokers),
             "moves": len(self.scenario.moves),

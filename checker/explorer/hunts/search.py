@@ -7,7 +7,7 @@ ones. So most failures are only counted, and nothing else of them is kept.
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Hashable, Iterator
 from contextlib import suppress
 from itertools import count
 from random import Random
@@ -22,6 +22,7 @@ from roamcheck.checker.core.verdicts.unreached import Caveat
 from roamcheck.checker.core.verdicts.verdict import HoldsWithin, NotApplicable, Unknown, Verdict
 from roamcheck.checker.explorer.sampling.sampler import PROGRESS_INTERVAL, SamplingProgress
 
+from .confirmation import base_outcome
 from .findings import SHRUNK_PER_KIND, examine
 from .hunter import Hunter
 from .result import HuntResult, HuntStats, SeedFinding
@@ -81,7 +82,7 @@ class HuntSearch:
         self.runs = self.steps = self.longest = self.shrunk = 0
         self.failures = Counter[tuple[str, str]]()  # by `Failure.kind`
         self.unexamined: FailingRun | None = None  # the latest run, if it is to be shrunk
-        self.findings: dict[tuple[str, str, str], SeedFinding] = {}  # by property, verdict, cause
+        self.findings: dict[Hashable, SeedFinding] = {}  # the first of each `SeedFinding.key`
         self.disagreements: list[str] = []
         self.start_time = monotonic()
 
@@ -140,9 +141,13 @@ class HuntSearch:
         if self.unexamined is None:
             return
         seed, run = self.unexamined
+        assert run.failure is not None
         self.show_progress(f"shrinking {plural(len(run.steps), 'step')}")
         with self.hunter.guarded():
             examined = examine(self.hunter, run)
+        base = None
+        if self.system.config.variant is not None and not run.failure.is_suspected:
+            base = base_outcome(examined.scenario, examined.property)
         finding = SeedFinding(
             seed=seed,
             name=examined.property,
@@ -151,13 +156,13 @@ class HuntSearch:
             result=examined.result,
             discovery=Discovery(self.runs, len(run.steps)),
             found_brokers=len(run.setup.parents),
+            base=base,
         )
         self.unexamined = None
         self.shrunk += 1
         self.disagreements += [f"seed {seed}: {why}" for why in finding.result.disagreements]
-        key = finding.name, finding.outcome.status, finding.cause.key
-        if key not in self.findings:
-            self.findings[key] = finding
+        if finding.key() not in self.findings:
+            self.findings[finding.key()] = finding
             if self.on_finding is not None:
                 self.on_finding(finding)
 

@@ -9,12 +9,10 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 from operator import itemgetter
-from typing import Literal, cast
+from typing import cast
 
-from roamcheck.checker.core.verdicts.verdict import Holds
-from roamcheck.checker.explorer.hunts.confirmation import explore, with_property
+from roamcheck.checker.explorer.hunts.confirmation import BaseOutcome, base_outcome
 from roamcheck.checker.pubsub import trace_format
-from roamcheck.checker.pubsub.config import make_config
 from roamcheck.checker.pubsub.coverage.line_coverage import printed_lines
 from roamcheck.checker.pubsub.presenter.scenario import describe_scenario
 from roamcheck.checker.sweeps.schema import JobRow, Row
@@ -30,7 +28,7 @@ NAMES = ("label", "protocol", "base", "mutant")
 
 
 class FindingRow(JobRow, total=False):
-    base: str  # see `base_outcome`
+    base: BaseOutcome
 
 
 def summarize_hunt(
@@ -55,7 +53,7 @@ def summarize_hunt(
         if not is_brief and (entry["mutant"] or entry["protocol"] != entry["base"]):
             for done, finding in enumerate(own):
                 on_progress(f"checking {entry['base']} in scenario {done + 1} of {len(own)}")
-                finding["base"] = base_outcome(finding)
+                finding["base"] = check_base(finding)
         causes += [hunt | cause for cause in group_by_cause(own)]
         hunt |= seed_counts(rows_of(sizes, number))
         hunt["failures"] = rows_of(failures, number)
@@ -102,24 +100,14 @@ def coverage(protocol: str, reached: Sequence[Row]) -> Row | None:
     return {"lines": len(printed), "passed": len(printed) - len(never), "never": never}
 
 
-def base_outcome(finding: JobRow) -> Literal["holds", "fails", "undecided"]:
-    """Check the property that a variant or mutant violates, with the unchanged protocol.
-
-    Comparing seeds would not tell: one changed message gives a seed another schedule. The scenario
-    names the base protocol, so this runs none of the user's code.
-    """
+def check_base(finding: JobRow) -> BaseOutcome:
     if not finding["traces"]:
         return "undecided"
     try:
-        config = make_config(parse_scenario(finding["scenario_text"], where=finding["scenario"]))
-        exploration = explore(with_property(config.model(), finding["failed_property"]))
+        scenario = parse_scenario(finding["scenario_text"], where=finding["scenario"])
     except RoamcheckError:
         return "undecided"
-    if exploration.failed is not None or exploration.paths:
-        return "fails"
-    if exploration.complete and all(isinstance(v, Holds) for v in exploration.verdicts.values()):
-        return "holds"
-    return "undecided"
+    return base_outcome(scenario, finding["failed_property"])
 
 
 def group_by_cause(findings: Sequence[FindingRow]) -> list[Row]:

@@ -106,6 +106,21 @@ def test_the_printed_commands_reproduce_the_failure(options, body, codes):
     assert {words[0]: command(*words).returncode for words in printed_commands(process)} == codes
 
 
+@pytest.mark.parametrize(
+    ("options", "body", "base", "words"),
+    [
+        ("--protocol mine.py", "return i", "holds", "moves, where mft-pubsub-r holds"),
+        ("--protocol mine.py --radio silent", "", "fails", ", where mft-pubsub-r fails too"),
+        ("--protocol mft-pubsub", "", None, " moves\n"),
+    ],
+)
+def test_a_finding_says_whether_the_variant_is_to_blame(options, body, base, words):
+    write_variant(body)
+    process, record = hunt(f"--first {options}")
+    assert [finding["base"] for finding in record["findings"]] == [base]
+    assert words in process.stdout
+
+
 def test_a_hunt_overwrites_no_edited_scenario():
     path = Path(hunt("--first")[1]["findings"][0]["scenario"])
     assert hunt("--first")[1]["findings"][0]["scenario"] == str(path)

@@ -12,7 +12,7 @@ FOLDER = Path(__file__).resolve().parents[1] / "examples"
 # What `check` needs to end soon.
 CHECK_OPTIONS = {
     FOLDER / "raft.py": " --set servers=3",  # its defaults are meant for `search`
-    FOLDER / "programs" / "payment.py": " --first",  # the tutorial adds its bound later
+    FOLDER / "programs" / "payment.py": " --deviations 1 --first",
     FOLDER / "programs" / "redis_lock.py": " --deviations 1",
 }
 # Examples that are known by a library, whose name their file cannot have without hiding it.

@@ -17,6 +17,7 @@ from .transcripts import reproducible, run
 PAGE = ROOT / "docs" / "tutorial-asyncio.md"
 EDIT = re.compile(r"^```diff\n--- (\S+)\n(.*?)^```$", re.DOTALL | re.MULTILINE)
 WARNING = re.compile(r"^roamcheck: warning: .*\n(?:  .*\n)*", re.MULTILINE)
+BOUNDS = re.compile(r"^bounded by deviations.*?^executions ended.*?\n", re.DOTALL | re.MULTILINE)
 HEADING = re.compile(r"^program.*?(?=^property )", re.DOTALL | re.MULTILINE)
 # What a step does, unless the server waits or changes its state.
 STEP_DETAIL = re.compile(
@@ -24,8 +25,8 @@ STEP_DETAIL = re.compile(
 )
 
 
-def write_example(folder: Path, edits: int | None = None) -> None:
-    """Write the example as it is after the first `edits` edits, or after all of them."""
+def write_example(folder: Path, edits: int) -> None:
+    """Write the example as it is after the first `edits` edits."""
     run("init", "--example", "payment", cwd=str(folder))
     for name, diff in EDIT.findall(PAGE.read_text(encoding="utf-8"))[:edits]:
         lines = diff.splitlines(keepends=True)
@@ -51,6 +52,6 @@ def transcript(edits: str, length: str, *command: str) -> str:
     assert process.stdout, process.stderr
     output = reproducible(process.stdout.rstrip())
     if length == "short":
-        output = STEP_DETAIL.sub("", HEADING.sub("…\n", output))
+        output = STEP_DETAIL.sub("", HEADING.sub("…\n", BOUNDS.sub("", output)))
     warnings = "".join(WARNING.findall(process.stderr))  # notes depend on the machine's speed
     return f"```\n$ {shlex.join(command)}\n{warnings}{output}\n```"

@@ -87,27 +87,41 @@ def test_every_docs_page_is_in_the_table_of_contents() -> None:
 
 def test_the_manual_is_short():
     manual = [text for name, text in PAGES.items() if not name.startswith("docs/appendix/")]
-    assert sum(len(text.split()) for text in manual) <= 48_000
+    assert sum(len(text.split()) for text in manual) <= 46_000
 
 
 def test_the_readme_is_short():
     assert len(PAGES["README.md"].splitlines()) <= 150
 
 
+def readme_blocks(language: str) -> list[str]:
+    return [text for kind, text in FENCED.findall(PAGES["README.md"]) if kind == language]
+
+
+def assert_prints(command: str, excerpt: str, folder: Path) -> None:
+    printed = " ".join(run_in_shell(command, folder).stdout.split())
+    assert all(" ".join(part.split()) in printed for part in excerpt.split("…")), printed
+
+
 def test_the_readme_has_the_demo_and_quotes_its_program():
     (command,) = re.findall(r"/(roamcheck check [^;]*);", (ROOT / "Makefile").read_text("utf-8"))
     assert f"\n{command}\n" in PAGES["README.md"]
-    shown = [text for kind, text in FENCED.findall(PAGES["README.md"]) if kind == "python"][-1]
+    shown = readme_blocks("python")[-1]
     source = (ROOT / "examples" / "programs" / "redis_reply.py").read_text(encoding="utf-8")
     assert shown in source.replace("\n\n\n", "\n\n")
 
 
 @pytest.mark.integration
 def test_the_readme_quotes_its_counterexample(folder):
-    [shown] = [text for kind, text in FENCED.findall(PAGES["README.md"]) if kind == "text"]
     command = "roamcheck check examples/programs/redis_reply.py --deviations 1 --first"
-    printed = " ".join(run_in_shell(command, folder).stdout.split())
-    assert all(" ".join(part.split()) in printed for part in shown.split("…")), printed
+    assert_prints(command, readme_blocks("text")[1], folder)
+
+
+@pytest.mark.slow  # another version of Hypothesis may plan other runs
+def test_the_readme_quotes_its_hunt(folder):
+    (folder / "mine.py").write_text(readme_blocks("python")[0], encoding="utf-8")
+    command, _, shown = readme_blocks("text")[0].removeprefix("$ ").partition("\n")
+    assert_prints(command, shown, folder)
 
 
 def test_the_guide_to_variants_quotes_algorithm_6_as_it_is():
@@ -272,13 +286,14 @@ def test_documented_pytest_examples_pass(page, passed, tmp_path):
 
 
 @pytest.mark.integration
-def test_asyncio_tutorial_ends_with_tests_that_pass_in_strict_mode(tmp_path):
-    asyncio_tutorial.write_example(tmp_path)
+@pytest.mark.parametrize(("edits", "outcome"), [(0, "2 failed"), (2, "2 passed")])
+def test_the_gate_of_the_asyncio_tutorial_passes_only_with_the_fix(edits, outcome, tmp_path):
+    asyncio_tutorial.write_example(tmp_path, edits)
     blocks = FENCED.findall(PAGES["docs/tutorial-asyncio.md"])
     tests = next(text for _, text in blocks if "def test_" in text)
     (tmp_path / "test_payment.py").write_text(tests, encoding="utf-8")
     process = run_in_shell("pytest -q --roamcheck-strict", tmp_path)
-    assert (process.returncode, "2 passed" in process.stdout) == (0, True), process.stdout
+    assert outcome in process.stdout
 
 
 def test_semantics_page_names_every_property_network_assumption_and_preset():

@@ -21,14 +21,14 @@ nav:
   - Contents: docs/README.md
   - Start:
       - Installation: docs/install.md
-      - "Tutorial: a protocol": docs/tutorial.md
+      - Vary, compare, prove: docs/guides/variants.md
+      - Hunts: docs/guides/hunts.md
       - "Tutorial: an asyncio service": docs/tutorial-asyncio.md
+      - "Tutorial: a protocol": docs/tutorial.md
       - Glossary: docs/reference/glossary.md
   - The papers:
       - Findings: FINDINGS.md
       - Scenarios: docs/guides/scenarios.md
-      - Vary, compare, prove: docs/guides/variants.md
-      - Hunts: docs/guides/hunts.md
       - What is transcribed: docs/reference/papers.md
       - Scenario semantics: docs/semantics.md
       - The published bugs: docs/findings/protocols.md

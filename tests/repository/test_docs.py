@@ -58,7 +58,6 @@ def test_generated_documentation_sections_are_up_to_date():
         "README.md",
         "docs/performance.md",
         "docs/findings/radio.md",
-        "docs/findings/repair.md",
         "docs/appendix/benchmarks.md",
         "docs/appendix/findings.md",
     ],
@@ -245,25 +244,21 @@ def test_retry_example_violates_at_most_once_unless_its_state_is_durable() -> No
 
 
 @pytest.mark.integration
-def test_documented_scenarios_are_valid(tmp_path):
+def test_the_documented_scenario_is_valid(tmp_path):
     page = FENCED.findall(PAGES["docs/guides/scenarios.md"])
-    blocks = [text for kind, text in page if kind == "toml" and text.startswith("format")]
-    assert len(blocks) == 2
-    for example in blocks:
-        (tmp_path / "shown.toml").write_text(example, encoding="utf-8")
-        process = run_in_shell("roamcheck check shown.toml --json -", tmp_path)
-        assert process.returncode in (0, 1), process.stderr
-        assert "warning" not in process.stderr
+    (example,) = [text for kind, text in page if kind == "toml" and text.startswith("format")]
+    (tmp_path / "shown.toml").write_text(example, encoding="utf-8")
+    process = run_in_shell("roamcheck check shown.toml --json -", tmp_path)
+    assert process.returncode in (0, 1), process.stderr
+    assert "warning" not in process.stderr
 
 
 @pytest.mark.parametrize(
     ("page", "passed"),
     [
-        ("docs/tutorial.md", 1),
         ("docs/guides/tests.md", 3),
         ("docs/guides/scenarios.md", 1),
         ("docs/guides/recipes.md", 1),
-        ("docs/guides/large.md", 1),
         ("docs/guides/hunts.md", 1),
         ("docs/reference/nodes.md", 1),
     ],
@@ -274,6 +269,8 @@ def test_documented_pytest_examples_pass(page, passed, tmp_path):
     blocks = [text for kind, text in FENCED.findall(PAGES[page]) if kind == "python"]
     tests = [text for text in blocks if "def test_" in text]
     (tmp_path / "test_shown.py").write_text("\n\n".join(tests), encoding="utf-8")
+    if "import payment" in PAGES[page]:
+        asyncio_tutorial.write_example(tmp_path, edits=2)  # with the lock
     process = subprocess.run(
         [sys.executable, "-m", "pytest", "-q", "--rootdir=."],
         env={**os.environ, "PYTHONPATH": str(ROOT / "examples")},

@@ -37,10 +37,10 @@ ABLATIONS = (  # mutants that each remove one mechanism
 )
 
 
-def pseudocode(*numbers: str) -> str:
-    """Return the lines of these algorithms, or of all four, from their modules' docstrings."""
+def pseudocode() -> str:
+    """Return the lines of the four algorithms, from their modules' docstrings."""
     sections = []
-    for name in [MODULES[int(number) - 1] for number in numbers] or MODULES:
+    for name in MODULES:
         docstring = import_module(f"roamcheck.spec.repaired.{name}").__doc__ or ""
         title = " ".join(docstring.partition(".")[0].split())
         lines = re.findall(r"^ *(\d+)(  .*)$", docstring, re.MULTILINE)

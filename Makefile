@@ -145,7 +145,7 @@ bench: $(VENV)/installed-for-use
 	$(if $(ARGS),,$(BIN)/python benchmarks/simulators.py)
 
 # MkDocs wants all pages in one folder: build/pages links to them, so that their links to each other are the same here and there.
-PAGES := README.md FINDINGS.md ARCHITECTURE.md CONTRIBUTING.md CHANGELOG.md LICENSE docs examples traces
+PAGES := README.md FINDINGS.md ARCHITECTURE.md CONTRIBUTING.md CHANGELOG.md LICENSE docs examples traces benchmarks spec
 
 docs: $(VENV)/installed-for-docs
 	@rm -rf build/pages build/site && mkdir -p build/pages/tests

@@ -167,13 +167,10 @@ def init_variant(file: str, algorithm: str) -> None:
 
     module = find_algorithm(algorithm)
     write_new_file(file, starter(module))
-    base = starter_base(module)
     option = f"--protocol {shlex.quote(file)}"
-    report.say(f"wrote {file}, a variant of {base}; edit it, check it, and compare them:")
+    report.say(f"wrote {file}, a variant of {starter_base(module)}; edit, check and hunt it:")
     report.say(f"  roamcheck check {SCENARIO} {option} --strict")
-    report.say(f"  roamcheck sweep bundled --protocol {base} {option} \\")
-    report.say("    --max-states 2000 --seeds 0 --out results")
-    report.say("  roamcheck report results")
+    report.say(f"  roamcheck search {option} --brokers 2-32 --seconds 60")
 
 
 def write_new_file(file: str, text: str) -> None:

@@ -72,7 +72,7 @@ if TYPE_CHECKING:
     from roamcheck.programs.program import Program as Program
     from roamcheck.simulator.timing import Timing as Timing
 
-__version__ = "0.4.0"  # a test keeps this equal to pyproject.toml
+__version__ = "0.5.0"  # a test keeps this equal to pyproject.toml
 _IMPORT_TIME = time()  # a user's module that is edited after this must be imported again
 
 _EXPORTS = {

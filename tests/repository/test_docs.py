@@ -121,6 +121,7 @@ def test_the_readme_quotes_its_hunt(folder):
     (folder / "mine.py").write_text(readme_blocks("python")[0], encoding="utf-8")
     command, _, shown = readme_blocks("text")[0].removeprefix("$ ").partition("\n")
     assert_prints(command, shown, folder)
+    assert_prints("roamcheck check broker-migration-far --protocol mine.py", "PASSED", folder)
 
 
 def test_the_guide_to_variants_quotes_algorithm_6_as_it_is():
@@ -227,9 +228,9 @@ def test_slow_documented_commands_run(block, folder):
     run_all(BLOCKS[block], folder)
 
 
-@pytest.mark.parametrize("page", ["README.md", "docs/guides/variants.md"])
 @pytest.mark.integration
-def test_the_documented_variant_fixes_its_scenario(page, folder):
+def test_the_documented_variant_fixes_its_scenario(folder):
+    page = "docs/guides/variants.md"
     variant = next(text for _, text in FENCED.findall(PAGES[page]) if "= variant(" in text)
     (folder / "mine.py").write_text(variant, encoding="utf-8")
     commands = re.findall(r"^(roamcheck .*)# (violated|holds)$", PAGES[page], re.MULTILINE)

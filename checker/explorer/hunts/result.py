@@ -12,9 +12,11 @@ from roamcheck.checker.core.support.text import plural
 from roamcheck.checker.core.traces.trace import Trace
 from roamcheck.checker.core.verdicts.stats import Stats
 from roamcheck.model.scenario import Scenario, to_toml
+from roamcheck.spec.readings import AMENDED
 
 from .causes import Cause
 from .confirmation import BaseOutcome
+from .system import HuntSystem
 
 BASE_OUTCOMES = {"holds": "holds", "fails": "fails too", "undecided": "is undecided"}
 
@@ -130,4 +132,15 @@ class HuntResult(Result):
             total = plural(sum(self.failing_runs.values()), "run")
             counts = ", ".join(f"{name} {count:,}" for name, count in self.failing_runs.items())
             lines.append(f"{total} failed ({counts}); {self.shrunk_runs:,} shrunk")
+        outcomes = {finding.base for finding in self.findings}
+        if "fails" in outcomes and "holds" not in outcomes:
+            lines.append(self.masking_note())
         return lines
+
+    def masking_note(self) -> str:
+        note = "no failure is shown to be the variant's own, but inherited ones can hide it"
+        assert isinstance(self.system, HuntSystem)
+        config = self.system.config
+        if replace(config, readings=AMENDED).reading_values() != config.reading_values():
+            note += "; --readings amended may remove some of them"
+        return note

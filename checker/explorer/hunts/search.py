@@ -141,12 +141,11 @@ class HuntSearch:
         if self.unexamined is None:
             return
         seed, run = self.unexamined
-        assert run.failure is not None
         self.show_progress(f"shrinking {plural(len(run.steps), 'step')}")
         with self.hunter.guarded():
             examined = examine(self.hunter, run)
         base = None
-        if self.system.config.variant is not None and not run.failure.is_suspected:
+        if self.system.config.variant is not None:
             base = base_outcome(examined.scenario, examined.property)
         finding = SeedFinding(
             seed=seed,

@@ -111,6 +111,7 @@ def test_the_printed_commands_reproduce_the_failure(options, body, codes):
     [
         ("--protocol mine.py", "return i", "holds", "moves, where mft-pubsub-r holds"),
         ("--protocol mine.py --radio silent", "", "fails", ", where mft-pubsub-r fails too"),
+        ("--protocol mine.py --radio silent --readings amended", "", "fails", "can hide it\n"),
         ("--protocol mft-pubsub", "", None, " moves\n"),
     ],
 )
@@ -119,6 +120,7 @@ def test_a_finding_says_whether_the_variant_is_to_blame(options, body, base, wor
     process, record = hunt(f"--first {options}")
     assert [finding["base"] for finding in record["findings"]] == [base]
     assert words in process.stdout
+    assert ("inherited ones can hide it" in process.stdout) == (base == "fails")
 
 
 def test_a_hunt_overwrites_no_edited_scenario():

@@ -65,6 +65,7 @@ class DeviationSearch:
         self.learned: Learned | None = None  # selects the model in which the natural run ended
         # An execution that fails is run again, to go on beyond the failure.
         self.counted_as: End | None = None
+        self.counted_steps = 0
         self.ignored: set[str] = set()
 
     @property
@@ -138,13 +139,16 @@ class DeviationSearch:
         if execution.end is End.IMPOSSIBLE:
             self.known[self.level] -= 1
             return
+        steps = len(execution.run.taken)
         if self.counted_as is None:
             self.done[self.level] += 1
-            runs.count(len(execution.run.taken))
+            runs.count(steps)
         elif self.counted_as is End.FAILURE:
             self.endings[End.FAILURE] -= 1
+            runs.sampler.recount(self.counted_steps, steps)
         else:
             return
+        self.counted_steps = steps
         self.counted_as = execution.end
         self.endings[execution.end] += 1
 

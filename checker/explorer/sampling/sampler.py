@@ -317,7 +317,11 @@ class Sampler:
     def count(self, length: int) -> None:
         """Count a run of this many steps."""
         self.run_count += 1
-        self.steps += length
+        self.recount(0, length)
+
+    def recount(self, counted: int, length: int) -> None:
+        """Correct the length of a run that has gone on after it was counted."""
+        self.steps += length - counted
         self.max_depth = max(self.max_depth, length)
 
     def pause(self) -> None:

@@ -181,10 +181,11 @@ class Driver:
         return sampler
 
     def show_progress(self, progress: SamplingProgress) -> None:
+        self.show(f"level {self.search.level}, {progress.activity or self.position()}")
+
+    def position(self) -> str:
         search = self.search
-        level = search.level
-        position = f"{search.done[level]:,} of {search.known[level]:,} executions"
-        self.show(f"level {level}, {progress.activity or position}")
+        return f"{search.done[search.level]:,} of {search.known[search.level]:,} executions"
 
     def make_runs(self, sampler: Sampler) -> ProgramRuns:
         return ProgramRuns(self.builder, sampler, Memory(), self.leads)

@@ -8,8 +8,11 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from functools import cached_property
+from math import inf
+from time import process_time
 
 from roamcheck.checker.core.check import Check
+from roamcheck.checker.core.diagnosis.run import log_note
 from roamcheck.checker.core.results.assembly import make_result
 from roamcheck.checker.core.results.result import Result
 from roamcheck.checker.core.support.text import plural
@@ -39,6 +42,8 @@ from .levels import DeviationSearch
 from .plans import Habits
 from .scrutiny import Evidence, ScrutinizedRuns
 
+CPU_SECONDS_BEFORE_NOTE = 30
+
 
 class DeviationCheck(Check):
     def run(self) -> Result:
@@ -53,6 +58,10 @@ class Gate(Driver):
     def evidence(self) -> Evidence:
         return Evidence()
 
+    @cached_property
+    def note_due(self) -> float:
+        return process_time() + CPU_SECONDS_BEFORE_NOTE
+
     @property
     def is_complete(self) -> bool:
         is_disturbed = self.is_interrupted or self.obstacle is not None
@@ -63,6 +72,9 @@ class Gate(Driver):
 
     def advance(self, runs: ProgramRuns) -> None:
         assert isinstance(runs, ScrutinizedRuns)
+        if process_time() >= self.note_due and self.executions:
+            self.note_due = inf
+            log_note(self.workload())
         earlier = self.search.latest
         super().advance(runs)
         latest = self.search.latest
@@ -73,6 +85,18 @@ class Gate(Driver):
             self.search = DeviationSearch(self.search.limit)
             self.leads.by_seed.clear()
             raise RebuildWith(NOTHING_LEARNED)
+
+    def workload(self) -> str:
+        """Say how much is left and what shortens it. A CI log has no spinner to tell."""
+        note = (
+            f"level {self.search.level} has run {self.position()}, of up to {self.longest:,} steps"
+        )
+        if places := sorted({site[0] for site in self.search.root.habits.endless}):
+            note += (
+                f". Endless timers from {', '.join(places)} lengthen them, unless clock_limit or"
+                " dormant_timers stops those"
+            )
+        return note
 
     def result_of(self, sampler: Sampler, ending: Ending) -> Result:
         model = sampler.model

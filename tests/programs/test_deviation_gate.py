@@ -10,7 +10,7 @@ from roamcheck import ModelError, UsageError, check, load, replay, search
 from roamcheck.app.commands.check import check as check_command
 from roamcheck.checker.explorer.sampling import sampler
 from roamcheck.checker.explorer.sampling.search import search_system
-from roamcheck.programs.deviations import interlude
+from roamcheck.programs.deviations import gate, interlude
 
 from .models.gated import (
     Raising,
@@ -40,6 +40,22 @@ def test_a_complete_level_passes_within_the_bounds_that_it_names():
     assert result["no_exception"].bounded
     assert result.summary().endswith(f"all {count} executions with up to 1 deviation")
     assert result.stats.levels.calm_bound in str(result)
+
+
+def test_an_execution_is_counted_beyond_its_witness():
+    plain = check(network(Server(beats=True), always=[at_most_two]), deviations=0).stats
+    model = network(Server(beats=True), always=[at_most_two], sometimes=[has_one])
+    with_goal = check(model, deviations=0).stats
+    assert (with_goal.transitions, with_goal.depth) == (plain.transitions, plain.depth)
+
+
+@pytest.mark.parametrize("beats", [True, False])
+def test_a_long_check_says_once_what_is_left(beats, monkeypatch, caplog):
+    monkeypatch.setattr(gate, "CPU_SECONDS_BEFORE_NOTE", 0)
+    check(network(Server(beats=beats), always=[at_most_two]), deviations=1)
+    [note] = caplog.messages
+    assert "level 1 has run 0 of" in note
+    assert ("Endless timers from gated.py:" in note) == beats
 
 
 def test_the_command_finds_a_bug_at_its_level_and_saves_a_trace_that_replays(tmp_path):

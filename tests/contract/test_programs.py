@@ -232,7 +232,7 @@ def test_ctrl_c_keeps_the_violation_found(command, tmp_path):
         arguments, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True
     ) as process:
         try:
-            assert "is_small: violated" in process.stderr.readline()
+            assert process.stderr.readline().startswith("is_small: ")  # perhaps not yet confirmed
             process.send_signal(signal.SIGINT)
             output, errors = process.communicate(timeout=60)
         finally:

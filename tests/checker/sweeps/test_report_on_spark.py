@@ -20,6 +20,7 @@ def root(tmp_path_factory):
     folder = tmp_path_factory.mktemp("reports")
     sweep_counting(folder)
     sweep_into(folder / "scenarios", small_plan(("child-above-parent",)))
+    small_hunt(folder / "hunt", "--protocol=mft-pubsub")
     copy_sample("e5db5db", "sweep", folder)
     return folder
 
@@ -44,8 +45,7 @@ def borrow_session(session, monkeypatch):
 
 
 def test_hunt_report_from_a_uri_matches_sqlite(root):
-    folder = small_hunt(root / "hunt", "--protocol=mft-pubsub")
-    assert report_json(f"{MOUNT}/hunt", master=None) == report_json(folder)
+    assert report_json(f"{MOUNT}/hunt", master=None) == report_json(root / "hunt")
 
 
 def test_network_report_from_a_uri_matches_sqlite(root, tmp_path):

@@ -110,7 +110,8 @@ NEWEST := $(abspath $(VENV))/python$(NEWEST_PYTHON)
 NEWEST_TESTS := tests/native tests/nodes tests/programs tests/model/classes tests/model/compiler/test_property_functions.py tests/compat/test_other_pythons.py
 NEWEST_TOOLS := import re, tomllib; tools = tomllib.load(open("pyproject.toml", "rb"))["project"]["optional-dependencies"]["dev"]; \
 	print(*filter(re.compile("pytest|hypothesis|h2").match, tools))
-NEWEST_SELECTION := --rows=3
+# The longer tests of programs would take more time than all the rest, so only check-all repeats them.
+NEWEST_SELECTION := --rows=3 -k 'not (programs and integration)'
 comma := ,
 
 # A failed compilation does not fail the installation: tests/native reports it. Optimizing would take longer than it saves.

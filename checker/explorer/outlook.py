@@ -8,6 +8,8 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
+from math import inf
+from time import process_time
 
 import networkx as nx
 
@@ -21,6 +23,9 @@ from .sampling.lazy_graph import HandlerRaised, LazyGraph, StateNode
 from .sampling.monitor import final_cycle
 
 MAX_STATES = 3_000  # per look-ahead
+# For `point_of_no_return`. A limit on states does not bound its time: a step of a program can take
+# a thousand times as long as a step of a protocol.
+MAX_CPU_SECONDS = 3
 SUPPORTED_KINDS = (
     PropertyKind.EVERY_STATE,
     PropertyKind.QUIESCENT,
@@ -92,18 +97,20 @@ class Lookahead:
             return replace(outlook, violation_distance=verdict.counterexample.length)
         return outlook if isinstance(verdict, Holds) else None
 
-    def try_explore(self, state: State, doomed: set[StateNode]) -> Outlook | None:
+    def try_explore(
+        self, state: State, doomed: set[StateNode], deadline: float = inf
+    ) -> Outlook | None:
         """As `explore`, but None if a handler raises or a step needs the model to be rebuilt."""
         try:
-            return self.explore(state, doomed)
+            return self.explore(state, doomed, deadline)
         except (HandlerRaised, RebuildModel):
             return None
 
-    def explore(self, state: State, doomed: set[StateNode]) -> Outlook | None:
-        """Search breadth first from `state`. Return None if that exceeds `max_states`.
+    def explore(self, state: State, doomed: set[StateNode], deadline: float) -> Outlook | None:
+        """Search breadth first from `state`. Return None beyond `max_states` or `deadline`.
 
         The search skips `doomed`, the states from which no execution succeeds, and extends that
-        set.
+        set. The deadline is a value of `process_time`.
         """
         start = self.graph.node_of(state)
         if self.property.kind not in SUPPORTED_KINDS:
@@ -133,7 +140,7 @@ class Lookahead:
                 if successor not in distance and successor not in doomed:
                     distance[successor] = distance[node] + 1
                     queue.append(successor)
-            if len(queue) > self.max_states:
+            if len(queue) > self.max_states or process_time() > deadline:
                 return None
         has_cycle = is_cyclic(successors)
         # An endless execution may succeed too, except for a RUN property, which needs it to end.
@@ -161,15 +168,16 @@ class Lookahead:
         """Return the number of the first step after which a violation is unavoidable.
 
         Return None if a later move can still repair the last state, or the search exceeds its
-        limit.
+        limits.
 
         `states` are those of an execution, so step n leads to `states[n]`. The result is also None
         if a violation is unavoidable from the start.
         """
         # States from which no execution succeeds. Going backwards lets each search skip them.
         doomed: set[StateNode] = set()
+        deadline = process_time() + MAX_CPU_SECONDS
         for number in range(len(states) - 1, -1, -1):
-            outlook = self.try_explore(states[number], doomed)
+            outlook = self.try_explore(states[number], doomed, deadline)
             if outlook is None or outlook.can_succeed:
                 # This is the last state that can succeed, so the step out of it is the answer.
                 return number + 1 if outlook and number < len(states) - 1 else None

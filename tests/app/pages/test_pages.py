@@ -136,6 +136,13 @@ def test_violation_is_avoidable_before_the_point_of_no_return_and_inevitable_aft
     assert (before.label, after.label) == ("can fail", "must fail")
 
 
+def test_a_page_has_no_critical_step_if_the_search_for_it_runs_out_of_time(monkeypatch) -> None:
+    trace = replay(next(path for path in TRACES if path.stem == "modular.no-duplicate"))
+    assert "Unavoidable after step 6" in page_export.view_of(trace).detail
+    monkeypatch.setattr("roamcheck.checker.explorer.outlook.MAX_CPU_SECONDS", -1)
+    assert "Unavoidable" not in page_export.view_of(trace).detail
+
+
 def test_explorer_failure_prediction_does_not_depend_on_earlier_queries() -> None:
     result = check(network_of("phone"))
     model = result.model

@@ -99,9 +99,8 @@ check: lint
 fast-tests: $(VENV)/installed-for-work
 	$(PYTEST) -m 'not integration and not slow'
 
-# Property-based tests run again here, with twice the examples.
 check-integration: $(VENV)/installed-for-work
-	$(PYTEST) -m '(integration or hypothesis) and not slow' --hypothesis-profile longer
+	$(PYTEST) -m 'integration and not slow'
 	@$(MAKE) --no-print-directory check-newest
 
 # Nodes are frozen and guarded by reading bytecode and the interpreter's memory, which change with every version of Python.

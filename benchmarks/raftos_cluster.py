@@ -17,6 +17,7 @@ logging.getLogger("raftos").disabled = True
 
 import raftos  # noqa: E402
 from raftos import server, state, storage, timer  # noqa: E402
+from raftos.cryptors import DummyCryptor  # noqa: E402
 from raftos.serializers import JSONSerializer  # noqa: E402
 
 from roamcheck import Network, Program  # noqa: E402
@@ -26,7 +27,8 @@ RUNS, STEPS = 500, 120
 # whereas roamcheck's runs are full of elections.
 LATENCY = 0.001, 10.0
 ADDRESSES = {f"n{n}": f"10.0.0.{n + 1}:8000" for n in range(3)}
-raftos.configure({"serializer": JSONSerializer, "log_path": "raft-data/"})
+# If cryptography is installed, the default cryptor encrypts each datagram differently.
+raftos.configure({"serializer": JSONSerializer, "cryptor": DummyCryptor, "log_path": "raft-data/"})
 asyncio.futures.InvalidStateError = asyncio.InvalidStateError  # where it was until Python 3.8
 
 

@@ -3,6 +3,7 @@
 import asyncio
 
 import raftos
+from raftos.cryptors import DummyCryptor
 from raftos.serializers import JSONSerializer
 from raftos.server import Node
 from raftos.state import Leader
@@ -23,7 +24,13 @@ class Peer(Program):
 
     async def main(self):
         raftos.configure(
-            {"serializer": JSONSerializer, "log_path": "raft/", "on_leader": self.write}
+            {
+                "serializer": JSONSerializer,
+                # If cryptography is installed, the default encrypts each datagram differently.
+                "cryptor": DummyCryptor,
+                "log_path": "raft/",
+                "on_leader": self.write,
+            }
         )
         await raftos.register(self.address, cluster=self.cluster)
         self.raft = Node.nodes[-1].state

@@ -14,7 +14,7 @@ async def main(is_silent):
         await server.listen(0, "127.0.0.1")
     await node.bootstrap([peer.transport.get_extra_info("sockname")])
     if is_silent:
-        peer.transport.pause_reading()
+        peer.protocol.datagram_received = lambda data, address: None
     try:
         print(f"{is_silent=}: set returns", await node.set("key", "value"))
     except ValueError as error:

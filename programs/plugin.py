@@ -22,12 +22,11 @@ from roamcheck.nodes.guards import watches
 from roamcheck.nodes.learned import FORMER_SOCKETS, Learned
 from roamcheck.nodes.runtime import Runtime
 
-from .certificates import CERTIFICATE_STUBS, CONTEXT_READERS
 from .crashes import run_cut_step
 from .disk.libraries import DISK_STUBS
-from .disk.mounting import DISK_READERS, FILE_FUNCTIONS, REDIRECTIONS
 from .entropy.serving import BOUND_METHODS, SERVED
 from .kinds import is_program_class
+from .mounting import DISK_READERS, FILE_FUNCTIONS, REDIRECTIONS
 from .runtime.addresses import FAMILIES_IGNORED, IPV6
 from .runtime.discarded import COPIES
 from .runtime.environment import ENVIRONMENT
@@ -37,10 +36,11 @@ from .runtime.jobs import EXECUTOR_STUBS
 from .runtime.logged import LOG_STUBS
 from .runtime.readers import READERS, reader_layout
 from .runtime.refusals import REFUSED_FUNCTIONS
+from .runtime.sockets.certificates import CERTIFICATE_STUBS, CONTEXT_READERS
+from .runtime.sockets.tls import TLS_READERS, TLS_STUBS
 from .runtime.time.functions import TIME_STUBS
 from .sealing import ALWAYS_SEALED
 from .timing import JOB, PATIENT_CLOCK, PAUSED, SPINNING
-from .tls import TLS_READERS, TLS_STUBS
 from .wait_orders import WAIT_STUBS
 from .wording.outline import outline
 
@@ -51,15 +51,15 @@ if TYPE_CHECKING:
     from roamcheck.model.network import Network
     from roamcheck.nodes.objects.references import References
 
-    from .checking.diagnosis import ProgramDiagnosis
-    from .checking.facts import ProgramFacts
-    from .checking.lockstep import ProgramLockstep
-    from .checking.nodes import ProgramNodes
-    from .checking.patience import PatientTimeouts
-    from .checking.streams import Sockets
-    from .deviations.alternation import AlternatingSampling
-    from .deviations.gate import DeviationCheck
-    from .deviations.interlude import CheckWithInterlude
+    from .audit.lockstep import ProgramLockstep
+    from .diagnosis.growth import ProgramDiagnosis
+    from .model.facts import ProgramFacts
+    from .model.nodes import ProgramNodes
+    from .model.patience import PatientTimeouts
+    from .model.streams import Sockets
+    from .searches.alternation import AlternatingSampling
+    from .searches.deviations.gate import DeviationCheck
+    from .searches.interlude import CheckWithInterlude
     from .wording.presenter import ProgramPresenter, ProgramWording
 
 watches.STAND_IN_MODULES.add(ConstantHashes.__module__)  # its patches are no change of state
@@ -93,19 +93,19 @@ class ProgramRuntime(Runtime):
 
     def sampling(self) -> AlternatingSampling:
         """Return what draws, shrinks and confirms the runs of one `search`."""
-        from .deviations.alternation import AlternatingSampling
+        from .searches.alternation import AlternatingSampling
 
         return AlternatingSampling()
 
     def confirmed_trace(self, system: NetworkSystem, recording: NetworkRecording) -> Trace:
         """Return the trace of a run that a search has left unconfirmed. Raises ReplayMismatch."""
-        from .sampling.late_confirmation import confirmed_trace
+        from .searches.late_confirmation import confirmed_trace
 
         return confirmed_trace(system, recording)
 
     def lockstep(self) -> type[ProgramLockstep]:
         """Return the class with which the audit compares real programs with the search's states."""
-        from .checking.lockstep import ProgramLockstep
+        from .audit.lockstep import ProgramLockstep
 
         return ProgramLockstep
 
@@ -154,13 +154,13 @@ class ProgramRuntime(Runtime):
 
     def class_nodes(self, network: Network, merges_dicts: bool) -> ProgramNodes:
         """Return what builds the network's class nodes, restores them, and runs their steps."""
-        from .checking.nodes import ProgramNodes
+        from .model.nodes import ProgramNodes
 
         return ProgramNodes(network, merges_dicts)
 
     def timeouts(self) -> type[PatientTimeouts]:
         """Return what makes the steps that fire a program's timers, if the network has no time."""
-        from .checking.patience import PatientTimeouts
+        from .model.patience import PatientTimeouts
 
         return PatientTimeouts
 
@@ -177,7 +177,7 @@ class ProgramRuntime(Runtime):
 
     def tcp(self) -> type[Sockets]:
         """Return what `transport="tcp"` adds to the model: a connection for each socket."""
-        from .checking.streams import Sockets
+        from .model.streams import Sockets
 
         return Sockets
 
@@ -222,25 +222,25 @@ class ProgramRuntime(Runtime):
 
     def check(self) -> type[CheckWithInterlude]:
         """Return the class that runs an exhaustive search, and says early if it may not end."""
-        from .deviations.interlude import CheckWithInterlude
+        from .searches.interlude import CheckWithInterlude
 
         return CheckWithInterlude
 
     def check_by_deviations(self) -> type[DeviationCheck]:
         """Return the class that runs `check --deviations`."""
-        from .deviations.gate import DeviationCheck
+        from .searches.deviations.gate import DeviationCheck
 
         return DeviationCheck
 
     def diagnosis(self) -> ProgramDiagnosis:
         """Return what tells why a search does not end, such as a counter that grows in a task."""
-        from .checking.diagnosis import ProgramDiagnosis
+        from .diagnosis.growth import ProgramDiagnosis
 
         return ProgramDiagnosis()
 
     def facts(self, system: NetworkSystem) -> ProgramFacts:
         """Return the settings and assumptions that head the verdicts. This may build programs."""
-        from .checking.facts import ProgramFacts
+        from .model.facts import ProgramFacts
 
         with system.imports():  # the user's code may import the modules beside it
             return ProgramFacts(system.network, system.learned.has_common_clock)

@@ -29,10 +29,10 @@ from roamcheck.programs.runtime.precision import precision_of
 from roamcheck.programs.timing import JOB, PAUSED, RESUMING, SPINNING
 
 from .crashes import crash_watch
-from .disk.mounting import mounted
 from .entropy.serving import own_entropy
 from .gaps import awaits_start, note_first_answer
 from .kinds import OWN_ATTRIBUTES
+from .mounting import mounted
 from .plugin import ProgramRuntime
 from .runtime.discarded import COPIES
 from .runtime.ending import warn_of_pending_tasks

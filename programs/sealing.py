@@ -11,7 +11,7 @@ So such a package is *sealed*:
 * Its objects count as unreadable, so a program that holds one is compared by history.
 * An object that other code keeps in a global, such as an engine with its pool, is real state. It is
   watched like any other, so each program gets its own version.
-* Listeners on SQLAlchemy's classes are no caches, so `sql_listeners.py` swaps them.
+* Listeners on SQLAlchemy's classes are no caches, so `sqlite/listeners.py` swaps them.
 
 `references.sealed` has the names of a network's sealed packages. `Scan` stops at their code.
 """

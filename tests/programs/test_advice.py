@@ -10,7 +10,7 @@ import pytest
 
 from roamcheck import Network, Program, check
 from roamcheck.checker.core.search import reference
-from roamcheck.programs.checking import overlaps_last
+from roamcheck.programs.searches import overlaps_last
 
 pytestmark = pytest.mark.integration
 SLOW = pytest.mark.slow

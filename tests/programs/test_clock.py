@@ -11,7 +11,7 @@ import pytest
 
 from roamcheck import check, load, replay
 from roamcheck.checker.core.results.result import DISPLAYED
-from roamcheck.programs.deviations.interlude import CheckWithInterlude
+from roamcheck.programs.searches.interlude import CheckWithInterlude
 from support.one_program import OneProgram
 
 MODELS = Path(__file__).parent / "models"

@@ -10,7 +10,8 @@ from roamcheck import ModelError, UsageError, check, load, replay, search
 from roamcheck.app.commands.check import check as check_command
 from roamcheck.checker.explorer.sampling import sampler
 from roamcheck.checker.explorer.sampling.search import search_system
-from roamcheck.programs.deviations import gate, interlude
+from roamcheck.programs.searches import interlude
+from roamcheck.programs.searches.deviations import gate
 
 from .models.gated import (
     Raising,

@@ -8,8 +8,9 @@ from contextlib import suppress
 import pytest
 
 from roamcheck import Network, Node, Program, check
-from roamcheck.programs.deviations import epilogue, routine
-from roamcheck.programs.deviations.levels import DeviationSearch
+from roamcheck.programs.live.planned import routine
+from roamcheck.programs.searches.deviations import epilogue
+from roamcheck.programs.searches.deviations.levels import DeviationSearch
 
 pytestmark = pytest.mark.integration
 

@@ -13,7 +13,7 @@ from roamcheck.checker.core.diagnosis import diagnostician
 from roamcheck.checker.core.diagnosis.deadline import Deadline
 from roamcheck.checker.core.diagnosis.explain import quick_cycle
 from roamcheck.checker.core.search import reference
-from roamcheck.programs.checking import overlaps_last
+from roamcheck.programs.searches import overlaps_last
 
 pytestmark = pytest.mark.integration
 

@@ -7,8 +7,8 @@ from datetime import datetime, timedelta
 import pytest
 
 from roamcheck import Network, Program, check
-from roamcheck.programs.deviations import epilogue, routine
-from roamcheck.programs.sampling import timers
+from roamcheck.programs.live.planned import routine, timers
+from roamcheck.programs.searches.deviations import epilogue
 
 pytestmark = pytest.mark.integration
 

@@ -86,6 +86,6 @@ def test_replay_uses_the_seed_of_the_trace_or_names_it(tmp_path):
 
 @pytest.mark.parametrize("seed", ["random", "0"])
 def test_a_verdict_says_if_another_process_may_differ(seed, tmp_path, monkeypatch):
-    monkeypatch.setattr("roamcheck.programs.checking.facts.hash_seed", lambda: seed)
+    monkeypatch.setattr("roamcheck.programs.model.facts.hash_seed", lambda: seed)
     (model := tmp_path / "letters.py").write_text(MODEL)
     assert ("PYTHONHASHSEED" in str(check(model))) == (seed == "random")

@@ -12,8 +12,8 @@ import pytest
 from roamcheck import ModelError, Network, Program, search
 from roamcheck.checker.core.support.options import STRATEGIES
 from roamcheck.checker.explorer.sampling import live_runs
-from roamcheck.programs.sampling.findings import ProgramFindings
-from roamcheck.programs.sampling.following import StepFollower
+from roamcheck.programs.live.confirmation.findings import ProgramFindings
+from roamcheck.programs.live.confirmation.following import StepFollower
 from support.commands import press_ctrl_c
 
 from .models import sampled

@@ -11,7 +11,9 @@ from roamcheck.checker.explorer.sampling.sampler import Sampler
 from roamcheck.model.classes.calls import ScriptedCall
 from roamcheck.nodes.errors import ModelError
 from roamcheck.programs import restoring
-from roamcheck.programs.sampling import findings, following, replays, runs
+from roamcheck.programs.live import calm, replays
+from roamcheck.programs.live.confirmation import findings, following
+from roamcheck.programs.searches import random_runs as runs
 from support.commands import press_ctrl_c
 
 pytestmark = [pytest.mark.integration, pytest.mark.usefixtures("only_random_runs")]
@@ -20,7 +22,9 @@ STARTS = []
 
 @pytest.fixture(autouse=True)
 def short_phases(monkeypatch):
+    monkeypatch.setattr(calm, "MAX_CALM_STEPS", 400)
     monkeypatch.setattr(findings, "MAX_CALM_STEPS", 400)
+    monkeypatch.setattr(calm, "MANY_CALM_STEPS", 400)
     monkeypatch.setattr(findings, "MANY_CALM_STEPS", 400)
     monkeypatch.setattr(replays, "PATIENCE", 600)
     monkeypatch.setattr(findings, "CYCLE_STEPS", 25)
@@ -323,7 +327,7 @@ def test_the_phase_outlasts_the_rounds_of_a_slow_timer(monkeypatch):
 
     network = Network({"c": Polling()}, eventually_always=[gives_up])
     assert not sampled(network, examples=1, steps=2).traces
-    monkeypatch.setattr(findings, "MAX_WAITING_STEPS", 400)
+    monkeypatch.setattr(calm, "MAX_WAITING_STEPS", 400)
     assert "too short to outlast" in sampled(network, examples=1, steps=2)["gives_up"].reason
 
 

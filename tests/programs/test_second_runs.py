@@ -11,7 +11,7 @@ import pytest
 from roamcheck import Network, Node, Program
 from roamcheck.nodes.guards.purity import REPEATED_CALLS
 from roamcheck.nodes.outcomes import HandlerCall
-from roamcheck.programs.checking.nodes import ProgramNodes
+from roamcheck.programs.model.nodes import ProgramNodes
 
 
 async def wait_for_two():

@@ -7,7 +7,7 @@ from contextlib import suppress
 import pytest
 
 from roamcheck import Network, Program, check
-from roamcheck.programs.deviations import routine
+from roamcheck.programs.live.planned import routine
 
 pytestmark = pytest.mark.integration
 

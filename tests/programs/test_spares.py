@@ -16,7 +16,7 @@ from roamcheck.nodes.learned import NOTHING_LEARNED
 from roamcheck.nodes.objects.adapters import frame_variables
 from roamcheck.nodes.outcomes import HandlerCall
 from roamcheck.programs import restoring
-from roamcheck.programs.checking.nodes import ProgramNodes
+from roamcheck.programs.model.nodes import ProgramNodes
 from roamcheck.programs.runtime import discarded
 from roamcheck.programs.runtime.time.timeline import EPOCH, SECOND
 

@@ -20,8 +20,8 @@ from roamcheck.app.pages.explorer import Explorer
 from roamcheck.checker.core.presenter import export
 from roamcheck.checker.core.results.replay import Execution, build_trace
 from roamcheck.model.interface import Disabled, fire
-from roamcheck.programs.checking.facts import ProgramFacts
-from roamcheck.programs.checking.nodes import ProgramNodes
+from roamcheck.programs.model.facts import ProgramFacts
+from roamcheck.programs.model.nodes import ProgramNodes
 from roamcheck.programs.runtime.describe import bytes_text
 from roamcheck.server.broker import Client
 from roamcheck.server.broker.service import BrokerService

@@ -9,8 +9,8 @@ from roamcheck import Network, Program, replay, search
 from roamcheck.checker.core.networks.builder import NetworkBuilder
 from roamcheck.nodes.errors import ModelError
 from roamcheck.nodes.learned import Learned, RebuildWith
-from roamcheck.programs.sampling.findings import ProgramFindings
-from roamcheck.programs.sampling.replays import LiveShrinker
+from roamcheck.programs.live.confirmation.findings import ProgramFindings
+from roamcheck.programs.live.replays import LiveShrinker
 from support.commands import press_ctrl_c
 from support.commands import roamcheck as command
 

@@ -12,7 +12,7 @@ from roamcheck import check, load, replay
 from roamcheck.app.commands.check import check as check_command
 from roamcheck.app.commands.search import search as search_command
 from roamcheck.app.commands.sweep import sweep as sweep_command
-from roamcheck.programs.checking import overlaps_last
+from roamcheck.programs.searches import overlaps_last
 
 pytestmark = pytest.mark.integration
 MODEL = str(Path(__file__).parent / "models" / "workflow.py")

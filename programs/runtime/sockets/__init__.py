@@ -2,7 +2,7 @@
 
 They behave like those of Linux, and `tests/programs/test_loopback.py` compares the two.
 
-Each stream between two nodes is one connection of the network (`programs/checking/streams.py`).
+Each stream between two nodes is one connection of the network (`programs/model/streams.py`).
 It begins with TCP's three segments, so a client can be connected before its server accepts. A
 kernel remembers neither a connection that it has yet to confirm nor one that it has closed, since
 each such memory would multiply the states of its node.

@@ -143,7 +143,7 @@ class Socket(Options):
     is_full = False  # it waits for "window open"
     has_reopened = False  # it has got that, and not written since
     owes_window = False  # its peer waits for that
-    # Closing TLS; see `programs/tls.py`.
+    # Closing TLS; see `programs/runtime/sockets/tls.py`.
     has_tls = False  # a layer above it answers a "close notify", by closing it
     on_unanswered: Callable[[], object] | None = None  # set while it waits for such an answer
 

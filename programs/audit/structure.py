@@ -1,0 +1,132 @@
+"""Take apart the objects that only a `Program` holds, for `Comparison`. This imports asyncio.
+
+These readers are written apart from the freezer's, which they test. They share only those that
+define what counts as the same state, such as the distance of a clock reading from now.
+
+The audit compares two objects part by part. A *reader* returns, by name, parts that are no ordinary
+attributes. The names appear in the report of a difference. A class's *shape* lists its readers. The
+*freezer* is what turns objects into the states of the search.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import gc
+import weakref
+from collections.abc import Callable
+from contextvars import Context, ContextVar
+from functools import partial
+from types import AsyncGeneratorType, BuiltinMethodType, CoroutineType, FrameType
+from typing import Any
+
+from roamcheck.checker.core.live.structure import Shape, shape_of
+from roamcheck.nodes.class_caches import class_cache
+from roamcheck.nodes.inspection import is_a
+from roamcheck.nodes.objects.adapters import frame_variables
+from roamcheck.programs.mounting import DISK_READERS
+from roamcheck.programs.runtime.readers import READERS as FREEZER_READERS
+from roamcheck.programs.runtime.readers import Reader
+from roamcheck.programs.runtime.sockets.tls import TLS_READERS
+
+SHARED_READERS = FREEZER_READERS | DISK_READERS | TLS_READERS
+LOOP_PACKAGES = ("asyncio", "_asyncio", "_contextvars")
+FUTURE_FIELDS = ("_state", "_result", "_exception", "_cancel_message", "_log_traceback")
+# These C types are not exported. Each only refers to the task, future or coroutine that it serves.
+HELPERS = ("TaskStepMethWrapper", "FutureIter", "coroutine_wrapper", "async_generator_asend")
+
+
+def read_frame(frame: FrameType | None, awaited: object) -> dict[str, Any]:
+    """Return where a coroutine is suspended, and its variables. A finished one has no frame.
+
+    `awaited` is what it waits on. Names in parentheses cannot clash with those of variables.
+    """
+    if frame is None:
+        return {}
+    position = {"(code)": frame.f_code, "(line)": frame.f_lineno, "(instruction)": frame.f_lasti}
+    return {**position, "(awaited)": awaited, **frame_variables(frame)}
+
+
+def read_future(future: Any) -> dict[str, Any]:
+    """Return a future's outcome, its callbacks, and any attributes that were set on it."""
+    parts = {name: getattr(future, name) for name in FUTURE_FIELDS}
+    # A C future has no `__dict__`, yet it takes attributes.
+    state = object.__getstate__(future)
+    # With `__slots__`, the state is a pair, whose first item has the ordinary attributes.
+    attributes: Any = state[0] if isinstance(state, tuple) else state
+    return {**parts, "_callbacks": future._callbacks or [], **(attributes or {})}
+
+
+def read_task(task: Any) -> dict[str, Any]:
+    """Return what a task has beyond a future. In Python 3.11, only `gc` shows its context.
+
+    That is its coroutine, the future that it waits on, whether a cancellation is yet to be thrown
+    in, how many were requested, and its context variables. Each affects what it does next.
+    """
+    contexts = [part for part in gc.get_referents(task) if type(part) is Context]
+    return {
+        "_coro": task._coro,
+        "_fut_waiter": task._fut_waiter,
+        "_must_cancel": task._must_cancel,
+        "cancelling()": asyncio.Task.cancelling(task),
+        "(contexts)": contexts,
+    }
+
+
+def read_helper(helper: object) -> dict[str, Any]:
+    """One of HELPERS has no attributes, so ask the garbage collector what it refers to."""
+    return {"(parts)": gc.get_referents(helper)}
+
+
+def read_whole(reader: Reader, value: object) -> dict[str, Any]:
+    """Reduce a value to what the freezer's `reader` defines as its state."""
+    return {"(compared as)": tuple(reader.read(value))}
+
+
+READERS: dict[type, Callable[[Any], dict[str, Any]]] = {
+    CoroutineType: lambda coroutine: read_frame(coroutine.cr_frame, coroutine.cr_await),
+    AsyncGeneratorType: lambda generator: read_frame(generator.ag_frame, generator.ag_await),
+    BuiltinMethodType: lambda method: {"__name__": method.__name__, "__self__": method.__self__},
+    asyncio.Future: read_future,
+    asyncio.Task: read_task,
+    Context: lambda context: {f"({variable.name})": context[variable] for variable in context},
+    ContextVar: lambda variable: {"name": variable.name},
+    weakref.ref: lambda reference: {"(target)": weakref.ref.__call__(reference)},
+}
+
+
+def are_redefined(*values: Any) -> bool:
+    """Return whether two copies have each defined the class that these values are, or have."""
+    one, other = (value if is_a(value, type) else type(value) for value in values)
+    return one is not other and one.__qualname__ == other.__qualname__
+
+
+@class_cache
+def program_shape(kind: Any) -> Shape:
+    """Return `shape_of(kind)`, extended by what a program's objects hide from it.
+
+    In a shape, `is_mutable` says that it matters which references share an instance, as it does for
+    a future. `is_value` lets `==` decide, which would bypass the readers.
+    """
+    shape = shape_of(kind)
+    # A reader that `is_whole` defines all of the state, so items and attributes are left out.
+    for base in kind.__mro__:
+        if (reader := SHARED_READERS.get(base)) and reader.is_whole:
+            return Shape(
+                container=None,
+                readers=(partial(read_whole, reader),),
+                slots=(),
+                derived=frozenset(),
+                is_mutable=False,
+                is_value=False,
+                has_attributes=False,
+            )
+    readers = [READERS[base] for base in kind.__mro__ if base in READERS]
+    if kind.__name__ in HELPERS:
+        readers.append(read_helper)
+    # Their `==` looks at addresses, as that of a `TimerHandle` does with its callback.
+    is_of_loop = str(kind.__module__).partition(".")[0] in LOOP_PACKAGES
+    return shape._replace(
+        readers=(*shape.readers, *readers),
+        is_mutable=shape.is_mutable or issubclass(kind, asyncio.Future),
+        is_value=shape.is_value and not readers and not is_of_loop,
+    )

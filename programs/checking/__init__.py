@@ -1,1 +1,0 @@
-"""What the audit, the diagnosis and a verdict's heading need to know about programs."""

@@ -1,0 +1,1 @@
+"""Tell why a check of programs does not end."""

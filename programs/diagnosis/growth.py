@@ -1,0 +1,546 @@
+"""Tell what grows in a `Program`, most of whose state is in its tasks and its libraries.
+
+Paths from the node would lead through the insides of asyncio, and change from round to round. So
+each number and length is added to a total for its place in the code: an attribute of a class, or a
+variable of a function.
+
+A `LongRun` is one execution without faults, which favours the timers of one program, its *leader*.
+If it is *hasty*, they even fire before messages arrive. A *round* ends when a timer fires, or after
+some steps without one. A *sample* has a program's totals at one moment. Since the previous sample,
+the run's `fired` has the timers by program and source line, and `active` the programs that changed.
+
+The advice names settings of a program. `clock_limit` ends its clock, whose `bounds.end` is
+otherwise infinite. `dormant_timers` names functions whose timers never fire. `patient` makes timers
+wait for messages in flight, and `ignore` names attributes that states leave out.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import re
+from collections import Counter
+from collections.abc import Iterator, Sequence
+from contextlib import suppress
+from dataclasses import replace
+from itertools import product
+from logging import Logger
+from math import ceil, inf
+from types import AsyncGeneratorType, CoroutineType
+from typing import Any, NamedTuple
+
+from roamcheck.checker.core.diagnosis.deadline import Deadline, OutOfTime
+from roamcheck.checker.core.diagnosis.growth import (
+    GrownPart,
+    RuntimeDiagnosis,
+    is_rising,
+    per_round,
+)
+from roamcheck.checker.core.diagnosis.sizes import MIN_FACTOR
+from roamcheck.checker.core.live.structure import SINGLETONS, parts_of
+from roamcheck.checker.core.networks.system import NetworkSystem
+from roamcheck.checker.core.traces.links import LinkSlots
+from roamcheck.checker.core.verdicts.diagnosis import GrowingCycle
+from roamcheck.model.classes.table import LocalState, LocalStateTable
+from roamcheck.model.interface import Model
+from roamcheck.model.network import ALL
+from roamcheck.nodes.analysis.origins import is_standard
+from roamcheck.nodes.errors import HandlerError
+from roamcheck.nodes.objects.freezing import freeze
+from roamcheck.programs.audit.structure import program_shape
+from roamcheck.programs.restoring import ProgramTable
+from roamcheck.programs.runtime.discarded import COPIES
+from roamcheck.programs.runtime.time.clock import Clock
+from roamcheck.programs.runtime.time.readings import ABSOLUTE
+from roamcheck.programs.runtime.time.stand_ins import ClockReading
+from roamcheck.programs.runtime.time.timeline import SECOND
+from roamcheck.programs.segments import DATA, Segment
+from roamcheck.programs.wording.steps import programs_in
+
+from .long_runs import LongRun
+from .subjects import Subjects, is_compared
+
+MAX_OBJECTS = 50_000
+MODEL_MODULE = re.compile(r"^<[^>]*>\.")  # in the label of a global, whose user knows no such name
+INNER_PACKAGES = (
+    "asyncio",
+    "_asyncio",
+    "builtins",
+    "selectors",
+    "roamcheck.nodes",
+    "roamcheck.programs",
+)
+# The rounds after which a run is measured. They are uneven, so that a counter that wraps around is
+# seen to fall. The first and the last three are evenly spaced, for `per_round`.
+SAMPLED_ROUNDS = (10, 21, 32, 45, 64, 96, 128)
+MIN_SAMPLES = 3  # a run in which nothing has risen by then is given up
+CONFIRMING_SECONDS = 2  # of CPU time, for the later samples
+ROUNDS_TO_ALLOW = 3  # by a proposed `clock_limit`
+HISTORY_ADVICE = (
+    "It is compared by history while {}, whose state cannot be read, so no cycle closes."
+)
+MATTERING_ADVICE = (
+    "A property depends on the timers of {}, so do not silence them. A clock_limit checks only the"
+    " first seconds; `search` reaches later ones."
+)
+CLOCK_ADVICE = (
+    "The program has turned a clock reading into a plain number, so the absolute time is"
+    " part of its state."
+)
+
+
+class Place(NamedTuple):
+    """Where a program keeps a value. One that sorts earlier explains growth better.
+
+    "{}" in `name` stands for the node. `attribute` is set if `ignore` could name the place.
+    """
+
+    is_inner: bool  # in asyncio or the virtual kernel, where growth is an effect, not a cause
+    name: str
+    attribute: str = ""
+
+
+TASKS = Place(False, "number of tasks in {}")
+CLOCK = Place(False, "clock of {}")
+
+
+class ProgramDiagnosis(RuntimeDiagnosis):
+    timer_advice = ("set patient = True in its program",)
+    # Each step of a program costs milliseconds.
+    max_effort = 4_000
+    max_rounds = 128
+
+    def grown(self, values: Sequence[Any], rounds: int) -> list[GrownPart]:
+        """Return what best explains the growth over three states of a program, if anything grew.
+
+        Between two of the `values`, a cycle of steps was taken `rounds` times.
+        """
+        snapshots = [value.node for value in values]
+        # `restore` gives a real program. Variants differ only in dict order, so any will do.
+        samples = [totals(snapshot.restore()) for snapshot in snapshots]
+        cause = cause_in(snapshots[-1].variants[0], samples, rounds)
+        if cause is None:
+            return []
+        advice = "Make the program end, or set clock_limit or dormant_timers in it."
+        return [GrownPart(cause.part, cause.adds, advice=f"{cause.reason} {advice}".lstrip())]
+
+    def message_kind(self, message: Any) -> str:
+        """Name what a socket sends by its purpose, as in "each round adds 1 write".
+
+        Sockets send only `Segment`s, so the class name, which the base gives, would say nothing.
+        """
+        if isinstance(message, Segment):
+            return "write" if message.kind in DATA else message.kind
+        return super().message_kind(message)
+
+    def quick_cycle(
+        self, system: NetworkSystem, deadline: Deadline, counts_queues: bool
+    ) -> GrowingCycle | None:
+        """Look for growth along a few long runs, which is far cheaper than searching all states.
+
+        With `counts_queues`, a channel that fills counts as growth, unless a capacity bounds it.
+        """
+        # A model of its own, since the search may be running. A single run gains nothing from
+        # merging the states that differ only in dict order.
+        builder = replace(system, merges_dicts=False).builder()
+        counts_queues &= system.network.capacity == ALL
+        nodes = [*next(iter(system.network.initial_nodes()))]
+
+        def try_runs(model: Model) -> GrowingCycle | None:
+            """Let each program lead a run, and then a hasty one. Return the first growth found.
+
+            `run.slots` has only programs, so plain nodes are skipped. Garbage collection is held
+            back, since its finalizers would change the programs that are being measured.
+            """
+            # The search tests that steps are repeatable. Each test runs the whole history again.
+            assert builder.class_nodes is not None
+            builder.class_nodes.table.should_repeat = lambda: False
+            # A run takes no overlap, and each one that is tried would repeat the history too.
+            assert builder.lowering is not None
+            merger = builder.lowering.merger
+            assert isinstance(merger.table, ProgramTable)
+            merger.run_handler = merger.table.react_without_overlaps
+            subjects = Subjects(system.network, model)
+            for is_hasty, leader in product((False, True), nodes):
+                # An exception ends only this run. To report it is up to the search.
+                with COPIES.uncollected(), suppress(HandlerError):
+                    run = LongRun(model, leader, is_hasty, subjects)
+                    if leader in run.slots and (
+                        found := growing_cycle(run, deadline, counts_queues)
+                    ):
+                        return found
+            return None
+
+        # This builds the model, and calls again if a step asks for a more detailed one.
+        return builder.with_model(try_runs)
+
+    def size_advice(self, model: Model) -> tuple[str, ...]:
+        """Name what multiplies the states: unreadable objects, and inputs to a busy program."""
+        # All programs share one table, in which the count has left their states.
+        snapshots: list[Any] = [*programs_in(model, model.initial_states[0]).values()]
+        lines = [*history_advice(snapshots[0].merger.table)] if snapshots else []
+        if names := overlapping_nodes(model):
+            advice = "set overlaps = 0 in each program that is not under test"
+            lines.append(f"The overlaps of {', '.join(names)} multiply the states: {advice}.")
+        return tuple(lines)
+
+
+def history_advice(table: LocalStateTable) -> Iterator[str]:
+    """Name the holder of an unreadable object, once for each class whose states it multiplies.
+
+    The evidence is in the states found so far: many differ in nothing but their history.
+    """
+    by_class: dict[type, list[LocalState]] = {}
+    for state in table.states.values():
+        if state.unreadable:
+            by_class.setdefault(state.kind, []).append(state)
+    for kind, states in by_class.items():
+        distinct = len({(state.definition.name, state.form) for state in states})
+        if len(states) < MIN_FACTOR * distinct:
+            continue
+        # It may hold other objects later on, and the line has to cover them all.
+        samples = [*{state.unreadable: state for state in reversed(states)}.values(), states[-1]]
+        found = [unreadable_holders(state) for state in samples]
+        yield (
+            f"{kind.__name__} is compared by history while {found[0].text}, whose state cannot be"
+            f" read. That turns {distinct:,} of its states into {len(states):,}."
+        )
+        if all(each.ignorable for each in found):
+            attributes = dict.fromkeys(name for each in found for name in each.ignorable)
+            yield f"To merge them, add this line to class {kind.__name__}:"
+            yield f"    {ignoring_line(states[0].peek(), [*attributes])}"
+        else:
+            yield (
+                "To merge them, drop the object before the next await. Or, if nothing depends on"
+                " its state, keep it only in an attribute, and name that in `ignore`."
+            )
+
+
+def overlapping_nodes(model: Model) -> list[str]:
+    """Return the programs that an input may reach while they are still busy with another."""
+    programs = programs_in(model, model.initial_states[0])
+    return [name for name, snapshot in programs.items() if snapshot.restore().overlaps]
+
+
+class Cause(NamedTuple):
+    """Why the states of a program do not repeat."""
+
+    part: str
+    adds: str | None = None  # in each round
+    reason: str = ""  # a sentence, if the part does not speak for itself
+    ignorable: tuple[str, ...] = ()  # attributes without which they would repeat
+
+
+def growing_cycle(run: LongRun, deadline: Deadline, counts_queues: bool) -> GrowingCycle | None:
+    """Return what grows throughout a run, and the lines that would bound it.
+
+    The run is sampled after each of SAMPLED_ROUNDS. Returns None as soon as it ends or nothing
+    rises any more. With `counts_queues`, messages that pile up are a cause if no program has one.
+    """
+    samples: dict[str, list[Counter[Place]]] = {name: [] for name in run.slots}
+    # The parts of a state that hold the messages in flight on open connections.
+    queues = [slot for lane in LinkSlots.of(run.model).lanes for slot in lane]
+    lengths = []
+    cycle = None
+    for number, rounds in enumerate(SAMPLED_ROUNDS, 1):
+        try:
+            if not run.advance(rounds, deadline):
+                return None
+        except OutOfTime:
+            if cycle is None:
+                raise
+            break  # rounds that take so long are too many for a search, even if they end
+        if run.fired and all(run.clock(name).bounds.end < inf for name, _ in run.fired):
+            return None  # `clock_limit` will end it
+        for name, history in samples.items():
+            history.append(totals(run.program(name)) if name in run.active else Counter())
+        lengths.append(sum(len(run.state[slot]) for slot in queues))
+        if number < MIN_SAMPLES:
+            continue
+        spacing = rounds - SAMPLED_ROUNDS[number - 2]
+        # The leader is blamed first, since its timers drive the run.
+        causes = {
+            name: cause_in(run.local_state(name), samples[name], spacing)
+            for name in sorted(run.active, key=lambda name: (name != run.leader, name))
+        }
+        holder, cause = next((item for item in causes.items() if item[1]), (run.leader, None))
+        if cause is None and counts_queues and is_rising(lengths):
+            cause = Cause("number of messages in flight")
+        if cause is None:
+            return None
+        if cycle is None:
+            # The first sign of growth earns an allowance of its own, to see whether it lasts.
+            deadline = Deadline(CONFIRMING_SECONDS, deadline.max_calls)
+        cycle = cycle_in_words(run, holder, cause, has_pile_up=is_rising(lengths))
+    return cycle
+
+
+def cycle_in_words(run: LongRun, holder: str, cause: Cause, has_pile_up: bool) -> GrowingCycle:
+    """Return the report of a growing run: what repeats in it, and which settings would end that.
+
+    `cause` is what grows in the program `holder`. `has_pile_up` says that the messages in flight
+    grow too. Each fix is a program's name with a line for its class.
+    """
+    steps = [
+        f"{name}: the {timer.duration / SECOND:g} s timer from {place} fires"
+        for (name, place), timer in run.fired.items()
+    ]
+    steps += [f"{receiver} receives from {sender}" for sender, receiver in run.deliveries]
+    # The programs of a class share their lines. Those that have a `clock_limit` need none.
+    unbounded = [*dict.fromkeys(name for name, _ in run.fired if run.clock(name).bounds.end == inf)]
+    by_class: dict[type, list[str]] = {}
+    for name in unbounded:
+        by_class.setdefault(type(run.program(name)), []).append(name)
+    fixes = [(names[0], line) for names in by_class.values() for line in bounding_lines(run, names)]
+    # No timer fires, but the setting `tick` advances the clock by so many seconds at a time.
+    if not run.fired and (tick := run.program(run.leader).tick):
+        fixes.append((run.leader, f"clock_limit = {ROUNDS_TO_ALLOW * tick:g}"))
+    if cause.ignorable and may_ignore(run, holder, cause.ignorable):
+        fixes.append((holder, ignoring_line(run.program(holder), cause.ignorable)))
+    # The leader's timers went before deliveries, and so may have caused the pile-up. `patient`
+    # forbids that order, which makes it the first thing to try.
+    if run.is_hasty and has_pile_up and not run.program(run.leader).patient:
+        fixes.insert(0, (run.leader, "patient = True"))
+    classes = [type(run.program(name)).__name__ for name, _ in fixes]
+    lines = [line for _, line in fixes]
+    if len({*classes}) > 1:
+        advice = "To end the search, add one of these lines to each class:"
+        lines = sorted(f"{kind}: {line}" for kind, line in zip(classes, lines, strict=True))
+    elif fixes:
+        choice = "one of these lines" if len(fixes) > 1 else "this line"
+        advice = f"To end the search, add {choice} to class {classes[0]}:"
+    else:
+        advice = "Make the program end, or add a constraint=, which gives a bounded verdict."
+    if mattering := mattering_functions(run, unbounded):
+        advice = f"{MATTERING_ADVICE.format(', '.join(mattering))} {advice}"
+    return GrowingCycle(
+        part=cause.part,
+        # Without a timer, a round is an arbitrary number of steps, so an amount would mislead.
+        adds=cause.adds if run.fired else None,
+        steps=tuple(steps),
+        rounds=run.rounds,
+        # True would claim a proof that the model is infinite. This growth was only observed.
+        is_endless=False,
+        advice=f"{cause.reason} {advice}".lstrip(),
+        fixes=tuple(lines),
+    )
+
+
+def bounding_lines(run: LongRun, names: Sequence[str]) -> Iterator[str]:
+    """Yield each setting that would stop the timers of these programs, which have one class.
+
+    A proposed `clock_limit` lets the slowest timer fire ROUNDS_TO_ALLOW times. It also lets each
+    timer that matters to a property take effect, and a time that it stores run out.
+    """
+    timers = [(node, timer) for (node, _), timer in run.fired.items() if node in names]
+    functions = [run.looping_function(node, timer) for node, timer in timers]
+    # `dormant_timers` helps only if each timer has a function by which to name it.
+    if all(functions) and not mattering_functions(run, names):
+        dormant = {*run.program(names[0]).dormant_timers, *filter(None, functions)}
+        yield f"dormant_timers = {tuple_text(sorted(dormant))}"
+    needed = [time + run.ahead for (node, _), time in run.first_changes.items() if node in names]
+    seconds = max([*needed, *(ROUNDS_TO_ALLOW * timer.duration for _, timer in timers)]) / SECOND
+    yield f"clock_limit = {ceil(seconds) if seconds > 0.1 else seconds:g}"
+
+
+def mattering_functions(run: LongRun, names: Sequence[str]) -> list[str]:
+    """Return the functions that keep these programs going, and that a property may depend on."""
+    looping = (
+        (node, run.looping_function(node, timer))
+        for (node, _), timer in run.fired.items()
+        if node in names
+    )
+    return sorted({each for node, each in looping if each and run.matters(node, each)})
+
+
+def may_ignore(run: LongRun, name: str, attributes: Sequence[str]) -> bool:
+    """Return false if a property reads one of a program's attributes, or its code compares one."""
+    kinds = {type(value) for _, value in placed_values(run.program(name))}
+    own = [kind for kind in kinds if not is_standard(kind)]
+    return not any(each in run.subjects.names or is_compared(each, own) for each in attributes)
+
+
+def ignoring_line(program: Any, attributes: Sequence[str]) -> str:
+    """The line replaces the class's `ignore`, so it must keep the present names."""
+    names = tuple_text([*type(program).ignore, *attributes])
+    return f"ignore = {names}  # only if nothing depends on it"
+
+
+def tuple_text(names: Sequence[str]) -> str:
+    items = ", ".join(f'"{name}"' for name in names)
+    return f"({items},)" if len(names) == 1 else f"({items})"
+
+
+def cause_in(state: LocalState, samples: Sequence[Counter[Place]], spacing: int) -> Cause | None:
+    """Return what grew in a program. The last three samples are `spacing` rounds apart.
+
+    The best explanation is a place in the program's or a library's code. Next is an object that
+    cannot be read, which keeps states from being equal, and last a place inside the event loop.
+    """
+    node = state.definition.name
+    histories = {place: [sample[place] for sample in samples] for place in samples[-1]}
+    rising = [place for place, history in histories.items() if keeps_rising(history)]
+    unreadable = unreadable_cause(state)
+    own = [place for place in rising if not place.is_inner]
+    if not rising or (unreadable and not own):
+        return unreadable
+    # The clock rises along with any counter, so a counter says more.
+    place = min(rising, key=lambda place: (place.is_inner, place is CLOCK, place))
+    # None unless each round adds the same. The clock's nanoseconds are not worth showing.
+    step = per_round(histories[place][-3:], spacing)
+    adds = None if step is None or place is CLOCK else f"{step:,g}"
+    reason = CLOCK_ADVICE if CLOCK in rising else ""
+    attributes = dict.fromkeys(place.attribute for place in own)
+    # `ignore` makes the states repeat only if it can remove every cause.
+    is_ignorable = all(attributes) and not unreadable
+    return Cause(
+        place.name.replace("{}", node), adds, reason, tuple(attributes) if is_ignorable else ()
+    )
+
+
+def keeps_rising(history: Sequence[float]) -> bool:
+    """A counter may skip rounds, but it never falls, and it rises to the end."""
+    return history == sorted(history) and is_rising(history[-3:])
+
+
+def unreadable_cause(state: LocalState) -> Cause | None:
+    """Blame an object whose state cannot be read, such as a C parser, if the program holds one.
+
+    Such a program is compared by all its inputs so far, so no state repeats.
+    """
+    if not state.unreadable:
+        return None
+    text, ignorable = unreadable_holders(state)
+    part = f"history of inputs of {state.definition.name}"
+    return Cause(part, None, HISTORY_ADVICE.format(text), ignorable)
+
+
+class Holders(NamedTuple):
+    text: str  # such as "the attribute parser of a holds a pyexpat.xmlparser"
+    ignorable: tuple[str, ...]  # the attributes without which all can be read, if there are such
+
+
+def unreadable_holders(state: LocalState) -> Holders:
+    """Find where a program keeps the objects that cannot be read.
+
+    `state.unreadable` names only the first such class, as "module:name". So the loop ignores the
+    attributes that hold it, and looks for the next, until no such class is `left`.
+    """
+    kind = state.unreadable
+    program = state.peek()
+
+    def first_unreadable(*more: str) -> str:
+        """Return the class that is still unreadable with `more` attributes ignored, or ""."""
+        ignore = (*type(program).ignore, *more)
+        return freeze(program, state.definition.references, ignore=ignore, lenient=True).unreadable
+
+    node = state.definition.name
+    places: list[Place] = []
+    attributes: list[str] = []
+    left = kind
+    while left:
+        name = left.rpartition(":")[2]
+        holders = (p for p, value in placed_values(program) if type(value).__qualname__ == name)
+        found = [*dict.fromkeys(place for place in holders if place not in places)]
+        places += found
+        # The user cannot ignore a variable, or a part of the event loop.
+        if not found or not all(place.attribute and not place.is_inner for place in found):
+            break
+        attributes += [place.attribute for place in found]
+        left = first_unreadable(*attributes)
+    holder = "the " + places[0].name.replace("{}", node) if places else "it"
+    ignorable = () if left else tuple(dict.fromkeys(attributes))
+    return Holders(f"{holder} holds a {kind.replace(':', '.')}", ignorable)
+
+
+def totals(program: Any) -> Counter[Place]:
+    """Return the sum of the numbers and lengths at each place.
+
+    Unfinished tasks have one total, wherever they are held. A number counts without its sign, so
+    that one which keeps falling is growth too.
+    """
+    sums: Counter[Place] = Counter()
+    for place, value in placed_values(program):
+        if type(value) in (int, float):
+            sums[place] += abs(value)
+        elif type(value) in (str, bytes, bytearray):
+            sums[place] += len(value)
+        elif isinstance(value, asyncio.Task):
+            sums[TASKS] += not value.done()
+        elif isinstance(value, Clock):
+            # Below the level ABSOLUTE, states omit the time itself, so its rise is harmless.
+            sums[CLOCK] += value.time.now if value.readings.level >= ABSOLUTE else 0
+        elif items := items_of(value):
+            sums[place] += len(items)
+    return sums
+
+
+def placed_values(program: Any) -> Iterator[tuple[Place, Any]]:
+    """Yield each number and string of a program, and each object once.
+
+    Each comes with its place; the items of a container share the container's. The walk is breadth
+    first, so a shared object gets the place nearest to the program. Numbers and strings are not
+    tracked by address, since unrelated places may share one.
+    """
+    queue = [(TASKS, program)]  # the root's place gets nothing
+    seen: set[int] = set()
+    for place, value in queue:  # the queue grows during the loop
+        if type(value) in (int, float, str, bytes, bytearray):
+            yield place, value
+        elif id(value) not in seen and len(seen) < MAX_OBJECTS and not is_leaf(value):
+            seen.add(id(value))
+            yield place, value
+            queue += [(place, item) for item in items_of(value)]
+            queue += placed_parts(value, place, program)
+
+
+def is_leaf(value: object) -> bool:
+    """Classes, modules, enums, loggers and clock readings lead away from a program's own data."""
+    return value is None or isinstance(value, (*SINGLETONS, Logger, ClockReading))
+
+
+def items_of(value: Any) -> list[Any]:
+    """Return the items of a container; of a dict, only the values, since keys are only names."""
+    # The built-in class that holds the items. Its methods run none of a subclass's code.
+    base = program_shape(type(value)).container
+    if base is None:
+        return []
+    return [*(base.values(value) if issubclass(base, dict) else base.__iter__(value))]
+
+
+def placed_parts(value: Any, outer: Place, program: Any) -> Iterator[tuple[Place, Any]]:
+    """Yield an object's attributes or variables. `outer` is the place of the object itself.
+
+    Each comes with a place in the user's terms, such as "variable n of main() in {}". `parts_of`
+    names the parts, including hidden ones. The loop's `draws` counts the random identifiers handed
+    out, and its `globals` has the program's own values of the globals that it has changed.
+    """
+    parts = parts_of(value, program_shape(type(value)))
+    noun = "attribute"
+    owner = f"{type(value).__name__} in {{}}"
+    module = str(type(value).__module__)
+    if value is program:
+        owner = "{}"
+    elif isinstance(value, CoroutineType | AsyncGeneratorType) and parts:
+        frame: Any = value.cr_frame if isinstance(value, CoroutineType) else value.ag_frame
+        noun = "variable"
+        owner = f"{frame.f_code.co_name}() in {{}}"
+        module = frame.f_globals.get("__name__", "")
+    for name, part in parts.items():
+        if isinstance(value, Clock):
+            yield Place(True, "timers of {}"), part
+        elif name == "draws" and value is program._loop:
+            yield Place(False, "number of random identifiers of {}"), part
+        elif name == "globals" and value is program._loop:
+            for label, each in part.items():
+                yield Place(False, f"global {MODEL_MODULE.sub('', label)} of {{}}"), each
+        elif name == "cell_contents":
+            yield Place(False, "variable of a closure in {}"), part
+        elif name == "__self__":  # a bound method keeps its object
+            yield outer, part
+        elif not name.isidentifier():  # such as what a coroutine awaits
+            if type(part) is not int:  # that is a position in the code
+                yield outer, part
+        elif name not in type(program).ignore:
+            attribute = name if noun == "attribute" else ""
+            is_inner = module.startswith(INNER_PACKAGES)
+            yield Place(is_inner, f"{noun} {name} of {owner}", attribute), part

@@ -1,0 +1,81 @@
+"""A program cannot be copied, so each further outcome of a step repeats all its earlier inputs.
+
+That makes a long run quadratic on the guarded model. But the live run knows its choices, so the
+guarded model can compute only the outcome that they select. It then memoizes less than it should:
+every path is still real, but another run may be missing, and a cycle may only seem fair.
+
+The *guarded model* is the one that `check` searches. Its *table* memoizes the outcomes of each call
+in each state of a node. A *script* has the index of the option taken at each choice of a call.
+"""
+
+from __future__ import annotations
+
+from typing import Any
+
+from roamcheck.model.classes.calls import Script
+from roamcheck.model.classes.merging import Merger
+from roamcheck.model.classes.table import LocalState, call_key
+from roamcheck.nodes.outcomes import HandlerCall
+from roamcheck.programs.live.network import is_program
+from roamcheck.programs.restoring import without_final_zeros
+
+
+class ChosenOutcomes:
+    """Runs the handlers of one build of the model, in place of its table's `react`.
+
+    `has_omitted` says that some call lacks outcomes. Whoever needs them all must then rebuild.
+    """
+
+    def __init__(self, merger: Merger) -> None:
+        self.table = merger.table
+        self.scripts: dict[tuple[str, str], Script] = {}  # of the next step, by node and call
+        self.chosen: dict[tuple[LocalState, str], tuple[Any, ...]] = {}  # what the table lacks
+        self.has_omitted = False
+
+    @classmethod
+    def of(cls, merger: Merger) -> ChosenOutcomes:
+        """Return the instance through which `merger` calls handlers; install one on first use.
+
+        The merger is the part of the model that asks the table for outcomes, by its `run_handler`.
+        """
+        handler: object = merger.run_handler
+        if isinstance(handler, cls):
+            return handler
+        merger.run_handler = installed = cls(merger)
+        return installed
+
+    def expect(self, before: Any, after: Any) -> None:
+        """Note the scripts of the calls that took live programs from `before` to `after`.
+
+        Both list the nodes' states. A history is a linked list of inputs, the latest first.
+        """
+        for old, new in zip(before, after, strict=True):
+            if is_program(new.node):
+                entry = getattr(new.node, "history", None)
+                end = getattr(old.node, "history", None)
+                while entry and end and entry.length > end.length:
+                    script = without_final_zeros(entry.script)  # as in the table's own derivations
+                    self.scripts[entry.call.name, call_key(entry.call)] = script
+                    entry = entry.earlier
+
+    def __call__(self, state: LocalState, call: HandlerCall, key: str) -> tuple[Any, ...]:
+        """Return the outcomes of a call: the expected one if there is a script, or else all.
+
+        `key` identifies the call. An incomplete answer is kept apart from the table's memo.
+        """
+        if (state, key) in self.chosen:
+            return self.chosen[state, key]
+        script = self.scripts.get((call.name, key))
+        # `reactions` is the memo. If it has the call, all outcomes cost nothing.
+        if script is None or key in state.reactions:
+            return self.table.react(state, call)
+        # This may repeat the call to test determinism. The result is None if the node defers it.
+        effects, result = self.table.run_twice(state.definition, state, call, script)
+        results = () if result is None else (result,)
+        if effects.widths:  # the call has made choices, so it has other outcomes
+            # Without `has_branched`, a trace would not look for choices to show.
+            self.has_omitted = self.table.has_branched = True
+            self.chosen[state, key] = results
+        else:
+            state.reactions[key] = results
+        return results

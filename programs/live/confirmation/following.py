@@ -1,0 +1,198 @@
+"""Confirm a run of programs: take its steps again on the *guarded model*, which `check` searches.
+
+The live run says which step comes next, but a step may have several outcomes there. The problem is
+to find the same one cheaply, since both to compute an outcome and to compare programs are slow.
+A wrong pick may lose a finding, but cannot invent one: every path of the graph is a real run.
+
+A *row* is a state of the guarded model: for each slot (a node, a channel), the number of its value.
+A *position* pairs a live state with its row. Steps after the first NUMBERED_STEPS are *late*.
+
+The *executor* takes the live steps, and `lockstep` relates its steps and states to the graph's. An
+*action*, such as a delivery from a to b, is one step of the executor, whereas the graph has a step
+for each of its outcomes. A `Run` is a path in the graph, and its `node` is its last state.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Sequence
+from itertools import zip_longest
+from typing import Any
+
+from roamcheck.checker.core.audit.lockstep import Disagrees, Position
+from roamcheck.checker.core.audit.network_lockstep import NetworkLockstep
+from roamcheck.checker.core.engines.memoized.memo_tables import Row
+from roamcheck.checker.core.live.executor import Unrepeatable
+from roamcheck.checker.core.support.collector import gc_disabled
+from roamcheck.checker.core.support.options import NUMBERED_STEPS
+from roamcheck.checker.explorer.sampling.lazy_graph import HandlerRaised, LazyGraph
+from roamcheck.checker.explorer.sampling.sampler import Run
+from roamcheck.model.classes.table import call_key
+from roamcheck.model.interface import State
+from roamcheck.nodes.snapshot import is_snapshot
+from roamcheck.programs.live.replays import LiveRun
+
+from .chosen_outcomes import ChosenOutcomes
+
+
+class Diverges(Exception):
+    """The graph has no such run. The argument says where the two differ."""
+
+
+class StepFollower:
+    """Follows a run of programs on the graph, and evaluates only the actions that it takes.
+
+    Whichever outcomes it picks, the result is a run of the guarded model. So it compares states,
+    which is slow, only to tell outcomes apart; with `compares_all`, also to explain a difference.
+    `on_step` gets the number of each step before it is taken. With `chosen`, a late step has only
+    the outcome of the live run.
+    """
+
+    def __init__(
+        self,
+        lockstep: NetworkLockstep,
+        graph: LazyGraph,
+        property_indices: Collection[int],
+        compares_all: bool = False,
+        on_step: Callable[[int], None] = lambda _: None,
+        chosen: ChosenOutcomes | None = None,
+    ) -> None:
+        """`property_indices` numbers the properties to evaluate on the way; it may be empty."""
+        self.lockstep = lockstep
+        self.graph = graph
+        self.property_indices = property_indices
+        self.compares_all = compares_all
+        self.on_step = on_step
+        self.chosen = chosen
+        self.has_raised = False  # whether an outcome has; the graph omits those after it
+
+    @gc_disabled(may_collect=False)  # after a collection, a step repeats all inputs of its node
+    def follow(self, live: LiveRun, max_steps: int | None = None, checked_from: int = 0) -> Run:
+        """Return the run, up to its first violation or exception. Raises Diverges.
+
+        A property keeps the copy of a program that it gets, so the next step must build another.
+        Hence properties are not evaluated in late steps before the one numbered `checked_from`.
+        """
+        lockstep = self.lockstep
+        number = 0
+        try:
+            # Starting the programs may have several outcomes too.
+            row = self.matching(None, live.start, lockstep.initial_rows)
+            run = Run(self.graph, self.property_indices, lockstep.initial_rows.index(row))
+            position = Position(live.start, row)
+            for number, (index, state) in enumerate(live.taken[:max_steps], 1):
+                self.on_step(number)
+                outcomes = {} if run.is_over else self.outcomes_towards(run, position, index, state)
+                # The action has raised, or the run has already violated a property or a bound.
+                if outcomes is None or run.is_over:
+                    return run
+                if not outcomes:
+                    step = lockstep.executor.model.steps[index]
+                    if step.needs_effect:  # such as a tick; only the graph sees that it has none
+                        position = Position(state, position.row)
+                        continue
+                    raise Diverges(f"step {number}, {step}, is not enabled in the guarded model")
+                position = Position(state, self.matching(position, state, [*outcomes]))
+                is_checked = not NUMBERED_STEPS < number < checked_from
+                run.take(outcomes[position.row], self.graph.node(position.row), is_checked)
+        except Disagrees as disagrees:
+            # The matching outcome may be one that an exception has hidden, so this shows nothing.
+            if self.has_raised:
+                return run
+            subject, mine, searched = disagrees.args[0]
+            when = f"after step {number}" if number else "at the start"
+            raise Diverges(
+                f"{when}, {subject} is {mine} on live objects, and {searched} in the guarded model"
+            ) from None
+        except Unrepeatable:
+            raise Diverges("a program raises when it gets the same inputs again") from None
+        # A step that raised has no next state, so `taken` lacks it. Let it raise here too, which
+        # records the exception in `run`.
+        if live.raising_step is not None and number == len(live.taken) and not run.is_over:
+            self.outcomes(run, live.raising_step)
+        return run
+
+    def outcomes_towards(
+        self, run: Run, position: Position, index: int, state: State
+    ) -> dict[Row, int] | None:
+        """As `outcomes`, for the step that takes the live run from `position` to `state`.
+
+        A trace numbers the outcome of each early step, so only a late one may leave the others out.
+        """
+        if self.chosen is None or len(run.steps) < NUMBERED_STEPS:
+            return self.outcomes(run, index)
+        # The first slots are the nodes. Their new inputs tell `chosen` which options to take.
+        count = len(self.lockstep.names)
+        self.chosen.expect(position.state[:count], state[:count])
+        try:
+            return self.outcomes(run, index)
+        finally:
+            # They apply to this step only. An equal call may choose otherwise later.
+            self.chosen.scripts.clear()
+
+    def outcomes(self, run: Run, index: int) -> dict[Row, int] | None:
+        """Return the rows to which the executor's step `index` can lead from the end of `run`.
+
+        Each row maps to the first step of the graph that reaches it. There are none if the action
+        is disabled. An exception is passed to `run`, and hides the later outcomes; the result is
+        None if there was no earlier one.
+        """
+        outcomes: dict[Row, int] = {}
+        try:
+            # The graph lists each action under the step of its first outcome. `counterparts`
+            # translates that number into the executor's.
+            for first, action in self.graph.actions(run.node).items():
+                if self.lockstep.counterparts[first] == index:
+                    for step, row in self.graph.outcomes(run.node, action):
+                        outcomes.setdefault(row, step)
+        except HandlerRaised as raised:
+            self.has_raised = True
+            run.record_exception(raised)
+            return outcomes or None
+        return outcomes
+
+    def matching(self, before: Position | None, state: State, rows: Sequence[Row]) -> Row:
+        """Return the one of `rows` that is most like `state`. Raises Disagrees.
+
+        Each slot narrows the rows down. Where they differ in a node, its latest input usually
+        decides. Only if that fails are the values compared.
+
+        `before` is the position before the step, or None at the start.
+        """
+        lockstep = self.lockstep
+        values = lockstep.tables.values
+        for slot, live in enumerate(state):
+            options = [*dict.fromkeys(row[slot] for row in rows)]
+            # A slot that has changed on neither side needs no new comparison.
+            is_known = before and live is before.state[slot] and options == [before.row[slot]]
+            if len(options) == 1 and (is_known or not self.compares_all):
+                continue
+            # The first slots are the nodes.
+            if slot < len(lockstep.names) and not self.compares_all:
+                earlier = before and values[before.row[slot]]
+                options = [n for n in options if has_input(values[n], earlier, live)] or options
+            if len(options) > 1 or self.compares_all:
+                differences = {n: lockstep.compare_slot(slot, live, n) for n in options}
+                options = [n for n, difference in differences.items() if difference is None]
+                if not options:
+                    raise Disagrees(next(iter(differences.values())))
+            rows = [row for row in rows if row[slot] in options]
+        return rows[0]
+
+
+def has_input(searched: Any, earlier: Any, live: Any) -> bool:
+    """Return whether the graph first reached a node's state by the live node's latest call.
+
+    That also tells apart two states that differ only inside an object that cannot be read.
+
+    `searched` and `earlier` are the node in the graph after and before the step. Their `variants`
+    differ only in the order of dicts. A `derivation` is the state, call and choices that first led
+    to one, and `history` has the live node's latest call and choices. A frozen node has neither.
+    """
+    history = getattr(live.node, "history", None)
+    if not is_snapshot(live.node) or history is None:
+        return False
+    previous, call, script = searched.node.variants[0].derivation
+    is_same_start = earlier is None or previous in earlier.node.variants
+    # A script may omit the final choices that take the first option.
+    is_same_script = all(a == b for a, b in zip_longest(script, history.script, fillvalue=0))
+    return is_same_start and is_same_script and call_key(call) == call_key(history.call)

@@ -1,0 +1,108 @@
+"""The file of a lead, which can be written the moment that a run fails.
+
+A trace identifies each outcome by the digest of a state, which only the guarded model can compute.
+This file has a trace's header and steps, with empty digests. In their place, the header's
+"unconfirmed" has the choices of the start and of each step, which repeat the run on live objects.
+"""
+
+from __future__ import annotations
+
+from random import Random
+from typing import Any
+
+from roamcheck import __version__
+from roamcheck.checker.core.networks.system import NetworkSystem, stored_inputs
+from roamcheck.checker.core.storage.files import FileError
+from roamcheck.checker.core.storage.jsonlines import encode_line
+from roamcheck.checker.core.system.system import System
+from roamcheck.checker.core.traces.elapsed import tick_seconds
+from roamcheck.checker.core.traces.stored.network_format import deviation_record, lane_count
+from roamcheck.checker.core.traces.stored.network_reader import NetworkRecording
+from roamcheck.model.classes.calls import Script
+from roamcheck.model.compiler.durations import MICROSECONDS
+from roamcheck.model.formats import NETWORK_TRACE
+from roamcheck.model.interface import Model, Step, StepKind
+from roamcheck.programs.live.calm import Calm
+from roamcheck.programs.live.replays import Origin, RandomStart, Turn
+from roamcheck.programs.live.scripts import ScriptedStart
+
+from .leads import Lead
+
+DAMAGED = "the unconfirmed run is damaged; restore its file, or search again"
+
+
+def encode_lead(lead: Lead, system: System, model: Model) -> str:
+    """Return the text of the file. `model` is the system's guarded one."""
+    assert isinstance(system, NetworkSystem)
+    header = {
+        "format": NETWORK_TRACE,
+        **stored_inputs(system, model),
+        "lanes": lane_count(model),
+        "property": lead.name,
+        "breach": {"conjunct": "it was seen on live objects only", "values": {}},
+        "length": len(lead.turns),
+        "engine": "an unfinished search",
+        "version": __version__,
+        "initial": 0,
+        "digest": "",
+        "unconfirmed": {
+            "start": lead.origin._asdict(),
+            "choices": [turn.script for turn in lead.turns],
+            "calm": lead.calm,
+        },
+    }
+    if lead.deviations is not None:
+        header["deviations"] = [*map(deviation_record, lead.deviations)]
+    steps = [lead.steps[turn.step] for turn in lead.turns]
+    lines = [{"do": step.action, **dict(step.arguments), "digest": ""} for step in steps]
+    return "".join(encode_line(line) + "\n" for line in [header, *lines])
+
+
+def decode_lead(recording: NetworkRecording) -> Lead:
+    """Return the lead of a file. Its steps are mere names until `move_to`. Raises FileError."""
+    stored = recording.inputs["unconfirmed"]
+    steps = [Step(s.kind, s.arguments, StepKind.PROTOCOL, lambda _: None) for s in recording.steps]
+    try:
+        origin = decode_origin(stored["start"])
+        scripts = [*map(decode_script, stored["choices"])]
+        calm = decode_calm(stored["calm"])
+        ticks = {round(tick_seconds(step) * MICROSECONDS) for step in steps}
+    except (LookupError, TypeError, ValueError, OverflowError):
+        raise FileError(DAMAGED) from None
+    if len(scripts) != len(steps) or ticks - {0, recording.inputs.get("tick_microseconds")}:
+        raise FileError(DAMAGED)
+    return Lead(
+        recording.inputs["property"],
+        origin=origin,
+        turns=[Turn(index, script) for index, script in enumerate(scripts)],
+        steps=steps,
+        layout=None,
+        sampled_length=len(steps),
+        found_length=len(steps),
+        counts=(1, len(steps), len(steps)),
+        calm=calm,
+        deviations=recording.header.deviations,
+    )
+
+
+def decode_origin(stored: Any) -> Origin:
+    if "script" in stored:
+        return ScriptedStart(decode_script(stored["script"]))
+    version, numbers, next_gauss = stored["random_state"]
+    generator = Random()
+    generator.setstate((version, tuple(numbers), next_gauss))  # which validates it
+    runtime_rate, user_rate = map(float, stored["rates"])
+    if not (runtime_rate > 0 and user_rate > 0):
+        raise ValueError
+    return RandomStart(generator.getstate(), (runtime_rate, user_rate))
+
+
+def decode_script(stored: Any) -> Script:
+    return tuple(map(int, stored))
+
+
+def decode_calm(stored: Any) -> Calm | None:
+    if stored is None:
+        return None
+    steps, seconds, awaited_seconds = stored
+    return Calm(int(steps), float(seconds), float(awaited_seconds))

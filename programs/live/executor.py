@@ -1,0 +1,254 @@
+"""Take the steps of sampled runs, in such a way that each can be taken again.
+
+A step may make choices: which timer fires, whether a write is cut, what `random` returns. Its
+*script* is the index of the option that it took at each, and option 0 is the usual case.
+
+The model has a compiled step for everything, which `fire` takes. The base class has faster
+*shortcuts* for the common ones, but a run is replayed without them. Hence the invariant: after
+`take`, `scripts.taken` is the script with which the compiled step does the same.
+
+A *live* node is one real object, and its *history* is the linked list of its inputs, the latest
+first. The *runtime* is the virtual loop and kernel on which a program runs.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from copy import copy
+from typing import Any
+
+from roamcheck.checker.core.live.direct import DirectExecutor
+from roamcheck.checker.core.live.executor import Unrepeatable
+from roamcheck.checker.core.live.known_states import KnownObjects, SampledState
+from roamcheck.model.classes.calls import Script
+from roamcheck.model.classes.live import Chooser, InputLog, LiveNode
+from roamcheck.model.classes.lowering import ClassNodes
+from roamcheck.model.compiler.durations import model_tick
+from roamcheck.model.compiler.faults.common_clock import as_jump
+from roamcheck.model.compiler.steps import CUTTING
+from roamcheck.model.interface import Disabled, State, fire
+from roamcheck.model.runtime.live import RandomScripts
+from roamcheck.nodes.outcomes import HandlerCall, Outcome
+from roamcheck.nodes.snapshot import is_snapshot
+from roamcheck.nodes.values.identity import ExactTuple
+from roamcheck.programs.kinds import is_program_class
+from roamcheck.programs.timing import PATIENT_CLOCK
+
+from .network import ProgramExecutor, ProgramState, ProgramWire, is_program
+from .scripts import OrderedScripts
+from .set_orders import OrderChoosingNode
+
+START_OPTIONS = ("whole", "cut short by a crash")
+START_RATE = 3 / 4  # so many of the runtime's choices are random in a first step
+
+
+class CannotStart(Unrepeatable):
+    """The nodes cannot start with these choices, such as a crash within a start without effects."""
+
+
+class UnfrozenState(ProgramState, SampledState):
+    """A state of a live node that is known only by its history, with no copy of its attributes."""
+
+    objects: UnfrozenObjects
+
+    def outcomes(self, call: HandlerCall, choose: Chooser | None = None) -> list[Outcome]:
+        with self.objects.scripts.calling(call, is_program(self)):
+            return super().outcomes(call, choose)
+
+    def rebuild(self, handled: InputLog | None = None) -> None:
+        """Bring an object to this earlier state, by giving it the inputs that it lacks.
+
+        A step property needs each state once more, after the node has left it. So a second object
+        trails the node, and needs one input for each step instead of all.
+
+        `handled` describes the node's own object, which stays where it is, so it is ignored.
+        """
+        trailing = self.objects.trailing
+        live = trailing.get(self.name)
+        if live is None or not continues(self.history, live.history):
+            live = trailing[self.name] = copy(self.live)
+            # Without a history, the copied wrapper builds a new node and gives it all inputs.
+            live.history = None
+        self.live = live
+        super().rebuild(live.history)
+
+
+class UnfrozenObjects(KnownObjects):
+    wire_class = ProgramWire
+
+    def __init__(self, classes: ClassNodes, choose: Chooser, scripts: OrderedScripts) -> None:
+        super().__init__(classes, choose)
+        self.scripts = scripts  # are told which call makes a choice
+        self.trailing: dict[str, LiveNode] = {}  # by node, the object that was last rebuilt
+
+    def wrapper_of(self, kind: type) -> type[LiveNode]:
+        return LiveNode if is_program_class(kind) else OrderChoosingNode
+
+    def state_of(self, live: LiveNode) -> SampledState:
+        """Treat each state as new. To recognize one of a program costs more than many steps."""
+        return UnfrozenState(self, live)
+
+
+class SamplingExecutor(DirectExecutor, ProgramExecutor):
+    def __init__(self, *arguments: Any, **keywords: Any) -> None:
+        """Pass all arguments to the bases, which compile the network into `model`."""
+        super().__init__(*arguments, **keywords)
+        # The index of the step that lets time pass, if the model has one.
+        self.tick = None if model_tick(self.model) is None else len(self.model.steps) - 1
+        self.indices = {(s.action, s.arguments): n for n, s in enumerate(self.model.steps)}
+        # How often a choice is random, and not its first option: for those of the runtime, such as
+        # cutting a write, and for the user's. Each run sets them.
+        self.rates: tuple[float, float] | None = None
+
+    def make_objects(self, classes: ClassNodes) -> KnownObjects:
+        """Return what creates the live nodes, and resolves their choices in compiled steps."""
+        self.random_scripts = self.scripts
+        self.ordered_scripts = OrderedScripts(self.scripts.rng)
+        return UnfrozenObjects(classes, self.choose_by_script, self.ordered_scripts)
+
+    def use(self, scripts: RandomScripts) -> None:
+        self.scripts = self.layout.scripts = scripts
+
+    def start_by_script(self, script: Script) -> State:
+        """Start a run in which each choice takes its first option, unless a script has another."""
+        self.use(self.ordered_scripts)
+        self.ordered_scripts.is_cutting = False
+        layout = self.layout
+        for _ in self.scripts.runs(script):
+            layout.calls = []
+            (slots,) = layout.tried(self.unstarted)
+            if layout.cuts and self.scripts.choose(START_OPTIONS):
+                outcomes = layout.cuts.starts(slots)[0]
+            else:
+                outcomes = [each.outcome() for each in layout.begin_step(slots).start(self.order())]
+            for outcome in layout.tried(outcomes):
+                return layout.state_after(outcome)
+        raise CannotStart
+
+    def order(self) -> list[str]:
+        """Choose the order in which the nodes start, if a monitor or synchronous link can tell."""
+        layout = self.layout
+        if not layout.observers and not layout.policy.synchronous:
+            return self.names
+        rest = [name for name in self.names if layout.has_handler(name, "start")]
+        order = [name for name in self.names if name not in rest]
+        while rest:
+            order += layout.tried((*rest,))
+            rest.remove(order[-1])
+        return order
+
+    def start(self) -> State:
+        """Start the nodes, with the runtime's choices random more often than in later steps.
+
+        One such choice pauses a busy loop, so that the next input overlaps its work. A first step
+        offers that only once, so at a low rate hardly any run would have an overlap at start-up.
+        """
+        self.use(self.random_scripts)
+        rates = self.rates
+        if rates is not None:
+            self.rates = START_RATE, rates[1]  # constant, so that a replay pauses alike
+        try:
+            return super().start()
+        finally:
+            self.rates = rates
+
+    def take(self, state: State, index: int) -> State | None:
+        """Take step `index` with a new script. Return None if it is disabled."""
+        self.scripts.taken = []
+        return super().take(state, index)
+
+    def successors(self, state: State, index: int, script: Script = ()) -> Iterator[State]:
+        """Yield the outcomes of a step. An idle tick has none, so that a run can come to rest.
+
+        A tick lets time pass in a network with a `latency`, and could do so for ever.
+        """
+        if index == self.tick and self.is_timeless(state, index):
+            return iter(())
+        self.ordered_scripts.is_cutting = CUTTING in self.model.steps[index].arguments
+        return super().successors(state, index, script)
+
+    def after_jump(self, state: State, microseconds: int) -> State:
+        """Return the state in which the common clock has moved on, past any deadlines."""
+        assert self.tick is not None
+        self.scripts.taken = []
+        self.layout.calls = []
+        after = fire(self.model, as_jump(self.model.steps[self.tick], microseconds), state)
+        assert not isinstance(after, Disabled)
+        return after
+
+    def is_timeless(self, state: Any, tick: int) -> bool:
+        """Return whether a tick would change nothing, although it gives each program an input.
+
+        That input makes a state look new. So each node is asked whether time matters to it. Then
+        the step `tick` is taken while `probing`, which leaves programs alone, to see whether it
+        changes anything else, such as a message's delay. `ExactTuple` compares types too.
+        """
+        if self.layout.learned.has_common_clock:  # its step disables itself
+            return False
+        nodes = (value.node for value in state[: len(self.names)] if is_snapshot(value.node))
+        if not all(node.restore()._ignores_ticks() for node in nodes):
+            return False
+        with self.probing():
+            return ExactTuple(state) == next(super().successors(state, tick), None)
+
+    def try_options(
+        self, index: int, slot: int, event: str, state: State, options: list[Any]
+    ) -> State | None:
+        """Fire one of a node's timers, or do one of its actions.
+
+        Only the compiled step records which one it picks, and knows whether a *patient* timer,
+        which waits for messages in flight, may fire.
+
+        `options` are those of the node in `slot`, and `event` names their handler. Returns the
+        state after step `index`, or None if it is disabled.
+        """
+        if len(options) > 1 or (event == "timeout" and PATIENT_CLOCK in options):
+            return self.fire(state, index)
+        return super().try_options(index, slot, event, state, options)
+
+    def finish(self, state: State, index: int, call: HandlerCall, outcomes: Any) -> State | None:
+        """Let the compiled step route what a shortcut's handler has sent, and join both scripts.
+
+        `outcomes` is what `call` has given, so the handler does not run again. The compiled step
+        begins a new script, which would lose the handler's choices.
+        """
+        chosen = self.scripts.taken
+        try:
+            return super().finish(state, index, call, outcomes)
+        finally:
+            self.scripts.taken = chosen + self.scripts.taken
+
+    def choose(self, options: Sequence[Any]) -> int:
+        """Return the index of an option for a choice in a shortcut, and add it to the script."""
+        # Tells the base class that the call has other outcomes, so it must not memoize this one.
+        self.has_chosen = True
+        drawn = self.drawn(options)
+        self.scripts.taken.append(super().choose(options) if drawn is None else drawn)
+        return self.scripts.taken[-1]
+
+    def choose_by_script(self, options: Sequence[Any]) -> int:
+        """As `choose`, in a compiled step. A script that is being replayed overrides the draw."""
+        return self.scripts.choose(options, self.drawn(options))
+
+    def drawn(self, options: Sequence[Any]) -> int | None:
+        """Return the index of an option by `rates`, if there are any.
+
+        At a rate of 1/4, a quarter of the choices are uniform, and the others take option 0. The
+        runtime's own choices are those that offer a `range`.
+        """
+        if self.rates is None:
+            return None
+        fraction = self.rng.random() / self.rates[type(options) is not range]
+        # A fraction below 1 is itself uniform, so one random number serves both decisions.
+        return int(fraction * len(options)) if fraction < 1 else 0
+
+
+def continues(history: InputLog, start: InputLog | None) -> bool:
+    """Return whether `history` has all the inputs of `start`, and more.
+
+    It goes back to the length of `start`, where both must share the very same entry.
+    """
+    earlier = history.earlier
+    while earlier is not None and start is not None and earlier.length > start.length:
+        earlier = earlier.earlier
+    return start is not None and earlier is start

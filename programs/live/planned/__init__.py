@@ -1,0 +1,8 @@
+"""Run one plan, and list the plans that branch from it. Read the modules in this order:
+
+* `plans.py` says what a deviation is, and what it costs.
+* `execution.py` follows one plan, and otherwise the natural schedule. `start_up.py` lets servers
+  start first.
+* `alternatives.py` lists the plans that have one more deviation.
+* `holds.py` and `lengths.py` choose how long a delay is, and `landings.py` where exactly it ends.
+"""

@@ -1,0 +1,188 @@
+"""List the plans that branch from an execution after its last deviation.
+
+Every enabled event and every option of a choice is offered, so a high enough level reaches any
+execution. What is unlikely to show anything new counts as two deviations. For example, the inputs
+of two nodes commute unless a property sees both, and a delay of the first reorders them anyway.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from typing import Any
+
+from roamcheck.checker.core.verdicts.deviation import DeviationKind
+from roamcheck.model.classes.live import PAUSE_OPTIONS
+from roamcheck.model.compiler.faults.crashes import REMAINING
+from roamcheck.model.compiler.steps import CUTTING, DELIVER_TOGETHER
+from roamcheck.programs.live.events import ENVIRONMENT, Event, EventKey, Rank
+from roamcheck.programs.live.executor import START_OPTIONS
+from roamcheck.programs.live.schedule import Schedule
+from roamcheck.programs.live.scripts import Choice
+from roamcheck.programs.runtime.sockets.endpoint import END_OF_FILE, NO_SPLIT
+
+from .holds import Hold
+from .landings import INPUTS
+from .lengths import Lengthening
+from .plans import Delay, Move, Plan, Point, Take
+from .start_up import StartUp
+
+FREE = 0  # another form of the deviation that the plan has already
+USUAL = 1
+UNLIKELY = 2
+
+
+class Alternatives:
+    """Collects in `plans` those up to the level `limit`, and the delays that await a length."""
+
+    def __init__(self, plan: Plan, limit: int, schedule: Schedule, start_up: StartUp) -> None:
+        self.plan = plan
+        self.limit = limit
+        self.schedule = schedule
+        self.start_up = start_up
+        self.plans: list[Plan | Lengthening] = []
+        self.room = limit - plan.level
+        self.surcharge = 0  # for a deviation in yet another round of the same timers
+
+    @property
+    def has_room(self) -> bool:
+        return self.room >= USUAL + self.surcharge
+
+    def extended(self, *moves: Move, cost: int) -> Plan:
+        return self.plan.extended(*moves, cost=cost and cost + self.surcharge)
+
+    def offer(self, *moves: Move, cost: int) -> None:
+        plan = self.extended(*moves, cost=cost)
+        if plan.level <= self.limit:
+            self.plans.append(plan)
+
+    def possible(self) -> list[Event]:
+        """Return the events that can happen now, or once time has passed."""
+        schedule = self.schedule
+        can_wait = any(e.rank is Rank.TIME and schedule.may_take(e) for e in schedule.events)
+        return [e for e in schedule.events if (can_wait if e.wait else schedule.may_take(e))]
+
+    # ---- instead of the natural event ------------------------------------------------------------
+
+    def replace(self, point: Point, natural: Event | None, possible: Sequence[Event]) -> None:
+        """Offer each other event, and each crash within one. At rest, nothing is `natural`."""
+        for event in possible:
+            if event.rank is Rank.OPTIONAL:
+                is_merge = event.key.action == DELIVER_TOGETHER
+                kind = DeviationKind.MERGE if is_merge else DeviationKind.FAULT
+                self.offer(Take(point, event.key, (kind,), wait=event.wait), cost=USUAL)
+            elif natural is not None and event is not natural:
+                self.swap(point, natural, event)
+            if not event.wait and (key := self.cut_short(event)) is not None:
+                crash = Take(point, key, (DeviationKind.FAULT,))
+                self.offer(crash, cost=USUAL if event is natural else UNLIKELY)
+
+    def swap(self, point: Point, natural: Event, event: Event) -> None:
+        is_rival = event.node == natural.node and event.rank is not Rank.TIME
+        move = Take(point, event.key, (DeviationKind.SWAP,))
+        if event.rank is Rank.TIMER and event.wait:
+            if is_rival:  # any other timer gets its turn once time has passed
+                cost = FREE if natural.rank is Rank.RESUME else USUAL
+                self.offer(move._replace(wait=event.wait), cost=cost)
+        elif event.key in self.start_up.early:
+            self.offer(move, cost=UNLIKELY)
+        elif is_rival and natural.rank is Rank.RESUME:  # the pause has been paid for
+            self.offer(move, cost=FREE)
+        else:
+            self.offer(move, cost=USUAL if is_rival or event.source == ENVIRONMENT else UNLIKELY)
+
+    def cut_short(self, event: Event) -> EventKey | None:
+        """Return the variant of an event in which its node crashes, if the model allows one."""
+        executor = self.schedule.executor
+        arguments = *event.key.arguments, CUTTING
+        if (event.key.action, arguments) not in executor.indices:
+            return None
+        crashes: Any = self.schedule.run.state[executor.layout.slot[REMAINING]]
+        return EventKey(event.key.action, arguments) if any(crashes) else None
+
+    def delay(self, point: Point, natural: Event, ready: Sequence[Event]) -> None:
+        """Offer the shortest delay in which something else happens, such as a `ready` event."""
+        if natural.rank in (Rank.RESUME, Rank.TIME):
+            return
+        for is_overtaken in (False, True) if natural.is_unordered else (False,):
+            move = Delay(point, length=0, is_overtaken=is_overtaken)
+            hold = Hold.of(move, natural, self.schedule)
+            if all(map(hold.covers, ready)):  # to hold it for no time is the natural schedule
+                self.lengthen(hold, cost=USUAL)
+            else:
+                self.offer(move, cost=USUAL)
+
+    def lengthen(self, hold: Hold, cost: int) -> None:
+        """Offer the next longer form of a delay that would end now."""
+        endings = [move for move in self.plan.moves if move.point.number > hold.move.point.number]
+        plan = self.extended(hold.move, *endings, cost=cost)
+        if plan.level <= self.limit:
+            position = len(self.schedule.run.taken)
+            times = hold.began, self.schedule.now
+            self.plans.append(Lengthening(plan, position, *times, *hold.longer(self.schedule)))
+
+    # ---- within a step ---------------------------------------------------------------------------
+
+    def vary(
+        self,
+        move: Take,
+        choices: Sequence[Choice],
+        before: Sequence[Event] = (),
+        met: Sequence[Event] = (),
+        has_endings: bool = True,
+    ) -> None:
+        """Offer the other options of the step just taken, beyond those that `move` has fixed.
+
+        `before` has the events that were possible beside it, and `met` the inputs that a delay has
+        brought together with it. Without `has_endings`, another plan varies how a crash shows.
+        """
+        script = [choice.taken for choice in choices]
+        is_natural = move.is_ending or all(each.point != move.point for each in self.plan.moves)
+        for position, choice in enumerate(choices[len(move.script) :], len(move.script)):
+            for option in range(choice.taken + 1, len(choice.options)):
+                varied = move._replace(script=(*script[:position], option))
+                if choice.options is PAUSE_OPTIONS:
+                    self.overlap(varied, choice, before)
+                    for event in met:
+                        self.offer(varied, Take(Point(move.point.number + 1), event.key), cost=FREE)
+                elif choice.options[0] is END_OF_FILE:
+                    if has_endings:
+                        self.offer(varied._replace(is_ending=is_natural), cost=FREE)
+                elif is_detail(move, choice):
+                    self.offer(varied, cost=FREE)
+                else:
+                    kinds = *move.kinds, kind_of(choice)
+                    self.offer(varied._replace(kinds=kinds), cost=USUAL)
+
+    def overlap(self, move: Take, choice: Choice, before: Sequence[Event]) -> None:
+        """Offer a pause together with each input that could arrive in it, and one without."""
+        if not self.has_room:
+            return
+        assert choice.call is not None
+        pause = move._replace(kinds=(*move.kinds, DeviationKind.OVERLAP))
+        for key, wait in dict(self.inputs(choice.call.name, before)).items():
+            arrival = Take(Point(move.point.number + 1), key)
+            # Time passes before the loop gets busy, since a `latency` lets none pass in a pause.
+            self.offer(pause._replace(wait=move.wait + wait), arrival, cost=USUAL)
+        self.offer(pause, cost=UNLIKELY)
+
+    def inputs(self, node: str, before: Sequence[Event]) -> Iterator[tuple[EventKey, int]]:
+        """Yield the inputs that a node had before its step or has now, and the wait for each."""
+        after = [event for event in self.schedule.events if not event.wait]
+        for event in (*before, *after):
+            is_input = event.node == node and event.rank in INPUTS
+            if is_input and event.key not in self.start_up.early:
+                yield event.key, event.wait
+
+
+def is_detail(move: Take, choice: Choice) -> bool:
+    """Return whether a choice only says how a fault or merge turns out: where a crash cuts, say."""
+    is_merge = move.key is not None and move.key.action == DELIVER_TOGETHER
+    if DeviationKind.FAULT not in move.kinds and not is_merge:
+        return False
+    return choice.call is None or (choice.call.cut is not None and type(choice.options) is range)
+
+
+def kind_of(choice: Choice) -> DeviationKind:
+    if choice.options is START_OPTIONS:
+        return DeviationKind.FAULT
+    return DeviationKind.SPLIT if choice.options[0] is NO_SPLIT else DeviationKind.CHOICE

@@ -1,0 +1,375 @@
+"""Run one plan on live objects: its moves at their points, and the natural schedule elsewhere.
+
+Programs cannot be copied, so every execution starts afresh. The model must have the common clock,
+on which time passes in steps of its own, and a timer fires only when it is due.
+"""
+
+from __future__ import annotations
+
+from collections import deque
+from collections.abc import Callable, Collection, Sequence
+from enum import StrEnum
+from functools import cached_property
+
+from roamcheck.checker.core.verdicts.deviation import DeviationKind
+from roamcheck.model.classes.calls import Script
+from roamcheck.model.compiler.budget import RENEW
+from roamcheck.model.compiler.faults.common_clock import MARGIN
+from roamcheck.model.compiler.steps import CUTTING, DELIVER_TOGETHER
+from roamcheck.model.interface import Property
+from roamcheck.programs.live.events import ENVIRONMENT, Event, EventKey, Rank
+from roamcheck.programs.live.observer import ProgramObserver
+from roamcheck.programs.live.replays import LiveRun
+from roamcheck.programs.live.schedule import Schedule
+from roamcheck.programs.live.scripts import ScriptedStart
+from roamcheck.programs.live.timers import Timer
+
+from .alternatives import FREE, USUAL, Alternatives
+from .goals import Goals
+from .holds import Hold
+from .landings import followers, landings, may_overlap, merges
+from .lengths import Reactions
+from .log import DeviationLog
+from .plans import START, Delay, Habits, Move, Plan, Point, Prolong, Take
+from .routine import Routine
+from .start_up import StartUp
+
+
+class End(StrEnum):
+    REST = "rest"
+    CALM = "calm"  # only endless timers are left
+    STEP_BOUND = "step bound"
+    FAILURE = "failure"
+    EXCEPTION = "exception"  # when `no_exception` has its trace already
+    CUT_OFF = "cut off"  # by a bound of the model
+    UNSETTLED = "unsettled"  # a liveness property
+    LOST = "lost"  # the steps before a deviation did not repeat
+    IMPOSSIBLE = "impossible"  # the model does not allow the last deviation, so this is no run
+
+
+class Execution:
+    """Runs when it is created. Its `branches` go up to the level `limit`.
+
+    It watches whether the `liveness` properties settle, and goes on after an `ignored` failure.
+    """
+
+    def __init__(
+        self,
+        observer: ProgramObserver,
+        plan: Plan,
+        *,
+        limit: int = 0,
+        liveness: Sequence[Property] = (),
+        ignored: Collection[str] = (),
+        on_step: Callable[[int], None] = lambda _: None,
+    ) -> None:
+        self.plan = plan
+        self.ignored = ignored
+        self.on_step = on_step
+        self.executor = observer.executor
+        self.moves = deque(plan.moves)  # that are still to come
+        start = Take(START, key=None)
+        if self.moves and isinstance(self.moves[0], Take) and self.moves[0].point == START:
+            start = self.moves[0]
+            self.moves.popleft()
+        self.run = LiveRun.begin(observer, ScriptedStart(start.script))
+        choices = self.executor.ordered_scripts.choices
+        self.point = Point(0, hash((*self.executor.scripts.taken,)))
+        self.schedule = Schedule(self.run)
+        self.start_up = StartUp(self.run, plan.habits.late_ports)
+        self.start_up.update(self.schedule.events)
+        self.routine = Routine(self.schedule, plan.habits)
+        self.goals = Goals(self.schedule, liveness)
+        self.log = DeviationLog(self.schedule, start.kinds)
+        self.alternatives = Alternatives(plan, limit, self.schedule, self.start_up)
+        self.reactions = Reactions(self.schedule)
+        self.holds: list[Hold] = []
+        self.released: Hold | None = None  # whose first event has yet to be taken
+        self.released_at: int | None = None  # the steps before the last deviation has ended
+        self.refused: set[EventKey] = set()  # the events that have proved disabled in this state
+        self.starved: Timer | None = None
+        self.failing_when_calm: list[str] = []  # the properties that would fail at rest
+        if not self.moves:
+            self.alternatives.vary(start, choices)
+        self.end = self.complete()
+
+    def complete(self) -> End:
+        end = self.mishap()
+        while end is None:
+            self.on_step(len(self.run.taken))
+            self.renew_moves()
+            end = self.decide()
+            end = self.mishap() or end
+            self.point = self.point._replace(number=self.point.number + 1)
+        # The execution that proposed this plan got as far as its last deviation.
+        if end is not End.FAILURE and any(move.point.history is not None for move in self.moves):
+            return End.LOST
+        if end in (End.CALM, End.STEP_BOUND) and not self.start_up.has_waited_in_vain:
+            self.starved = self.routine.starved()
+            return self.judge_calm() or end
+        return end
+
+    def judge_calm(self) -> End | None:
+        """Evaluate the properties that are about the end, and return how one fails, if any does."""
+        self.failing_when_calm = self.run.observer.suspects_at_rest(self.run.state)
+        self.goals.settle(self.on_step)
+        return self.mishap() or (End.UNSETTLED if self.goals.suspected else None)
+
+    def renew_moves(self) -> None:
+        """Renew `concurrent_moves` if nothing is pending. That counts as no deviation."""
+        if (step := self.schedule.lister.renewal) is not None:
+            key = EventKey(RENEW, ())
+            event = Event(Rank.OPTIONAL, key, step, source=key, node=None)
+            if self.schedule.take(event):
+                self.reactions.note(event)
+
+    def mishap(self) -> End | None:
+        """Return why the latest step ends the execution, if it does."""
+        run = self.run
+        run.failures = [name for name in run.failures if name not in self.ignored]
+        if run.failures:
+            return End.FAILURE
+        if run.is_cut_off:
+            return End.EXCEPTION if run.has_raised else End.CUT_OFF
+        return None
+
+    @cached_property
+    def habits(self) -> Habits:
+        """The plan's habits, corrected by this execution. If they differ, it must be repeated."""
+        if self.start_up.has_waited_in_vain:  # so this was not the natural run
+            return self.plan.habits._replace(late_ports=self.start_up.opened_late)
+        return self.routine.habits_at_bound() if self.end is End.STEP_BOUND else self.plan.habits
+
+    @property
+    def branches(self) -> list[Plan]:
+        """The plans that branch from this execution."""
+        habits = self.plan.habits
+        if habits.late_ports is None:
+            habits = habits._replace(late_ports=self.start_up.opened_late)
+        plans = [
+            each if isinstance(each, Plan) else self.reactions.longer(each)
+            for each in self.alternatives.plans
+        ]
+        if self.released_at is not None:
+            plans += self.reactions.bisections(self.plan, self.released_at)
+        limit = self.alternatives.limit
+        return [plan._replace(habits=habits) for plan in plans if plan and plan.level <= limit]
+
+    # ---- the natural schedule --------------------------------------------------------------------
+
+    def decide(self) -> End | None:
+        """Do one thing: make a move, end a delay, or take the natural event."""
+        self.start_up.update(self.schedule.events)
+        event = self.natural_event()
+        if self.moves and self.moves[0].point.number == self.point.number:
+            return self.make(self.moves.popleft(), event)
+        if (hold := self.expiring_hold(event)) is not None:
+            if not self.wait_out(hold):
+                self.release(hold)
+            return None
+        if not self.moves:
+            self.goals.watch()
+            if event is None or event.rank is Rank.ENVIRONMENT:
+                self.run.check_rest()
+                if self.mishap():
+                    return None
+            if event is not None and (end := self.calm_end(event)):
+                self.alternatives.surcharge = 0
+                self.alternatives.offer(Prolong(self.point), cost=USUAL)
+                return end
+        return self.go_on(event)
+
+    def natural_event(self) -> Event | None:
+        early = None
+        for event in self.schedule.events:
+            if self.is_ready(event) and (event.rank is Rank.TIME or self.schedule.may_take(event)):
+                if event.key not in self.start_up.early:
+                    return event
+                early = early or event
+        return None if self.holds else early
+
+    def is_ready(self, event: Event) -> bool:
+        if event.rank is Rank.OPTIONAL or (event.rank is Rank.TIMER and event.wait):
+            return False
+        return event.key not in self.refused and not any(h.covers(event) for h in self.holds)
+
+    def calm_end(self, event: Event) -> End | None:
+        if self.routine.is_at_bound():
+            return End.STEP_BOUND
+        return End.CALM if not self.holds and self.routine.is_calm(event) else None
+
+    def go_on(self, event: Event | None) -> End | None:
+        """Take the natural event, and offer what could happen instead."""
+        alternatives = self.alternatives
+        alternatives.surcharge = int(self.routine.is_repeating)
+        offered = len(alternatives.plans)
+        possible = []
+        is_paused = event is not None and event.rank is Rank.RESUME
+        if not self.moves and (alternatives.has_room or is_paused):
+            possible = [each for each in alternatives.possible() if each.key not in self.refused]
+            alternatives.replace(self.point, event, possible)
+            if event is not None:
+                ready = [each for each in possible if self.is_ready(each) and not each.wait]
+                alternatives.delay(self.point, event, ready)
+        if event is None:
+            return End.REST
+        met = [] if self.moves else self.offer_landings(event)
+        if not self.take_and_vary(event, Take(self.point, event.key), possible, met):
+            self.refused.add(event.key)
+            del alternatives.plans[offered:]
+        return None
+
+    def offer_landings(self, natural: Event) -> list[Event]:
+        """Offer to end a delay before the natural event. Return the inputs that may overlap it."""
+        met = []
+        for hold in self.holds:
+            for held in landings(hold, natural, self.schedule):
+                if hold.has_been_passed:  # or else nothing has been delayed
+                    self.alternatives.offer(Take(self.point, held.key), cost=FREE)
+                if may_overlap(held, natural):
+                    met.append(held)
+        if self.released is not None and self.released.covers(natural):
+            for merge in merges(self.released, natural, self.schedule):
+                self.alternatives.offer(Take(self.point, merge.key), cost=FREE)
+        return met
+
+    def take_and_vary(
+        self, event: Event, move: Take, possible: Sequence[Event], met: Sequence[Event]
+    ) -> bool:
+        """Take an event, offer its other outcomes, and return whether it was enabled."""
+        move = move._replace(script=move.script or event.script)
+        if not self.take(event, move.script) and not self.run.is_cut_off:
+            return False
+        choices = self.executor.ordered_scripts.choices
+        if self.released is not None and self.released.covers(event):
+            met = [*met, *followers(self.released, event, self.schedule)]
+            self.released = None
+        if not self.moves:
+            others = [each for each in possible if each is not event]
+            self.alternatives.vary(move, choices, others, met, not self.repeats_shorter_outage())
+        return True
+
+    def repeats_shorter_outage(self) -> bool:
+        """Return whether the last deviation is an outage whose shortest form has come this far."""
+        outages = (hold for hold in self.holds if hold.source == ENVIRONMENT and self.is_last(hold))
+        return any(hold.began == self.schedule.now < hold.end for hold in outages)
+
+    def is_last(self, hold: Hold) -> bool:
+        """Return whether a hold is the last deviation, whose length may still change."""
+        last = self.plan.last if hold.source == ENVIRONMENT else self.plan.moves[-1]
+        return not self.moves and hold.move.point == last.point
+
+    def take(self, event: Event, script: Script = ()) -> bool:
+        if not self.schedule.take(event, script):
+            return False
+        history = hash((self.point.history, event.key, self.run.turns[-1].script))
+        self.point = self.point._replace(history=history)
+        self.refused.clear()
+        self.routine.note(event)
+        self.log.note(event)
+        self.reactions.note(event)
+        for hold in self.holds:
+            hold.has_been_passed |= event.rank is not Rank.TIME
+            if event.step == self.executor.tick:
+                hold.note_time(self.schedule, self.plan.habits)
+        return True
+
+    # ---- deviations ------------------------------------------------------------------------------
+
+    def make(self, move: Move, natural: Event | None) -> End | None:
+        if move.point.history not in (None, self.point.history):
+            return End.LOST
+        if isinstance(move, Delay):
+            if natural is None:
+                return End.LOST
+            self.holds.append(Hold.of(move, natural, self.schedule))
+            self.log.add(DeviationKind.DELAY, postponed=natural)
+        elif isinstance(move, Take) and not self.force(move, natural):
+            return End.IMPOSSIBLE
+        self.disturb()
+        return None
+
+    def force(self, move: Take, natural: Event | None) -> bool:
+        """Take the event that a move names, and return whether that was possible."""
+        assert move.key is not None
+        if DeviationKind.SWAP in move.kinds:
+            self.log.add(DeviationKind.SWAP, postponed=natural)
+        if not self.pass_time(move.wait) or (event := self.find(move.key)) is None:
+            return False
+        for kind in move.kinds:
+            if kind is not DeviationKind.SWAP:
+                self.log.add(kind, length=move.length if kind is DeviationKind.FAULT else move.wait)
+        self.alternatives.surcharge = 0
+        is_expanded = self.alternatives.has_room and not self.moves
+        possible = self.alternatives.possible() if is_expanded else []
+        recoveries = self.recoveries()
+        met = []
+        if (hold := next((hold for hold in self.holds if hold.covers(event)), None)) is not None:
+            self.released = hold
+            if natural is not None and not move.kinds and may_overlap(event, natural):
+                met.append(natural)
+        if not self.take_and_vary(event, move, possible, met):
+            return False
+        if event.key.action == DELIVER_TOGETHER and natural is not None and not move.kinds:
+            self.log.note(natural)  # which is the first of the merged writes
+        self.holds = [hold for hold in self.holds if not hold.covers(event)]
+        # A crash or partition lasts until its restart or heal, which is held back like any event.
+        if event.rank is Rank.OPTIONAL and self.recoveries() - recoveries:
+            exact = move._replace(script=self.run.turns[-1].script)
+            self.holds.append(Hold(exact, ENVIRONMENT, began=self.schedule.now))
+        return True
+
+    def recoveries(self) -> set[EventKey]:
+        events = (event for event in self.schedule.events if event.rank is Rank.ENVIRONMENT)
+        return {event.key for event in events if self.schedule.may_take(event)}
+
+    def pass_time(self, wait: int) -> bool:
+        """Let time pass while nothing else happens. Return False if the model forbids that."""
+        end = self.schedule.now + wait
+        while self.schedule.now < end:
+            time = next((each for each in self.schedule.events if each.rank is Rank.TIME), None)
+            if time is None or not self.take(time) or self.mishap():
+                return False
+        return True
+
+    def find(self, key: EventKey) -> Event | None:
+        if CUTTING in key.arguments:
+            step = self.executor.indices[key.action, key.arguments]
+            return Event(Rank.OPTIONAL, key, step, source=key, node=None)
+        return next((event for event in self.schedule.events if event.key == key), None)
+
+    def expiring_hold(self, event: Event | None) -> Hold | None:
+        """Return the delay that must end before this event, or because there is none."""
+        hold = min(self.holds, key=lambda hold: hold.end, default=None)
+        if hold is None or event is None or self.routine.is_at_bound():
+            return hold
+        is_over = event.rank is Rank.TIME and self.schedule.now + event.wait > hold.end
+        return hold if is_over else None
+
+    def wait_out(self, hold: Hold) -> bool:
+        """Let some of the time pass that a delay lasts beyond its last deadline, if any can."""
+        left = hold.end - self.schedule.now
+        if left < MARGIN or self.routine.is_at_bound():
+            return False
+        return any(map(hold.covers, self.schedule.events)) and self.take(
+            self.schedule.short_wait(left)
+        )
+
+    def release(self, hold: Hold) -> None:
+        self.holds.remove(hold)
+        is_holding = any(map(hold.covers, self.schedule.events))
+        if is_holding:
+            self.released = hold
+        else:
+            self.log.withdraw(hold.covers)
+        if self.is_last(hold):
+            self.released_at = len(self.run.taken)
+            is_bisecting = self.plan.span is not None and self.plan.span.longer is not None
+            if is_holding and not is_bisecting and not self.routine.is_at_bound():
+                self.alternatives.lengthen(hold, cost=FREE)
+        self.disturb()
+
+    def disturb(self) -> None:
+        """Begin anew to wait for calm."""
+        self.routine = Routine(self.schedule, self.plan.habits)
+        self.goals.restart()

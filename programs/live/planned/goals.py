@@ -1,0 +1,51 @@
+"""Judge the liveness properties of an execution that does not come to rest.
+
+One that has been true for the latter half of the steps since the last deviation has settled. Any
+other gets the long calm phase of a random run, and is *suspected* if that does not help either.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+
+from roamcheck.model.interface import Property
+from roamcheck.programs.live.calm import LAST_QUARTER, Calm, CalmPhase, lengthen, unmet
+from roamcheck.programs.live.schedule import Schedule
+
+
+class Goals:
+    def __init__(self, schedule: Schedule, properties: Sequence[Property]) -> None:
+        self.schedule = schedule
+        self.properties = properties
+        self.start = 0  # the length of the run after its latest deviation
+        # By property, the lengths of the run during the latest stretch in which it was unmet.
+        self.unmet: dict[str, range] = {}
+        self.suspected: dict[str, Calm] = {}
+        self.unjudged: list[str] = []  # unmet at the end, which came too soon to suspect them
+
+    def restart(self) -> None:
+        self.start = len(self.schedule.run.taken)
+        self.unmet = {}
+
+    def watch(self) -> None:
+        run = self.schedule.run
+        length = len(run.taken)
+        awaited = {name for name, _ in run.observer.awaiting}
+        for prop in self.properties:
+            if prop.name in awaited or unmet(prop, run):
+                stretch = self.unmet.get(prop.name)
+                since = stretch.start if stretch and stretch.stop >= length else length
+                self.unmet[prop.name] = range(since, length + 1)
+
+    def unmet_since(self, length: int) -> list[Property]:
+        return [p for p in self.properties if self.unmet.get(p.name, range(0)).stop > length]
+
+    def settle(self, on_step: Callable[[int], None]) -> None:
+        """Continue the run for as long as a property is in doubt."""
+        run = self.schedule.run
+        if doubtful := self.unmet_since((self.start + len(run.taken)) // 2):
+            phase = CalmPhase(run, doubtful, on_step, self.schedule)
+            self.suspected = dict.fromkeys(lengthen(phase), Calm.of(phase))
+            self.unjudged = [n for n in phase.unsettled(LAST_QUARTER) if n not in self.suspected]
+            if run.failures:  # another property has ended the phase
+                self.unjudged = [prop.name for prop in doubtful if prop.name not in run.failures]

@@ -1,0 +1,91 @@
+"""A delay in progress, and the lengths that are worth trying for it.
+
+Two delays differ if a timer fires in one and not in the other. Which timers there will be is
+unknown in advance, so each execution with a delay proposes the next longer one. `lengths.py` adds
+those between two deadlines.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from dataclasses import dataclass, field
+
+from roamcheck.model.compiler.faults.common_clock import MARGIN
+from roamcheck.programs.live.events import Event, Rank, Source
+from roamcheck.programs.live.schedule import Schedule
+from roamcheck.programs.live.timers import Site
+
+from .plans import DELAY_LIMITS, LONGEST_DELAY, Delay, Habits, Take
+
+GROWTH = 4  # of a delay that only outlasts more rounds of the same timers
+# A delay ends in each of so many rounds of a timer before it grows. Any timer but a beat may be
+# that of a retry loop, whose every round can differ. But it may also poll fast for what is late.
+BEAT_ROUNDS = 4  # as a detector of failures may count
+RETRY_ROUNDS = 32
+NO_TIMER: tuple[str, Site] = ("", ())  # a deadline that is a tick, or a bound of the latency
+
+
+@dataclass
+class Hold:
+    move: Take | Delay
+    source: Source
+    began: int
+    serial: int | None = None  # of the one message that is held, if others may overtake it
+    stalled: str | None = None  # the node whose timers are held
+    queued: frozenset[int] = frozenset()  # the serials of what the source had when this began
+    has_been_passed: bool = False  # by any step but the passing of time
+    rounds: Counter[tuple[str, Site]] = field(default_factory=Counter)  # by node and site
+    outlasted: set[tuple[str, Site]] = field(default_factory=set)  # those that have had enough
+
+    @classmethod
+    def of(cls, move: Delay, event: Event, schedule: Schedule) -> Hold:
+        return cls(
+            move,
+            event.source,
+            began=schedule.now,
+            serial=event.serial if move.is_overtaken else None,
+            stalled=event.node if event.rank is Rank.TIMER else None,
+            queued=schedule.lister.queued(event.source),
+        )
+
+    @property
+    def end(self) -> int:
+        return self.began + self.move.length
+
+    def covers(self, event: Event) -> bool:
+        return event.source == self.source and self.serial in (None, event.serial)
+
+    def note_time(self, schedule: Schedule, habits: Habits) -> None:
+        """Record the deadlines that the time has just reached."""
+        due = {(timer.node, timer.site) for timer in schedule.timers if timer.due == schedule.now}
+        self.rounds.update(due)
+        for node, site in due:
+            is_beat = site in habits.beats and schedule.now > habits.last_news
+            if self.rounds[node, site] >= (BEAT_ROUNDS if is_beat else RETRY_ROUNDS):
+                self.outlasted.add((node, site))
+        # The bounds of a latency recur for as long as messages do. A tick is the user's own choice.
+        if not due and schedule.executor.layout.net.latency is not None:
+            self.outlasted.add(NO_TIMER)
+
+    def longer(self, schedule: Schedule) -> tuple[int | None, int | None]:
+        """Return the next length that a timer suggests, and the next that a clock could notice.
+
+        The latter lies before any timer that has yet to fire. Both are None if no time can pass.
+        """
+        time = next((event for event in schedule.events if event.rank is Rank.TIME), None)
+        if not schedule.may_take(time or schedule.short_wait(MARGIN)):
+            return None, None
+        ahead = [timer for timer in schedule.timers if timer.due > schedule.now]
+        deadlines = [
+            ((t.node, t.site), t.due - self.began) for t in ahead if t.node != self.stalled
+        ]
+        ends = [due - MARGIN for timer, due in deadlines if timer not in self.outlasted]
+        if time is not None and all(timer.due > schedule.now + time.wait for timer in ahead):
+            deadlines.append((NO_TIMER, schedule.now + time.wait - self.began))
+        # Growth must not skip the longest delay that a level allows.
+        limits = [limit for limit in DELAY_LIMITS if limit > self.move.length]
+        grown = min([GROWTH * self.move.length, *limits])
+        lengths = (max(due, grown if timer in self.outlasted else 0) for timer, due in deadlines)
+        by_timer = min((length for length in lengths if length > self.move.length), default=None)
+        by_clock = min(*ends, *limits, LONGEST_DELAY, by_timer or LONGEST_DELAY)
+        return by_timer, by_clock if by_clock > self.move.length else None

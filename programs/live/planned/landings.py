@@ -1,0 +1,75 @@
+"""Where a delay ends within its last instant. All of these are forms of the same one deviation.
+
+By itself, a delay ends when all else is idle. But a late write may do harm only between a read and
+a write that follow each other at once, and a late reply only while its timeout is being handled. So
+what is held may also *land* earlier: before each *rival*, which is another input of its receiver,
+and in an overlap with that, in either order. What has queued up behind it may join it too.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from roamcheck.model.compiler.steps import DELIVER_TOGETHER
+from roamcheck.programs.live.events import ENVIRONMENT, Event, Rank
+from roamcheck.programs.live.network import is_program
+from roamcheck.programs.live.schedule import Schedule
+from roamcheck.programs.segments import Segment
+
+from .holds import Hold
+
+INPUTS = (Rank.JOB, Rank.MESSAGE, Rank.TIMER)
+
+
+def landings(hold: Hold, natural: Event, schedule: Schedule) -> Iterator[Event]:
+    """Yield the events of a hold that may come just before the natural one."""
+    if schedule.now < hold.end or natural.rank not in INPUTS:
+        return
+    for held in filter(hold.covers, schedule.events):
+        if not held.wait and is_rival(natural, held, hold, schedule) and schedule.may_take(held):
+            yield held
+
+
+def is_rival(natural: Event, held: Event, hold: Hold, schedule: Schedule) -> bool:
+    if held.source == ENVIRONMENT:  # an outage may end between two attempts to reach its node
+        return natural.message is not None and natural.node in dict(held.key.arguments).values()
+    if held.node is None or natural.node != held.node:
+        return False
+    # A program runs its overdue timers with any input.
+    is_overdue = held.rank is Rank.TIMER and schedule.now > hold.began
+    return not (is_overdue and is_program(schedule.run.node(held.node).node))
+
+
+def may_overlap(late: Event, rival: Event) -> bool:
+    """Return whether a delay pays for the overlap of these two inputs of one node.
+
+    It does if each brings data or a job's result, and for a timer with anything but a dial. To
+    open or close a connection beside another input would multiply the executions for little gain.
+    """
+    if late.node != rival.node or late.rank is Rank.TIMER:
+        return False
+    if rival.rank is Rank.TIMER:
+        return late.key.request is None or has_content(late)
+    return has_content(late) and has_content(rival)
+
+
+def has_content(event: Event) -> bool:
+    return event.rank is Rank.JOB or (
+        isinstance(event.message, Segment) and bool(event.message.data)
+    )
+
+
+def followers(hold: Hold, late: Event, schedule: Schedule) -> list[Event]:
+    """Return the next input of a hold's source, if only the delay has made it wait."""
+    events = (e for e in schedule.events if hold.covers(e) and e.serial not in hold.queued)
+    return [event for event in events if not event.wait and may_overlap(late, event)]
+
+
+def merges(hold: Hold, late: Event, schedule: Schedule) -> Iterator[Event]:
+    """Yield the step that delivers a late write with those that have caught up with it."""
+    if schedule.lister.queued(hold.source) <= hold.queued:
+        return
+    for event in schedule.events:
+        is_merge = event.key.action == DELIVER_TOGETHER
+        if is_merge and event.key.arguments == late.key.arguments and schedule.may_take(event):
+            yield event

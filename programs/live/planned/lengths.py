@@ -1,0 +1,128 @@
+"""Choose the lengths of a delay that lie between two deadlines.
+
+A late message may start a timer, such as that of a lease. A longer delay shifts that timer too, so
+each length is tried at which it falls just behind a timer that was running before.
+
+A token that expires by `time.monotonic()` has no timer, so no deadline shows when a delay begins to
+matter. Nor can its comparison be watched: it may be one of dates, or be made in C. So if a program
+reads its clock after a delay, the delay is also tried at the end of each *span* in which no new
+timer fires. That finds whatever goes wrong from some length on.
+
+A bug may also need a length in between, as when a server frees a lease after 3 s and its holder
+uses it for 5 s. Such a window usually begins where the programs change their *reaction*: what they
+send and await before time passes again. So a span whose ends have different reactions is
+bisected, which closes in on that length from both sides.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Hashable, Iterator, Sequence
+from typing import NamedTuple
+
+from roamcheck.model.compiler.durations import MICROSECONDS
+from roamcheck.model.compiler.faults.common_clock import MARGIN
+from roamcheck.programs.live.events import Event, Rank
+from roamcheck.programs.live.schedule import Schedule
+from roamcheck.programs.live.timers import Timer
+from roamcheck.programs.runtime.precision import Precision
+from roamcheck.programs.segments import Segment
+
+from .plans import Plan, Span, Trial
+
+REACTION_STEPS = 20
+# Bisection ends when the two lengths are within this share of each other, or this time.
+RESOLUTION = 0.02
+LEAST_WIDTH = MICROSECONDS // 100
+# If every length has another reaction, the time itself is being sent, in a form that is not known.
+MAX_FORKS = 2
+TIMESTAMPS = re.compile(rb"\d+(?:[.:]\d+)+|\d{4,}|[\w+/-]{24,}")  # or tokens that contain one
+
+
+class Lengthening(NamedTuple):
+    """The next lengths for the last deviation of `plan`, which ends after `position` steps."""
+
+    plan: Plan
+    position: int
+    began: int
+    ended: int
+    by_timer: int | None
+    by_clock: int | None
+
+
+class Reactions:
+    """Records what is pending in each state of an execution, and when a clock was last read."""
+
+    def __init__(self, schedule: Schedule) -> None:
+        self.schedule = schedule
+        objects = schedule.executor.objects
+        assert objects is not None
+        assert isinstance(objects.classes.precision, Precision)
+        self.precision = objects.classes.precision
+        self.reading_count = self.precision.reading_count
+        self.last_reading = 0  # the number of the step
+        self.pending: list[Sequence[Event]] = [schedule.events]
+        self.waits: set[int] = set()  # the positions from which time has passed
+        self.set_at = dict.fromkeys(schedule.timers, 0)  # the first position that has each timer
+        self.fired: list[Timer] = []
+
+    def note(self, event: Event) -> None:
+        if event.rank is Rank.TIME:
+            self.waits.add(len(self.pending) - 1)
+        elif self.precision.reading_count > self.reading_count or self.precision.is_observed:
+            self.last_reading = len(self.pending)
+        self.reading_count = self.precision.reading_count
+        timers = self.schedule.timers
+        for timer in timers:
+            self.set_at.setdefault(timer, len(self.pending))
+        self.fired += [timer for timer in timers.ended if timer.due <= self.schedule.now]
+        self.pending.append(self.schedule.events)
+
+    def trial(self, plan: Plan, position: int) -> Trial:
+        earlier = {event.serial for event in self.pending[position]}
+        reaction: set[Hashable] = set()
+        for index in range(position, min(position + REACTION_STEPS, len(self.pending) - 1)):
+            if index in self.waits:
+                break
+            caused = (event for event in self.pending[index + 1] if event.serial not in earlier)
+            reaction.update(timeless(event) for event in caused if event.rank < Rank.TIME)
+        return Trial(plan.length, hash(frozenset(reaction)))
+
+    def longer(self, lengthening: Lengthening) -> Plan | None:
+        """Once the execution has ended, return the plan with the next length, if there is one."""
+        plan, position, _, _, by_timer, by_clock = lengthening
+        shifted = [length for length in self.shifts(lengthening) if length > plan.length]
+        if by_clock is not None and self.last_reading > position:
+            return plan.with_length(min([by_clock, *shifted]), Span(self.trial(plan, position)))
+        return None if by_timer is None else plan.with_length(min([by_timer, *shifted]))
+
+    def shifts(self, lengthening: Lengthening) -> Iterator[int]:
+        """Yield the lengths at which a timer that the late input starts passes an older one."""
+        plan, position, began, ended, *_ = lengthening
+        older = [timer for timer in self.fired if self.set_at[timer] <= position]
+        for timer in self.fired:
+            is_started = self.set_at[timer] > position and timer.due - timer.duration == ended
+            if is_started and timer.site not in plan.habits.beats:
+                yield from (ended - began + other.due - timer.due + MARGIN for other in older)
+
+    def bisections(self, plan: Plan, position: int) -> Iterator[Plan]:
+        """Yield the middle of each part of a plan's span in which the reaction changes."""
+        if (span := plan.span) is None:
+            return
+        own = self.trial(plan, position)
+        halves = [(span.shorter, own), (own, span.longer or own)]
+        changing = [(low, high) for low, high in halves if low.reaction != high.reaction]
+        forks = span.forks + (len(changing) == len(halves))
+        for low, high in changing:
+            width = high.length - low.length
+            if forks <= MAX_FORKS and width > max(LEAST_WIDTH, RESOLUTION * high.length):
+                # A round length takes few steps of the model, and reads well.
+                middle = round(low.length + width // 2, 2 - len(str(width)))
+                yield plan.with_length(middle, Span(low, high, forks))
+
+
+def timeless(event: Event, times: re.Pattern[bytes] = TIMESTAMPS) -> Hashable:
+    """Return what tells an event from others, without any time that its message contains."""
+    if not isinstance(event.message, Segment):
+        return event.source
+    return event.source, event.message.kind, times.sub(b"", event.message.data)

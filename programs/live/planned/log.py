@@ -1,0 +1,42 @@
+"""Record the deviations of an execution, with which its counterexample begins."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable
+
+from roamcheck.checker.core.verdicts.deviation import Deviation, DeviationKind, Postponed
+from roamcheck.model.compiler.durations import MICROSECONDS
+from roamcheck.programs.live.events import Event
+from roamcheck.programs.live.schedule import Schedule
+
+
+class DeviationLog:
+    def __init__(self, schedule: Schedule, at_start: Iterable[DeviationKind]) -> None:
+        self.schedule = schedule
+        self.entries = [Deviation(kind, step=0) for kind in at_start]
+        # By entry, the event that it has postponed and that is still to come, and since when.
+        self.waiting: dict[int, tuple[Event, int]] = {}
+
+    def add(self, kind: DeviationKind, length: int = 0, postponed: Event | None = None) -> None:
+        """Record a deviation that begins with the next step."""
+        entry = Deviation(kind, len(self.schedule.run.taken) + 1, length / MICROSECONDS)
+        if postponed is not None:
+            key = postponed.key
+            entry = entry._replace(postponed=Postponed(key.action, key.arguments, key.timer))
+            self.waiting[len(self.entries)] = postponed, self.schedule.now
+        self.entries.append(entry)
+
+    def withdraw(self, is_gone: Callable[[Event], bool]) -> None:
+        """Stop counting the delay of events that will never come, as on a closed connection."""
+        self.waiting = {index: wait for index, wait in self.waiting.items() if not is_gone(wait[0])}
+
+    def note(self, taken: Event) -> None:
+        """After a step, update how late the postponed events are."""
+        for index, (event, since) in [*self.waiting.items()]:
+            postponed = self.entries[index].postponed
+            assert postponed is not None
+            if (taken.source, taken.serial) == (event.source, event.serial):
+                postponed = postponed._replace(step=len(self.schedule.run.turns))
+                del self.waiting[index]
+            seconds = (self.schedule.now - since) / MICROSECONDS
+            self.entries[index] = self.entries[index]._replace(seconds=seconds, postponed=postponed)

@@ -1,0 +1,129 @@
+"""A *plan* names one execution, by the places where it leaves the natural schedule.
+
+Its *level* is the number of its deviations, where an unlikely one counts as several. Plans hold no
+states and no indices of steps, so they are small, and outlive a rebuild of the model.
+
+All times are in microseconds.
+"""
+
+from __future__ import annotations
+
+from typing import NamedTuple
+
+from roamcheck.checker.core.verdicts.deviation import DeviationKind
+from roamcheck.model.classes.calls import Script
+from roamcheck.model.compiler.durations import MICROSECONDS
+from roamcheck.programs.live.events import EventKey
+from roamcheck.programs.live.timers import Site
+from roamcheck.programs.timing import LONG_DELAYS
+
+# A delay counts as one more deviation for each of these that it exceeds.
+DELAY_LIMITS = tuple(seconds * MICROSECONDS for seconds in LONG_DELAYS)
+# A timer of 10 s is no long delay, even if readings of the clock have moved it a little.
+TOLERANCE = 1_000
+LONGEST_DELAY = 100_000 * MICROSECONDS  # of those that no timer suggests; more than a day
+Port = tuple[str, int]  # a node, and a port number
+
+
+class Point(NamedTuple):
+    """A place in an execution where the schedule decides what comes next."""
+
+    number: int
+    history: int | None = None  # a hash of the steps so far, which shows whether they have repeated
+
+
+START = Point(-1)
+
+
+class Take(NamedTuple):
+    """Take this event with these choices, whatever is next. At the `START` there is no event."""
+
+    point: Point
+    key: EventKey | None
+    kinds: tuple[DeviationKind, ...] = ()  # none for the input that arrives in an overlap
+    script: Script = ()
+    wait: int = 0  # the time that passes first, so that a timer comes due
+    length: int = 0  # of a crash or partition
+    is_ending: bool = False  # if so, this only says how an earlier crash shows to a peer
+
+
+class Delay(NamedTuple):
+    """Hold back the source of the next event for this long, and until all else is idle."""
+
+    point: Point
+    length: int
+    is_overtaken: bool = False  # if so, only this one message is held
+
+
+class Prolong(NamedTuple):
+    """Go on although the execution is calm. Thus no round of a heartbeat is beyond all levels."""
+
+    point: Point
+
+
+Move = Take | Delay | Prolong
+
+
+class Habits(NamedTuple):
+    """What only the end of an execution shows, and the executions that branch from it inherit."""
+
+    endless: frozenset[Site] = frozenset()  # the timers that keep recurring
+    beats: frozenset[Site] = frozenset()  # those of them that fire, unlike a timeout that is met
+    last_news: int = -1  # the time of the last new message, if those come to an end
+    leftovers: frozenset[str] = frozenset()  # the lines that set long timers which expire anyway
+    is_busy: bool = False  # whether messages keep flowing, with no wait for a timer
+    late_ports: frozenset[Port] | None = None  # that open after their first dial; None if unknown
+
+
+class Trial(NamedTuple):
+    """A length of a delay, and a hash of the programs' reaction to it; see `lengths.py`."""
+
+    length: int
+    reaction: int
+
+
+class Span(NamedTuple):
+    """The nearest lengths that have been tried. There is a `longer` one during a bisection."""
+
+    shorter: Trial
+    longer: Trial | None = None
+    forks: int = 0  # how often the bisection has gone on in both halves
+
+
+class Plan(NamedTuple):
+    moves: tuple[Move, ...] = ()
+    cost: int = 0  # without what long delays add
+    habits: Habits = Habits()
+    span: Span | None = None  # around the length of the last deviation
+
+    @property
+    def last(self) -> Move:
+        """The last deviation. Only the ways in which a crash shows may follow it."""
+        return next(m for m in reversed(self.moves) if not (isinstance(m, Take) and m.is_ending))
+
+    @property
+    def length(self) -> int:
+        """That of the last deviation."""
+        assert not isinstance(self.last, Prolong)
+        return self.last.length
+
+    def with_length(self, length: int, span: Span | None = None) -> Plan:
+        last = self.last
+        assert not isinstance(last, Prolong)
+        moves = (last._replace(length=length) if move is last else move for move in self.moves)
+        return self._replace(moves=(*moves,), span=span)
+
+    @property
+    def delays(self) -> list[int]:
+        waits = [move.wait for move in self.moves if isinstance(move, Take)]
+        return waits + [move.length for move in self.moves if not isinstance(move, Prolong)]
+
+    @property
+    def level(self) -> int:
+        excess = sum(delay > long + TOLERANCE for delay in self.delays for long in DELAY_LIMITS)
+        return self.cost + excess
+
+    def extended(self, *moves: Move, cost: int) -> Plan:
+        """Return the plan with more moves. One at the point of the last move replaces that."""
+        kept = [move for move in self.moves if move.point.number < moves[0].point.number]
+        return Plan((*kept, *moves), self.cost + cost, self.habits)

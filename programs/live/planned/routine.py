@@ -1,0 +1,171 @@
+"""Decide when an execution that never comes to rest has shown all that it is going to.
+
+A heartbeat looks like a loop that gives up after fifty attempts, until that one gives up. So a
+timer counts as *endless* only if it still recurs when an execution reaches its bound. The
+executions that branch from that one then end early: they are *calm* once nothing but endless timers
+has fired for a while, and each has had its rounds. The same goes for endless traffic.
+
+Any other timer is awaited, unless it is a *leftover*: a library's long timer that has expired in
+the first execution too, as aiohttp's five minutes for a request do on every WebSocket.
+
+Times are in microseconds, and the passing of time counts as no step.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+
+from roamcheck.model.compiler.durations import MICROSECONDS
+from roamcheck.programs.live.events import Event, Rank
+from roamcheck.programs.live.schedule import STEP_MICROSECONDS, Schedule
+from roamcheck.programs.live.timers import Site, Timer
+
+from .plans import DELAY_LIMITS, Habits
+from .traffic import Traffic
+
+MAX_STEPS = 2_000  # after the last deviation
+# With slow timers the bound comes sooner, after so many steps and minutes. A timer that has yet to
+# recur is still awaited for an hour.
+MANY_STEPS = 100
+MANY_MINUTES = 10
+HOUR = 3_600 * MICROSECONDS
+ROUNDS = 2
+# An endless loop may watch a deadline, such as that of a lease, for which it sets no timer. One
+# that `may_poll` gets MANY_MINUTES instead.
+QUIET_SECONDS = 30
+QUIET_STEPS = 200
+CALM_BOUND = (
+    f"until only endless loops have run for {QUIET_SECONDS} s or {QUIET_STEPS} steps, and for at"
+    f" most {MAX_STEPS:,} steps, or {MANY_STEPS} steps and {MANY_MINUTES} minutes"
+)
+
+
+class Stretch:
+    """Counts the steps and the rounds of timers since some moment."""
+
+    def __init__(self, began: int) -> None:
+        self.began = began
+        self.steps = 0
+        self.rounds: Counter[tuple[str, Site]] = Counter()  # how often it fired or was cancelled
+
+    def has_repeated(self, timer: Timer) -> bool:
+        return self.rounds[timer.node, timer.site] >= ROUNDS
+
+
+class Routine:
+    """Watches the timers of an execution from its latest deviation on."""
+
+    def __init__(self, schedule: Schedule, habits: Habits) -> None:
+        self.schedule = schedule
+        self.habits = habits
+        self.whole = Stretch(schedule.now)
+        self.quiet = Stretch(schedule.now)  # since any other timer has fired
+        self.last_round: dict[tuple[str, Site], int] = {}
+        self.fired: Counter[Site] = Counter()
+        self.traffic = Traffic(schedule)
+        self.longest_round: Counter[Site] = Counter()  # the duration of a timer that has ended
+        self.leftovers: set[str] = set()
+        self.is_repeating = False  # whether only timers that have had their rounds are at work
+
+    def note(self, event: Event) -> None:
+        """Count the step that has just been taken."""
+        now = self.schedule.now
+        if now <= self.habits.last_news:
+            self.quiet = Stretch(now)
+        if event.rank is Rank.TIME:
+            due = [timer for timer in self.schedule.timers if timer.due <= now]
+            if due:
+                self.is_repeating = all(map(self.is_routine, due))
+        else:
+            self.whole.steps += 1
+            self.quiet.steps += 1
+            self.note_traffic()
+            self.is_repeating |= self.habits.is_busy and self.schedule.is_congested
+        for timer in self.schedule.timers.ended:
+            key = timer.node, timer.site
+            self.longest_round[timer.site] = max(self.longest_round[timer.site], timer.duration)
+            self.fired[timer.site] += timer.due <= now
+            if timer.due <= now and timer.site not in self.habits.endless:
+                self.quiet = Stretch(now)
+                if timer.is_of_library and timer.duration > DELAY_LIMITS[-1]:
+                    self.leftovers.add(timer.site[0])
+            if self.last_round.get(key) != now:
+                self.last_round[key] = now
+                self.whole.rounds[key] += 1
+                self.quiet.rounds[key] += 1
+
+    def note_traffic(self) -> None:
+        """A loop may send only in every fifth round. Such rounds count by themselves."""
+        self.is_repeating &= all(times > ROUNDS for times in self.traffic.note())
+
+    def starved(self) -> Timer | None:
+        """At the end, return a timer of ordinary length that faster ones have kept from firing."""
+        timers = (timer for timer in self.schedule.timers if timer.duration <= DELAY_LIMITS[-1])
+        return next((timer for timer in timers if timer.site not in self.habits.endless), None)
+
+    def has_seen(self, timer: Timer) -> bool:
+        """Return whether a timer is just one more round of a loop, or a timeout that one renews.
+
+        The same line may also set a much longer one, or one that has long ceased to be renewed.
+        """
+        latest = max(self.last_round.values(), default=self.whole.began)
+        is_recent = timer.due - timer.duration >= (self.whole.began + latest) // 2
+        is_usual = timer.duration <= 2 * self.longest_round[timer.site]
+        is_endless = timer.site in self.habits.endless and self.whole.has_repeated(timer)
+        return is_endless and is_recent and is_usual
+
+    def is_routine(self, timer: Timer) -> bool:
+        return timer.site in self.habits.endless and self.quiet.has_repeated(timer)
+
+    def is_calm(self, event: Event) -> bool:
+        """Return whether the execution may end instead of taking this event."""
+        schedule = self.schedule
+        quiet_time = schedule.now - self.quiet.began
+        may_poll = any(timer.may_poll for timer in schedule.timers)
+        seconds = 60 * MANY_MINUTES if may_poll else QUIET_SECONDS
+        if quiet_time < seconds * MICROSECONDS and self.quiet.steps < QUIET_STEPS:
+            return False
+        if self.habits.is_busy and schedule.is_congested:
+            pace = 1 / STEP_MICROSECONDS
+        elif event.rank is Rank.TIME and event.wait > schedule.lag:
+            first = min(schedule.timers, key=lambda timer: timer.due, default=None)
+            if first is None or not self.is_routine(first):
+                return False
+            pace = self.quiet.steps / max(1, quiet_time)
+        else:
+            return False
+        timers = (timer for timer in schedule.timers if not self.is_leftover(timer))
+        return all(self.is_routine(timer) or self.is_distant(timer, pace) for timer in timers)
+
+    def is_leftover(self, timer: Timer) -> bool:
+        return timer.site[0] in self.habits.leftovers and timer.duration > DELAY_LIMITS[-1]
+
+    def is_distant(self, timer: Timer, pace: float) -> bool:
+        """Return whether a timer lies beyond the bound, at so many steps per microsecond."""
+        steps = (timer.due - self.schedule.now - self.schedule.lag) * pace
+        return self.whole.steps + steps >= MAX_STEPS or timer.due > self.whole.began + HOUR
+
+    def is_at_bound(self) -> bool:
+        whole = self.whole
+        if whole.steps < MANY_STEPS:
+            return False
+        minutes = (self.schedule.now - whole.began) / MICROSECONDS / 60
+        timers = [*self.schedule.timers]
+        is_long = minutes > MANY_MINUTES and any(map(whole.has_repeated, timers))
+        is_awaiting = any(not whole.has_repeated(t) and t.due <= whole.began + HOUR for t in timers)
+        return whole.steps >= MAX_STEPS or (is_long and not is_awaiting)
+
+    def habits_at_bound(self) -> Habits:
+        """Add to the habits what has had its rounds, and shows no sign of ending."""
+        now = self.schedule.now
+        last_quarter = now - (now - self.whole.began) // 4
+        active = {key for key, time in self.last_round.items() if time >= last_quarter}
+        active |= {(timer.node, timer.site) for timer in self.schedule.timers}
+        recurring = {site for node, site in active if self.whole.rounds[node, site] >= ROUNDS}
+        return self.habits._replace(
+            endless=self.habits.endless | recurring,
+            beats=self.habits.beats | {site for site in recurring if self.fired[site] >= ROUNDS},
+            last_news=self.habits.last_news if self.habits.endless else self.traffic.last_news(),
+            leftovers=self.habits.leftovers | self.leftovers,
+            is_busy=self.habits.is_busy or self.schedule.busy_steps > MAX_STEPS // 2,
+        )

@@ -1,0 +1,118 @@
+"""Keep the timers of all nodes on one time line, in microseconds.
+
+The model sees a single timer for all those of a program. Unless it has the common clock, it does
+not even know how those of two nodes compare. So a timer is due its duration after it is first seen.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Hashable, Iterator
+from math import ceil
+from types import FunctionType, MethodType
+from typing import Any, NamedTuple
+
+from roamcheck.model.compiler.durations import MICROSECONDS, timer_range
+from roamcheck.model.compiler.faults.common_clock import LONGEST_SECONDS
+from roamcheck.model.interface import State
+from roamcheck.nodes.analysis.origins import Origin, module_origin, origin_of, top_level
+from roamcheck.programs.runtime.time.clock import Clock
+from roamcheck.programs.runtime.time.timeline import MICROSECOND
+from roamcheck.programs.timing import CLOCK, PATIENT_CLOCK
+
+from .network import ProgramCompiler, is_program
+
+# Where a timer is set: a program's line and the functions that led there, or a plain node's name
+# for it. The rounds of a recurring timer share one.
+Site = tuple[str, ...]
+
+
+class Timer(NamedTuple):
+    node: str
+    site: Site
+    due: int
+    duration: int
+    is_of_library: bool = False  # whether its callback is code of an installed package
+    may_poll: bool = False  # whether the user's code has set it, in a program that reads its clock
+    is_users: bool = True  # whether it was set outside the installed packages
+
+
+class PendingTimers:
+    def __init__(self, layout: ProgramCompiler) -> None:
+        self.layout = layout
+        self.by_node: dict[str, dict[Hashable, Timer]] = {name: {} for name in layout.nodes}
+        self.read_from: dict[str, object] = {}  # by node, the state that has those timers
+        self.ended: list[Timer] = []  # those that the latest step has fired or cancelled
+
+    def __iter__(self) -> Iterator[Timer]:
+        for timers in self.by_node.values():
+            yield from timers.values()
+
+    def update(self, state: State, now: int, fired: tuple[str, str] | None = None) -> None:
+        """Read the timers after a step, which may have `fired` a (node, name of a timer)."""
+        self.ended = []
+        # A plain node sets the next round under the same name.
+        if fired is not None and (timer := self.by_node[fired[0]].pop(fired[1], None)):
+            self.ended.append(timer)
+            del self.read_from[timer.node]
+        for name, known in self.by_node.items():
+            value = state[self.layout.slot[name]]
+            if self.read_from.get(name) is not value:
+                self.read_from[name] = value
+                self.by_node[name] = {
+                    key: known.get(key, timer) for key, timer in self.read(name, value, now)
+                }
+                self.ended += [known[key] for key in known if key not in self.by_node[name]]
+
+    def read(self, node: str, value: Any, now: int) -> Iterator[tuple[Hashable, Timer]]:
+        """Yield each timer of a node as if it were new, with a key that outlasts a step."""
+        timers = self.layout.timers(value)
+        has_common_clock = self.layout.learned.has_common_clock
+        if CLOCK in timers or PATIENT_CLOCK in timers:
+            clock: Clock = value.node.restore()._loop.clock
+            for timer in clock.timers.pending:
+                # A timeout that is renewed while the clock stands still differs only in its *era*,
+                # which numbers the input that led to it.
+                site = timer.place, *timer.functions
+                wait = ceil((timer.deadline - clock.time.now) / MICROSECOND)
+                key = timer.deadline, timer.era, site
+                is_own = is_users(timer.functions)
+                may_poll = clock.is_read() and is_own
+                is_of_library = calls_library(timer.handle)
+                yield key, Timer(node, site, now + wait, wait, is_of_library, may_poll, is_own)
+            # With the setting `tick`, the clock also advances between timers.
+            if not has_common_clock and clock.tick is not None and clock.is_ticking():
+                wait = clock.tick // MICROSECOND
+                yield clock.time.now, Timer(node, (), now + wait, wait)
+        elif is_program(value.node):
+            return
+        elif has_common_clock:
+            for name, wait, _ in value.clocks:
+                yield (name, now + wait), Timer(node, (name,), now + wait, wait)
+        else:
+            for name, duration in timers.items():
+                wait = round(min(timer_range(name, duration)[0], LONGEST_SECONDS) * MICROSECONDS)
+                yield name, Timer(node, (name,), now + wait, wait)
+
+    def time_left(self, node: str, value: Any, name: str, now: int) -> int:
+        """Return how long it is until the model's timer `name` of a node is due."""
+        if self.layout.learned.has_common_clock:
+            return int(next(wait for each, wait, _ in value.clocks if each == name))
+        known = self.by_node[node]
+        if name in (CLOCK, PATIENT_CLOCK):
+            return max(0, min((timer.due for timer in known.values()), default=now) - now)
+        return max(0, known[name].due - now) if name in known else 0
+
+
+def is_users(functions: tuple[str, ...]) -> bool:
+    """Return whether the innermost of these dotted names is outside the installed packages.
+
+    Like asyncio, anyio only sets the timers that its caller asks for.
+    """
+    packages = [package for package in map(top_level, functions) if package != "anyio"]
+    return not packages or module_origin(packages[0]) is not Origin.LIBRARY
+
+
+def calls_library(handle: Any) -> bool:
+    callback = handle._callback
+    function = callback.__func__ if type(callback) is MethodType else callback
+    return type(function) is FunctionType and origin_of(function.__globals__) is Origin.LIBRARY

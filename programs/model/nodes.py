@@ -1,0 +1,272 @@
+"""The class nodes of a network with programs: their guards, and what building them reveals.
+
+A *class node* is a mutable object, such as a program, and a *blueprint* is its class with its
+arguments. *Guards* notice impure code, and *stubs* replace functions during a step. The *table* has
+the nodes' *local states* and memoizes their handlers.
+
+A check *builds* its model again whenever a step finds that states must record more. `Learned` has
+those findings. A `Precision` says how much of their clocks the states of a build keep, and collects
+what its steps assume and need.
+"""
+
+from __future__ import annotations
+
+import sys
+from collections import ChainMap
+from collections.abc import Collection, Iterator
+from contextlib import suppress
+from difflib import SequenceMatcher
+from functools import partial
+from typing import TYPE_CHECKING, Any, NamedTuple, cast
+from weakref import WeakKeyDictionary
+
+from roamcheck.model.classes.arguments import ArgumentGuard, Copies, Paths
+from roamcheck.model.classes.calls import NodeDefinition
+from roamcheck.model.classes.lowering import ClassNodes
+from roamcheck.model.classes.table import (
+    LocalState,
+)
+from roamcheck.model.compiler.budget import FaultBudget
+from roamcheck.model.compiler.faults.base import node_classes
+from roamcheck.model.network import Crash, Network
+from roamcheck.nodes.class_node import Blueprint, Node
+from roamcheck.nodes.errors import ModelError
+from roamcheck.nodes.guards.stubs import Stubs
+from roamcheck.nodes.learned import Learned
+from roamcheck.nodes.objects.freezing import freeze
+from roamcheck.programs.globals.guards import OwningGuards
+from roamcheck.programs.kinds import is_program_class
+from roamcheck.programs.restoring import ProgramTable
+from roamcheck.programs.runtime.frames import is_any_named
+from roamcheck.programs.runtime.jobs import ANYIO_3_STUBS, ANYIO_STUBS
+from roamcheck.programs.runtime.precision import Precision, Surroundings
+from roamcheck.programs.runtime.settings import Bounds, Settings
+from roamcheck.programs.runtime.sockets.sizes import Sizes
+from roamcheck.programs.sqlite.listeners import LISTENER_STUBS
+from roamcheck.programs.sqlite.threads import AIOSQLITE_STUBS
+
+if TYPE_CHECKING:
+    from roamcheck.checker.core.networks.builder import NetworkBuilder
+    from roamcheck.nodes.guards.holes import Scope
+
+LIBRARY_STUBS = {
+    "anyio": ANYIO_STUBS,
+    "anyio.to_thread": ANYIO_3_STUBS,
+    "aiosqlite": AIOSQLITE_STUBS,
+    "sqlalchemy": LISTENER_STUBS,
+}
+
+
+class BuiltProgram(NamedTuple):
+    """What a verdict states about a program, and only building it reveals."""
+
+    settings: Settings
+    bounds: Bounds
+    sizes: Sizes
+    exits_with_main: bool
+    packages: set[str]
+    by_history: ChainMap[str, str]  # those of its tables, which the searches go on to fill
+    exposed: list[set[str]]  # likewise; the programs whose own code has got stand-ins for floats
+    # Likewise, by the network's `crashes`: networks may share a blueprint, but not refusals.
+    precisions: dict[str, list[Precision]]
+
+
+# By the node's name. A heading needs them, and has only the network.
+BUILT_PROGRAMS: WeakKeyDictionary[Blueprint, dict[str, BuiltProgram]] = WeakKeyDictionary()
+
+
+class LibraryStubs(Stubs):
+    def search_new_modules(self) -> None:
+        """Before a program's step, also stub the threads of libraries that it has imported.
+
+        `kind` is the node's class, and `paths` names the functions that are stubbed already. A
+        library with any of those is left alone. The base class then finds the names under which new
+        modules have imported stubbed functions.
+        """
+        for library, stubs in LIBRARY_STUBS.items() if is_program_class(self.kind) else ():
+            if library in sys.modules and self.paths.isdisjoint(stubs):
+                with suppress(ModelError):  # another release, whose calls are then refused
+                    self.add(stubs)
+        super().search_new_modules()
+
+
+class ProgramArguments(ArgumentGuard):
+    """Warns if a program changes a constructor argument that others seem to share with it."""
+
+    @staticmethod
+    def loses_changes(network: Network) -> bool:
+        """Nobody expects them to survive a restart: they are like those of a command line."""
+        return False
+
+    def locate(self, node: Node, copies: Copies, previous: Paths | None) -> Paths:
+        """Search a program for its arguments only after `__init__`, when there is no `previous`.
+
+        A search after each step takes too long, and its tasks hold what it was given anyway.
+
+        `copies` are the node's own copies of them. The result has the paths at which it holds
+        those, where the guard then watches for changes.
+        """
+        return super().locate(node, copies, None) if previous is None else previous
+
+
+class ProgramNodes(ClassNodes):
+    guards_class = OwningGuards
+    table_class = ProgramTable
+    stubs_class = LibraryStubs
+    guards: OwningGuards
+    table: ProgramTable
+    precision: Precision
+
+    def __init__(self, network: Network, merges_dicts: bool) -> None:
+        """With `merges_dicts`, states that differ only in the order of dicts count as one."""
+        super().__init__(network, merges_dicts)
+        programs = {name for name, kind in node_classes(network) if is_program_class(kind)}
+        # What each program's virtual kernel needs to know of the network.
+        self.surroundings = Surroundings(
+            programs=(*sorted(programs, key=str),),
+            is_tcp=network.transport == "tcp",
+            missing_options=dict(missing_options(network, programs)),
+        )
+        self.precision = Precision(self.surroundings)
+        # For properties that read a clock: note which result of each would decide a verdict.
+        self.guards.properties.clocks.declare(network)
+
+    def begin_build(self, learned: Learned) -> None:
+        """Have states record the globals and clock details that earlier builds found to matter.
+
+        That changes which local states are equal, so the known ones are then dropped.
+        """
+        has_new_clocks = learned.clocks != self.precision.limits
+        if has_new_clocks:
+            earlier = self.precision
+            self.precision = Precision(self.surroundings, learned.clocks, earlier.reasons)
+            self.precision.logged = earlier.logged  # `search` does not repeat the runs that did
+        # `is_outdated` says that an import has changed the globals from which programs start.
+        if has_new_clocks or self.guards.shared.is_outdated:
+            self.guards.shared.is_outdated = False
+            self.table = cast(ProgramTable, self.new_table(self.table.may_merge))
+            # A cached property, whose states belong to the old table.
+            vars(self).pop("initial_states", None)
+        # This build meets the last one's request, which would otherwise be raised again.
+        self.precision.needed = None
+        if self.network.latency is not None:
+            from roamcheck.model.compiler.faults.ticks import exact_scale
+
+            # Clocks advance by the model's tick, which divides the latency and all known durations.
+            self.precision.tick = exact_scale(self.network, learned).tick
+
+    def order_scope(self) -> Scope:
+        """Warn of the sets in libraries only if some node, even a frozen one, is no program.
+
+        A scope says which iterations over sets get the warning that only one order is checked. For
+        programs, the verdict states that as an assumption.
+        """
+        from .set_scope import set_scope  # slow to import
+
+        return set_scope(self.network, self.references, self.guards.shared.scan)
+
+    def argument_guard(self, blueprint: Blueprint) -> ArgumentGuard | None:
+        """Return what watches a node's mutable arguments, unless no change to them can matter."""
+        guard_class = ProgramArguments if is_program_class(blueprint.kind) else ArgumentGuard
+        return self.shared_arguments.of_node(blueprint, guard_class)
+
+    def define(self, name: str, blueprint: Blueprint) -> NodeDefinition:
+        """Let a program hold unreadable objects, such as a C parser. Its inputs stand for them.
+
+        `freeze` turns a node into a comparable value. If `lenient`, it notes such an object instead
+        of refusing it.
+        """
+        definition = super().define(name, blueprint)
+        if is_program_class(blueprint.kind):
+            return definition._replace(freeze=partial(freeze, lenient=True))
+        return definition
+
+    def initial_state(self, name: str, blueprint: Blueprint) -> LocalState:
+        """Run a node's `__init__`. Keep the settings that a program then has, for the verdict.
+
+        The record also refers to collections that the search has yet to fill, beside those of
+        earlier builds. `by_history` gets the programs that hold an unreadable object, and `exposed`
+        those whose code gets stand-ins for floats from the clock.
+        """
+        state = super().initial_state(name, blueprint)
+        if not is_program_class(blueprint.kind):
+            return state
+        program: Any = state.restore()
+        known = BUILT_PROGRAMS.setdefault(blueprint, {})
+        # A replay or a diagnosis builds it again, possibly while the search is still running.
+        earlier = known.get(name)
+        # Deviations always have real floats, and say nothing of the search that they accompany.
+        keeps_exposed = program._loop.clock.readings.has_stand_ins or program._loop.clock.is_common
+        known[name] = BuiltProgram(
+            settings=program._settings,
+            bounds=program._loop.clock.bounds.settings,
+            sizes=program._loop.kernel.sizes,
+            exits_with_main=bool(program.exits_with_main),
+            packages=self.findings.packages,
+            by_history=ChainMap(
+                *(earlier.by_history.maps if earlier else ()), self.table.by_history
+            ),
+            # Once the clock gives real floats, the stand-ins of earlier builds no longer matter.
+            exposed=[
+                *(earlier.exposed if earlier and keeps_exposed else ()),
+                self.precision.exposed,
+            ],
+            precisions=earlier.precisions if earlier else {},
+        )
+        known[name].precisions.setdefault(repr(self.network.crashes), []).append(self.precision)
+        return state
+
+    def idle_settings(self) -> Iterator[str]:
+        """Warn of each name in `dormant_timers` that matched nothing: it is probably misspelt.
+
+        That setting names functions whose timers never fire. `seen` has, for each name, the
+        functions that did set a timer in any program that lists it.
+        """
+        # Programs may share a class, of whose functions each runs only some.
+        seen: dict[str, set[str]] = {}
+        for nodes in self.network.initial_nodes():
+            for node, blueprint in nodes.items():
+                if isinstance(blueprint, Blueprint) and blueprint in BUILT_PROGRAMS:
+                    functions = self.precision.timer_functions.get(node, ())
+                    for name in BUILT_PROGRAMS[blueprint][node].bounds.dormant_timers:
+                        seen.setdefault(name, set()).update(functions)
+        for name, functions in seen.items():
+            if not is_any_named(functions, [name]):
+                yield unmatched_warning(name, functions)
+
+
+def precision_in(builder: NetworkBuilder) -> Precision:
+    """Return the record of the latest build of a network with programs."""
+    assert isinstance(builder.class_nodes, ProgramNodes)
+    return builder.class_nodes.precision
+
+
+def missing_options(network: Network, programs: Collection[str]) -> Iterator[tuple[str, str]]:
+    """Yield each program that may crash, but not within a step, with the options that it lacks.
+
+    A crash comes from the budget `crashes=`, or from a `Crash` move that the user has listed. Only
+    the former can cut a step short, and only with `atomic_handlers=False`.
+    """
+    moved = {move.who for move in network.all_moves() if isinstance(move, Crash)}
+    for name in programs:
+        has_budget = FaultBudget(network, "crashes").limit(name)
+        if has_budget and network.atomic_handlers:
+            yield name, "atomic_handlers=False"
+        elif not has_budget and name in moved:  # a move never cuts a step
+            yield name, f"crashes={{{name!r}: 1}} with atomic_handlers=False"
+
+
+def unmatched_warning(name: str, functions: Collection[str]) -> str:
+    """Say that `name` is none of the `functions` that have set timers, and suggest the closest."""
+
+    def likeness(function: str) -> float:
+        """Compare as many dotted parts as `name` has: "ping" with the end of "a.Client.ping"."""
+        end = ".".join(function.split(".")[-1 - name.count(".") :])
+        return SequenceMatcher(None, name, end).ratio()
+
+    start = f"{name!r} in dormant_timers had no effect, as"
+    if not functions:
+        return f"{start} the program set no timer"
+    # Sorted, so that a tie has the same winner in every process.
+    closest = max(sorted(functions), key=likeness)
+    return f"{start} no function of that name set a timer; the closest that did is {closest!r}"

@@ -1,0 +1,1 @@
+"""What proposes runs of programs: random runs, deviations, and the commands that combine them."""

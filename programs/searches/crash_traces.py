@@ -1,0 +1,49 @@
+"""Find the trace for a warning of an exception that a framework only logs.
+
+Such a step is like any other, so no search keeps its path. The search that has met it is therefore
+repeated on a model in which the exception is fatal, until it first fails.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from dataclasses import replace
+
+from roamcheck.checker.core.networks.builder import NetworkBuilder
+from roamcheck.checker.core.results.assembly import stopped_by
+from roamcheck.checker.core.results.result import Result
+from roamcheck.checker.core.system.system import Uses
+from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
+from roamcheck.checker.core.verdicts.unreached import Caveat
+from roamcheck.nodes.errors import RoamcheckError
+from roamcheck.nodes.learned import FATAL_LOGS, Learned
+from roamcheck.programs.model.nodes import precision_in
+
+LOGGED_EXCEPTION = "logged_exception"  # names the trace
+
+
+def with_crash_trace(
+    result: Result, searched: NetworkBuilder, search: Callable[[NetworkBuilder], Result]
+) -> Result:
+    """Add the warnings and the trace, if the model of `searched` has logged an exception."""
+    logged = precision_in(searched).logged
+    if not logged:
+        return result
+    warnings = dict.fromkeys([*result.warnings, *map(Caveat, logged.values())])
+    result = replace(result, warnings=(*warnings,))
+    if result.warning_traces or result.stats.interrupted:
+        return result
+    builder = NetworkBuilder(replace(searched.system, selected=(NO_EXCEPTION,)))
+    builder.prepare(Uses(merged_dicts=False))
+    builder.system = builder.system.with_learned(Learned(clocks={FATAL_LOGS: 1}))
+    try:
+        second = search(builder)
+    except KeyboardInterrupt as cause:
+        return stopped_by(result, cause)
+    except (MemoryError, RoamcheckError):  # the warning stands without a trace
+        return result
+    if second.stats.interrupted:
+        return stopped_by(result, KeyboardInterrupt())
+    if second.failure is None or not hasattr(second.failure.error, "is_logged"):
+        return result
+    return replace(result, warning_traces={LOGGED_EXCEPTION: second.failure.trace})

@@ -1,0 +1,293 @@
+"""See what is still ahead when an execution is calm: slow timers, and deadlines that loops watch.
+
+A key that rotates after an hour lies 36,000 rounds away from a loop that wakes ten times a second.
+No execution can take those. So its *epilogue* lets the clock *jump* from one slow timer to the
+next, while the loops get a round for each jump. A deadline such as that of a lease has no timer, so
+if a program reads its clock, the jumps go on for about a month.
+
+A jump is like a pause of all machines, which is no step of the model. It can break a correct
+program, whose heartbeats then seem to be missing. So a failure after a jump is never reported. The
+execution is run again with shorter jumps, up to the time of the failure, and at last with none:
+
+* if the failure goes away, the jumps have caused it;
+* if it happens without them, it is an ordinary violation;
+* if the steps run out first, the verdict gets a warning.
+
+Times are in microseconds.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Callable
+from math import inf
+
+from roamcheck.checker.core.traces.elapsed import format_seconds
+from roamcheck.model.classes.live import MAX_RECORDED_INPUTS
+from roamcheck.model.compiler.durations import MICROSECONDS
+from roamcheck.programs.live.calm import unmet
+from roamcheck.programs.live.events import Rank
+from roamcheck.programs.live.planned.execution import End, Execution
+from roamcheck.programs.live.planned.routine import HOUR
+from roamcheck.programs.live.timers import Site, Timer
+from roamcheck.programs.model.nodes import precision_in
+from roamcheck.programs.runtime.precision import Precision
+from roamcheck.programs.searches.random_runs import ProgramRuns
+
+from .levels import DeviationSearch
+
+MAX_STEPS = MAX_RECORDED_INPUTS - 1_000  # of the whole run; beyond, no node could be restored
+SLOW_ROUNDS = 8  # of a slow loop; any further ones are routine
+# For deadlines, the clock stops at these times after the calm.
+STOPS = (HOUR // 60, HOUR // 6, 2 * HOUR, 48 * HOUR, 32 * 24 * HOUR)
+SHORTENING = 8  # of the jumps, after a failure
+FEW_JUMPS = 16  # are spent on a stop that need not be reached
+MANY_JUMPS = 100  # are spent to keep the timeouts from firing that a heartbeat renews
+BUSY_STEPS = 50  # after a jump, if the network does not become idle
+LAST_STEPS = 20
+JUMPS = "once an execution is calm, the clock jumps ahead to the later timers and deadlines of {}"
+
+
+class Epilogue:
+    """Continues a calm execution, in jumps of at most `longest`, and at least `until` that time."""
+
+    def __init__(
+        self, execution: Execution, precision: Precision, longest: float, until: int
+    ) -> None:
+        self.execution = execution
+        self.run = execution.run
+        self.schedule = execution.schedule
+        self.precision = precision
+        self.longest = longest
+        self.until = until
+        self.began = self.schedule.now
+        self.overdue = {*filter(self.is_slow, self.schedule.timers)}  # these must be seen
+        self.gentle = self.gentle_jump()
+        self.fastest = min(self.periods(), default=inf)
+        self.rounds: Counter[tuple[str, Site]] = Counter()  # that have been awaited
+        self.logged = {*precision.logged}
+        self.greatest_jump = 0
+        self.amiss_since: int | None = None  # the stop from which an end would have failed
+        self.is_at_rest = False
+        self.is_over = False  # the run has failed, come to rest, or left the bounds
+
+    def is_slow(self, timer: Timer) -> bool:
+        return timer.is_users and not self.execution.routine.has_seen(timer)
+
+    @property
+    def is_exhausted(self) -> bool:
+        return len(self.run.taken) >= MAX_STEPS and not self.is_over
+
+    @property
+    def goes_on(self) -> bool:
+        return not self.is_over and not self.is_exhausted
+
+    @property
+    def has_crashed(self) -> bool:
+        """Whether a jump has led to an exception that is only logged."""
+        return bool(self.greatest_jump) and self.precision.logged.keys() != self.logged
+
+    @property
+    def has_failed(self) -> bool:
+        goals = self.execution.goals
+        is_unmet = goals.suspected or goals.unjudged or self.execution.failing_when_calm
+        return bool(self.run.failures or is_unmet) or self.has_crashed
+
+    def complete(self) -> None:
+        schedule = self.schedule
+        routine = self.execution.routine
+        for timer in schedule.timers:
+            if not timer.is_users and not routine.has_seen(timer):
+                text = f"an execution may end before a library's timer in {{}}, at {timer.site[0]}"
+                self.precision.assume(timer.node, text)
+        stops = [self.began + stop for stop in STOPS if self.precision.clock_readers]
+        while self.goes_on and (stop := self.next_stop(stops)) is not None:
+            self.reach(*stop)
+            if self.goes_on:
+                self.amiss_since = (self.amiss_since or schedule.now) if self.is_amiss() else None
+        if schedule.now == self.began:
+            return
+        # Each loop gets to see what the last stop has brought.
+        self.reach(schedule.now + max(self.periods(), default=0), self.longest)
+        for _ in range(LAST_STEPS):
+            self.step()
+        if self.goes_on:
+            self.execution.goals.restart()
+            self.execution.goals.watch()
+            self.execution.judge_calm()
+        if self.greatest_jump:
+            for node in {timer.node for timer in self.overdue} | self.precision.clock_readers:
+                self.precision.assume(node, JUMPS)
+
+    def periods(self) -> list[int]:
+        """Return the durations of the endless loops' timers."""
+        routine = self.execution.routine
+        seen = filter(routine.has_seen, self.schedule.timers)
+        return [timer.duration for timer in seen if routine.fired[timer.site]]
+
+    def is_amiss(self) -> bool:
+        """Return whether something is wrong that counts only at the end, such as a failed task."""
+        run = self.run
+        is_unmet = any(unmet(prop, run) for prop in self.execution.goals.properties)
+        return is_unmet or bool(run.observer.awaiting or run.observer.suspects_at_rest(run.state))
+
+    @property
+    def failure_time(self) -> int:
+        is_sudden = self.has_crashed or (self.run.failures and not self.is_at_rest)
+        return self.schedule.now if is_sudden else self.amiss_since or self.schedule.now
+
+    def next_stop(self, stops: list[int]) -> tuple[int, float] | None:
+        """Return the next time that matters, and the longest jump on the way there."""
+        now = self.schedule.now
+        within_reach = now + FEW_JUMPS * self.longest
+        slow = [timer for timer in self.schedule.timers if self.is_slow(timer)]
+        needed = [t for t in slow if t in self.overdue or not self.rounds[t.node, t.site]]
+        wanted = [t for t in slow if self.rounds[t.node, t.site] < SLOW_ROUNDS]
+        times = [t.due for t in needed] + [t.due for t in wanted if t.due <= within_reach]
+        if self.until > now:
+            times.append(self.until)
+        if not needed:  # which the jumps for a deadline could disturb
+            times += [stop for stop in stops if now < stop <= within_reach]
+        if not times:
+            return None
+        stop = min(times)
+        self.rounds.update({(t.node, t.site) for t in slow if t.due <= stop})
+        is_needed = any(timer.due <= stop for timer in needed)
+        if is_needed and stop - now <= MANY_JUMPS * self.gentle:
+            return stop, min(self.longest, self.gentle)
+        return stop, self.longest
+
+    def shorter_jump(self) -> float:
+        """Return the longest jump for the next try."""
+        if self.gentle < self.greatest_jump:
+            return self.gentle
+        return self.greatest_jump // SHORTENING
+
+    def is_too_far(self, time: int, longest: float) -> bool:
+        """Return whether the steps cannot last until then. A jump or a wait takes at least two."""
+        return 2 * (time - self.began) > MAX_STEPS * max(longest, self.fastest)
+
+    def gentle_jump(self) -> float:
+        """Return a length that lets no timeout fire which the loops have always renewed."""
+        routine = self.execution.routine
+        seen = filter(routine.has_seen, self.schedule.timers)
+        renewed = (timer for timer in seen if not routine.fired[timer.site])
+        return min((timer.duration * 3 // 4 for timer in renewed), default=inf)
+
+    def reach(self, stop: int, longest: float) -> None:
+        """Go on until the time `stop`, and until all that is due then has happened."""
+        schedule = self.schedule
+        while self.goes_on:
+            for _ in range(BUSY_STEPS):
+                if not self.goes_on or self.is_idle():
+                    break
+                self.step()
+            if schedule.now >= stop or not self.goes_on:
+                return
+            jump = int(min(stop - schedule.now, longest))
+            waits = (event.wait for event in schedule.events if event.rank is Rank.TIME)
+            if jump <= next(waits, inf):
+                self.step()
+            else:
+                self.greatest_jump = max(self.greatest_jump, jump)
+                self.note(schedule.jump(jump))
+
+    def is_idle(self) -> bool:
+        """Return whether nothing can happen until time passes."""
+        ready = (e for e in self.schedule.events if e.rank < Rank.TIME and not e.wait)
+        return not any(map(self.schedule.may_take, ready))
+
+    def step(self) -> None:
+        if self.goes_on:
+            has_moved = self.schedule.advance()
+            if not has_moved and not self.run.is_cut_off:
+                self.is_at_rest = True
+                self.run.check_rest()
+            self.note(has_moved)
+
+    def note(self, has_moved: bool) -> None:
+        self.execution.on_step(len(self.run.taken))
+        has_mishap = self.execution.mishap() is not None
+        self.is_over = has_mishap or not has_moved or self.has_crashed
+
+    def suspicion(self) -> str:
+        """Say what has gone wrong after a jump."""
+        for timer in sorted(self.overdue):
+            if timer.due == self.failure_time:
+                return unfired(timer)
+        goals = self.execution.goals
+        names = [*self.run.failures, *goals.suspected, *goals.unjudged]
+        names += self.execution.failing_when_calm
+        what = f"{names[0]} fails" if names else "an exception is logged"
+        time = format_seconds(round(self.failure_time / MICROSECONDS))
+        return f"{what} if the clock jumps ahead to {time}, but every execution ends before that"
+
+    def unseen(self) -> str | None:
+        """Name the timer for which the steps have run out, if they have for one."""
+        pending = [timer for timer in self.schedule.timers if timer in self.overdue]
+        return unfired(min(pending, key=lambda timer: timer.due)) if pending else None
+
+
+def unfired(timer: Timer) -> str:
+    length = format_seconds(timer.duration / MICROSECONDS)
+    return f"an execution ends before the timer of {timer.node} at {timer.site[0]} ({length})"
+
+
+class SearchWithEpilogues(DeviationSearch):
+    """The search of a gate, which must not pass what it has not seen."""
+
+    def begin(self) -> None:
+        super().begin()
+        self.longest_jump = inf  # shorter, once long ones have proved to break the programs
+        self.warning: str | None = None  # the first; more would not be worth their time
+
+    def execute(self, runs: ProgramRuns) -> Execution:
+        self.precision = precision_in(runs.builder)
+        self.jump_limit = self.longest_jump
+        self.until = 0
+        suspicion = None
+        while True:
+            execution = super().execute(runs)
+            epilogue = self.epilogue
+            if epilogue is None:
+                return execution
+            if epilogue.greatest_jump and epilogue.has_failed:
+                suspicion = epilogue.suspicion()
+                self.precision.logged = {key: self.precision.logged[key] for key in epilogue.logged}
+                self.until = epilogue.failure_time
+                self.jump_limit = epilogue.shorter_jump()
+                if epilogue.is_too_far(self.until, self.jump_limit):
+                    self.warning = suspicion
+                continue
+            if epilogue.is_exhausted:
+                is_open = execution.schedule.now < self.until
+                self.warning = epilogue.unseen() or (suspicion if is_open else None)
+            if not epilogue.has_failed:
+                self.longest_jump = self.jump_limit
+            self.conclude(execution, epilogue)
+            return execution
+
+    def run_plan(self, execute: Callable[..., Execution]) -> Execution:
+        execution = super().run_plan(execute)
+        self.epilogue: Epilogue | None = None
+        self.calm_length = len(execution.run.taken)
+        is_calm = execution.end in (End.CALM, End.STEP_BOUND)
+        is_final = execution.habits == execution.plan.habits
+        is_new = execution.plan.level >= self.level  # others only yield their branches again
+        if is_calm and is_final and is_new and self.warning is None and not execution.starved:
+            epilogue = Epilogue(execution, self.precision, self.jump_limit, self.until)
+            if not epilogue.has_failed:
+                self.epilogue = epilogue
+                epilogue.complete()
+        return execution
+
+    def conclude(self, execution: Execution, epilogue: Epilogue) -> None:
+        """Keep an epilogue only if it is a counterexample."""
+        run = execution.run
+        if not epilogue.has_failed:
+            del run.taken[self.calm_length :]
+            del run.turns[self.calm_length :]
+        elif run.failures:
+            execution.end = End.FAILURE
+        elif execution.goals.suspected:
+            execution.end = End.UNSETTLED

@@ -1,0 +1,156 @@
+"""A sampled run may miss a failure, since it claims nothing. An execution of a gate may not.
+
+So these runs give up the short cuts of `search`. Every property is evaluated properly in every
+state, and the profile hook sees every step, so that no code runs unknown to the guards.
+
+Two faults show only by comparison: a program that does something else on the same inputs, and a
+property that changes the real node that it is given. For those, a sample of the executions is run
+again with and without properties, and the nodes must end in the same states.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Hashable, Sequence
+from dataclasses import dataclass, field
+from dis import get_instructions
+from typing import Any
+
+from roamcheck.checker.core.live.executor import Unrepeatable
+from roamcheck.checker.core.live.live_nodes import LiveState
+from roamcheck.checker.core.networks.builder import NetworkBuilder
+from roamcheck.checker.explorer.sampling.live_runs import Memory
+from roamcheck.checker.explorer.sampling.sampler import EXCEPTION, NeedsGraph, Sampler
+from roamcheck.model.compiler.user_code import property_functions
+from roamcheck.model.interface import Property, State
+from roamcheck.nodes.analysis.bytecode import nested_code
+from roamcheck.nodes.analysis.set_usage import MUTATORS
+from roamcheck.nodes.objects.freezing import Form
+from roamcheck.programs.globals.guards import OwningGuards
+from roamcheck.programs.live.confirmation.findings import SPOT_CHECK_STEPS
+from roamcheck.programs.live.confirmation.following import Diverges, StepFollower
+from roamcheck.programs.live.confirmation.leads import Leads
+from roamcheck.programs.live.executor import SamplingExecutor
+from roamcheck.programs.live.observer import ProgramObserver
+from roamcheck.programs.live.replays import LiveRun
+from roamcheck.programs.searches.random_runs import ProgramRuns
+
+COMPARED = frozenset(4**n for n in range(16))  # the numbers of the executions in the sample
+COMPARED_STEPS = 300  # of each; a longer one mostly repeats the rounds of its timers
+WRITES = frozenset({"STORE_ATTR", "STORE_SUBSCR", "STORE_SLICE", "DELETE_ATTR", "DELETE_SUBSCR"})
+
+
+@dataclass
+class Evidence:
+    """What the executions have put to the test, through all builds of the model."""
+
+    has_states: bool = False
+    triggered: set[str] = field(default_factory=set)  # each `leads_to` whose premise has held
+    steps: set[Hashable] = field(default_factory=set)  # that were taken, by action and arguments
+    events: set[tuple[str, str]] = field(default_factory=set)  # as a compiler's `events_seen`
+    properties_write: bool = False  # if so, a node is built anew once a property has seen it
+
+
+class ThoroughObserver(ProgramObserver):
+    def __init__(
+        self, executor: SamplingExecutor, properties: Sequence[Property], evidence: Evidence
+    ) -> None:
+        super().__init__(executor, properties)
+        self.evidence = evidence
+
+    def screen(self, before: Any, state: Any) -> list[str]:
+        return self.of_states
+
+    def update_awaiting(self, name: str, state: State) -> None:
+        super().update_awaiting(name, state)
+        if name not in self.evidence.triggered:
+            with self.executor.lending():
+                calls = self.executor.direct[name].evaluated(state)
+                if any(trigger.result for trigger, _ in calls):
+                    self.evidence.triggered.add(name)
+
+
+class ScrutinizedRuns(ProgramRuns):
+    def __init__(
+        self, builder: NetworkBuilder, sampler: Sampler, leads: Leads, evidence: Evidence
+    ) -> None:
+        self.evidence = evidence
+        super().__init__(builder, sampler, Memory(), leads)
+        self.compares_all = any(map(may_write, property_functions(builder.system.network)))
+        self.has_followed = False
+
+    def make_executor(self) -> SamplingExecutor:
+        executor = super().make_executor()
+        executor.trusts_properties = not self.evidence.properties_write
+        guards = executor.objects.classes.guards
+        assert isinstance(guards, OwningGuards)
+        guards.live_watch.sees_all_code = True
+        # The warnings ask the guarded model's compiler what has happened.
+        compiler = self.builder.compiler
+        assert compiler is not None
+        self.evidence.events |= compiler.events_seen
+        executor.layout.events_seen = compiler.events_seen = self.evidence.events
+        executor.layout.deferred_timers = compiler.deferred_timers
+        return executor
+
+    def make_observer(self) -> ProgramObserver:
+        observer = ThoroughObserver(self.executor, self.pending_properties(), self.evidence)
+        observer.seeks_errors = EXCEPTION in self.sampler.pending
+        return observer
+
+    def scrutinize(self, run: LiveRun, number: int) -> None:
+        """Add an execution to the evidence. Raises ModelError, or NeedsGraph if in doubt."""
+        evidence = self.evidence
+        steps = (self.model.steps[index] for index, _ in run.taken)
+        evidence.steps.update((step.action, step.arguments) for step in steps)
+        if not evidence.has_states:
+            evidence.has_states = self.findings.guarded(self.executor.is_within_bounds, run.start)
+        if not self.has_followed:
+            self.has_followed = True
+            self.follow(run, SPOT_CHECK_STEPS)
+        is_sampled = self.compares_all or number in COMPARED
+        if is_sampled and not self.findings.guarded(self.is_repeatable, run):
+            self.follow(run, COMPARED_STEPS)  # the guards can usually name the cause
+            raise NeedsGraph
+
+    def follow(self, run: LiveRun, steps: int) -> None:
+        """Take a run's first steps on the guarded model, which guards the properties too."""
+        sampler = self.sampler
+        try:
+            StepFollower(self.findings.lockstep, sampler.graph, sampler.pending).follow(run, steps)
+        except Diverges:
+            raise NeedsGraph from None
+
+    def is_repeatable(self, run: LiveRun) -> bool:
+        """Return whether equal inputs give equal nodes. Note it if the properties change them."""
+        try:
+            again = LiveRun.replay(self.observer, run.origin, run.turns[:COMPARED_STEPS], name="")
+            slots: Any = again.state[: len(self.executor.names)]
+            nodes = [slot.node for slot in slots if isinstance(slot.node, LiveState)]
+            observed = [*map(last_form, nodes)]
+            unobserved = [*map(last_form, nodes)]
+            if observed == unobserved:
+                return True
+            if not self.executor.trusts_properties or unobserved != [*map(last_form, nodes)]:
+                return False
+        except Unrepeatable:
+            return False
+        self.evidence.properties_write = True
+        return True
+
+
+def last_form(node: LiveState) -> Form:
+    """Freeze a node's object and discard it, so that the next one is built from its inputs."""
+    node.restore()
+    form = node.live.form()
+    node.spoil()
+    return form
+
+
+def may_write(function: object) -> bool:
+    """Return whether a property's own code assigns to an object, or names a mutating method."""
+    code = getattr(getattr(function, "func", function), "__code__", None)
+    return code is not None and any(
+        not MUTATORS.isdisjoint(each.co_names)
+        or any(op.opname in WRITES for op in get_instructions(each))
+        for each in nested_code(code)
+    )

@@ -1,0 +1,54 @@
+"""`replay` of an unconfirmed run: finish what the search that saved it would have done next."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from roamcheck.checker.core.live.executor import Unrepeatable
+from roamcheck.checker.core.networks.builder import NetworkBuilder
+from roamcheck.checker.core.networks.system import NetworkSystem
+from roamcheck.checker.core.results.replay import Execution, build_trace
+from roamcheck.checker.core.traces.stored.network_reader import NetworkRecording
+from roamcheck.checker.core.traces.trace import Trace
+from roamcheck.checker.explorer.sampling.live_runs import Memory
+from roamcheck.checker.explorer.sampling.sampler import Sampler
+from roamcheck.model.interface import Model
+from roamcheck.nodes.errors import HandlerError, ReplayMismatch
+from roamcheck.programs.live.confirmation.leads import Leads
+from roamcheck.programs.live.confirmation.stored_leads import decode_lead
+
+from .random_runs import ProgramRuns
+
+CONFIRMED = "the search left this run unconfirmed; this replay has confirmed it"
+
+
+def confirmed_trace(system: NetworkSystem, recording: NetworkRecording) -> Trace:
+    """Return the trace of the recorded failure or suspicion. Raises ReplayMismatch, FileError."""
+    builder = NetworkBuilder(system)
+    leads = Leads()
+    engine = recording.header.engine
+
+    def attempt(model: Model) -> Trace:
+        sampler = Sampler(model)
+        runs = ProgramRuns(builder, sampler, Memory(), leads)
+        lead = decode_lead(recording)
+        if not runs.findings.indices(lead.name):
+            raise ReplayMismatch(f"the model has no property {lead.name!r}")
+        lead.move_to(runs.model)
+        try:
+            obstacle = runs.findings.confirm(lead, runs.observer)
+        except (HandlerError, Unrepeatable):
+            raise ReplayMismatch("the nodes do not start as they did in the search") from None
+        if found := sampler.counterexamples.get(lead.name):
+            path = found.counterexample
+            trace = build_trace(builder.system, model, path, lead.name, engine=engine)
+            return replace(trace, warnings=(CONFIRMED,))
+        if suspicion := sampler.suspicions.get(lead.name):
+            run = Execution(suspicion.steps, suspicion.initial)
+            trace = build_trace(builder.system, model, run, engine=engine)
+            note = f"{lead.name} is only suspected; in the search, {suspicion.why}"
+            return replace(trace, deviations=lead.deviations, warnings=(note,))
+        reason = obstacle or f"its steps do not violate {lead.name}"
+        raise ReplayMismatch(f"the run was never confirmed, and {reason}", recording.header.length)
+
+    return builder.with_model(attempt)

@@ -1,0 +1,666 @@
+"""SQLite on a program's disk: the connections and cursors that `sqlite3` gives a program.
+
+SQLite is written in C, and would open a real file. So each connection works on a private database
+in memory. It loads that from the program's file whenever the file has changed, and stores it there
+when a transaction commits. A crash therefore rolls back, and the file can be copied or deleted.
+
+* A connection's `_session` has its file, and the `lock` of its transaction: UNLOCKED < READING <
+  WRITING < EXCLUSIVE. `held_lock()` also counts its `unfinished()` statements, which have rows
+  left, and `is_writing` says that one of those is a write with RETURNING. Another connection's read
+  lock blocks a commit, unless the file has a write-ahead log (is `LOGGED`).
+* `prepare` loads the latest commit, and returns a statement's `Plan`: its first `word` and its
+  lock. `perform` takes that lock, calls an action that runs the statement, and records it. At the
+  end of a transaction, `release` unlocks, and stores the *image*, the database's bytes.
+* `run` and `muted` execute our own statements, unseen by the program's callbacks.
+* SQLite hides much of its state. So states are compared by what has led to it: the session's
+  `settings`, the statements of its `transaction`, the `results` of SQL functions, and the
+  `Progress` of each cursor. A `Detail` is a counter that they omit until the program reads it.
+* `RUNNING.effects` is None outside a program's steps, as in a property. `session.is_running()` is
+  False then, and also after a crash. No file or lock may change in those cases.
+* `raise_error` gives the program an error of SQLite. If `can_wait()`, the caller is aiosqlite,
+  which is tried again after "BUSY". `refuse_sql` and `refuse_real` end the check.
+"""
+
+from __future__ import annotations
+
+import gc
+import os
+import re
+import sqlite3
+import sys
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import suppress
+from functools import cache, partial
+from itertools import chain, islice
+from typing import Any, NoReturn
+
+from roamcheck.nodes.guards.outside import NAMES_ANOTHER_FILE, names_a_file
+from roamcheck.programs.disk import calls
+from roamcheck.programs.disk.tree import Detail, own_disk, portable, refuse_real
+from roamcheck.programs.runtime.readers import Reader
+from roamcheck.programs.runtime.refusals import RUNNING
+
+from .dates import watch_statement
+from .files import (
+    EXCLUSIVE,
+    LOGGED,
+    READING,
+    UNLOCKED,
+    WRITING,
+    Log,
+    Session,
+    open_session,
+    raise_error,
+    refuse_sql,
+    with_header,
+)
+from .functions import add_functions
+from .owners import Owner
+from .pragmas import answer_pragma, can_wait
+from .statements import (
+    Mirror,
+    Plan,
+    Progress,
+    acquire,
+    begin_implicitly,
+    copied,
+    defers_foreign_keys,
+    image_of,
+    is_legacy,
+    is_writing,
+    muted,
+    perform,
+    pragma,
+    prepare,
+    release,
+    run,
+    set_lock,
+    statements_of,
+)
+
+Base: Any = sqlite3.Connection
+BaseCursor: Any = sqlite3.Cursor
+PARAMETERS = (
+    *("timeout", "detect_types", "isolation_level", "check_same_thread", "factory"),
+    *("cached_statements", "uri"),
+)
+OBSERVERS = ("set_authorizer", "set_progress_handler", "set_trace_callback")
+SETTERS = (
+    *("create_function", "create_aggregate", "create_window_function", "create_collation"),
+    *("setlimit", "setconfig", *OBSERVERS),
+)
+EXECUTORS = ("execute", "executemany", "executescript")
+BARRIER_QUERY = "PRAGMA database_list"  # by which the barrier looks for a real file
+SHARED_MEMORY = re.compile(r"file:([^?]+)\?.*\bcache=shared|file:(/[^?]*)\?.*\bvfs=memdb")
+
+
+class Shortcuts:
+    """Leads each statement of a connection through its own class of cursors."""
+
+    _owner: Owner | None = None  # None with check_same_thread=False
+
+    def cursor(self, factory: Any = sqlite3.Cursor) -> Any:
+        require_usable(self)
+        own = Cursor if isinstance(self, Connection) else MemoryCursor
+        return Base.cursor(self, combined(factory, own))
+
+    def execute(self, sql: str, parameters: Any = (), /) -> Any:
+        return Shortcuts.cursor(self).execute(sql, parameters)
+
+    def executemany(self, sql: str, parameters: Any, /) -> Any:
+        return Shortcuts.cursor(self).executemany(sql, parameters)
+
+    def executescript(self, script: str, /) -> Any:
+        return Shortcuts.cursor(self).executescript(script)
+
+    def backup(self, target: Any, **options: Any) -> None:
+        """Copy the database to `target`. Either may have a file on the disk."""
+        require_usable(self)
+        is_logged = False  # a copy inherits WAL mode, which a database in memory cannot show
+        if isinstance(self, Connection):
+            acquire_for_backup(self, READING)
+            is_logged = self._session.format() == LOGGED
+        if not isinstance(target, Connection):
+            Base.backup(self, target, **options)
+            return
+        if target._session.held_lock():
+            raise_error("ERROR", "destination database is in use")
+        acquire_for_backup(target, EXCLUSIVE)
+        Base.backup(self, target, **options)
+        # The copy has only reached the target's memory, so commit it to its file.
+        image = image_of(target)
+        target._session.store(with_header(image, LOGGED) if is_logged else image)
+
+    def __del__(self) -> None:
+        with suppress(sqlite3.ProgrammingError):  # its constructor has failed
+            Base.close(self)  # without a ResourceWarning, which would appear outside any step
+
+
+class Connection(Shortcuts, Mirror, sqlite3.Connection):
+    """A connection to a file. Stored traces know it by the name of its last base."""
+
+    def __init__(self, database: Any, *arguments: Any, **options: Any) -> None:
+        """Open the file on the program's disk. The first statement that needs its data loads it."""
+        options = with_owner(self, arguments, options)
+        session = self._session = open_session(os.fsdecode(database), options.pop("uri", False))
+        options["cached_statements"] = 0  # a cached EXPLAIN would miss a change of the schema
+        super().__init__(":memory:", **options)
+        run(self, "PRAGMA secure_delete = ON")  # deleted rows would tell equal databases apart
+        # SQL's time and randomness must come from the program, so that a step can be repeated.
+        add_functions(self, partial(noting_results, session))
+        # No attribute shows these two, yet states must differ by them.
+        session.settings["detect_types"] = options.get("detect_types", 0)
+        session.settings["timeout"] = options.get("timeout")
+        release(self, must_commit=False)  # notes the transaction that autocommit=False begins
+
+    def __call__(self, sql: str, /) -> Any:
+        """Compile a statement. Every cursor asks for that, even one that bypasses the file.
+
+        So this is where to refuse a statement that has come through neither `perform` nor `muted`.
+        """
+        if sql == BARRIER_QUERY:  # the guard against real writes asks which files are open
+            return muted(self, partial(super().__call__, sql))
+        if not (self._session.is_performing or self._session.is_muted):
+            refuse_sql("calls a base class of sqlite3 directly", "use cursor() or super()")
+        return super().__call__(sql)
+
+    def __setattr__(self, name: str, value: Any) -> None:
+        """Two attributes of a connection commit or begin a transaction when they are set.
+
+        C code would do so without the file. `isolation_level = None` commits. From Python 3.12,
+        `autocommit = True` commits if a transaction is open, and False begins one if none is.
+        """
+        assign = partial(super().__setattr__, name, value)
+        if name == "isolation_level" and value is None:
+            Connection.commit(self)
+        elif name == "autocommit" and hasattr(Base, name) and value is self.in_transaction:
+            if self._session.lock >= WRITING and self._session.is_commit_blocked():
+                refuse_sql("sets autocommit while a reader blocks the commit", "commit first")
+            perform(self, Plan("COMMIT" if value else "BEGIN"), (), assign)
+        assign()
+
+    def commit(self) -> None:
+        end_transaction(self, "COMMIT", super().commit)
+
+    def rollback(self) -> None:
+        end_transaction(self, "ROLLBACK", super().rollback)
+
+    def __exit__(self, kind: Any, *_: Any) -> Any:
+        """Commit, or roll back after an error. The inherited method would not store the file."""
+        if RUNNING.effects is None:  # a discarded copy is being freed
+            return
+        try:
+            (Connection.commit if kind is None else Connection.rollback)(self)
+        except sqlite3.Error:  # as in `sqlite3`, a failed commit must not keep its lock
+            Connection.rollback(self)
+            raise
+
+    def close(self) -> None:
+        """SQLite puts the closing off, with all locks, while a cursor has rows left."""
+        require_thread(self)
+        session = self._session
+        # Such a write commits when its cursor ends, but a closed database can no longer be stored.
+        is_writing_alone = not session.is_closed and is_writing(session) and not self.in_transaction
+        if is_writing_alone and session.is_running():
+            refuse_sql("closes a connection amid a RETURNING", "fetch all its rows first")
+        if not session.is_closed and getattr(self, "autocommit", None) is False:
+            session.lock = UNLOCKED  # Python rolls back first
+        super().close()
+        session.is_closed = True
+        after_statement(self)  # gives up the locks and the log, unless a cursor has rows left
+
+    def _busy_timeout(self) -> float:
+        """Return how long SQLite would wait for a lock. A reader never waits: it could deadlock."""
+        if self._session.is_closed or self._session.held_lock() == READING:
+            return 0
+        return pragma(self, "busy_timeout") / 1000
+
+    def serialize(self, *, name: str = "main") -> bytes:
+        """Count as a query, so that the latest commits of other connections are loaded first."""
+        require_usable(self)
+        image = perform(self, Plan("SELECT", READING), (), partial(super().serialize, name=name))
+        # The header must show the file's journal format, not that of the database in memory.
+        return with_header(image, self._session.format()) if name == "main" else bytes(image)
+
+    def blobopen(self, *arguments: Any, **options: Any) -> NoReturn:
+        """End the check: a blob writes without a statement, so its data would miss the file."""
+        refuse_real("blobopen()")
+
+    def deserialize(self, *arguments: Any, **options: Any) -> NoReturn:
+        """End the check: it would replace the database in memory, apart from its file."""
+        refuse_real("deserialize()")
+
+    @property
+    def total_changes(self) -> int:
+        """This count only grows. As a `Detail`, it stays out of states until it is needed."""
+        return Detail(self._session.clock, super().total_changes).read()
+
+
+class MemoryConnection(Shortcuts, sqlite3.Connection):
+    """A connection without a file, such as ":memory:". It needs only its thread and its clock."""
+
+    _stored_label = ""  # in traces, as for any class of the standard library
+
+    def __init__(self, database: Any, *arguments: Any, **options: Any) -> None:
+        options = with_owner(self, arguments, options)
+        if match := SHARED_MEMORY.match(name := os.fsdecode(database)):
+            # The whole process would share it: all programs, and all copies of each.
+            # So the name gets the address of `life`, a token for this copy until it crashes.
+            # Holding the token keeps that address from being used again.
+            self._life = own_disk().life
+            database = name.replace("?", f"-{object.__hash__(self._life)}?", 1)
+            if match[1] == ":memory:":  # with the suffix, that name would mean a file
+                database += "&mode=memory"
+        super().__init__(database, **options)
+        add_functions(self, lambda function: function)  # the program's time and randomness
+
+
+class MemoryCursor(sqlite3.Cursor):
+    """A cursor of a `MemoryConnection`."""
+
+    _stored_label = ""
+
+
+class Cursor(sqlite3.Cursor):
+    """Reads each row only on demand, as in `sqlite3`, and holds a lock until the last one."""
+
+    _progress: Progress | None = None  # set while it has rows left, and is in `disk.cursors`
+    _total: int | None = None  # the rows that `executemany` has changed
+
+    def execute(self, sql: str, parameters: Any = (), /) -> Any:
+        """Run one statement under the file's locks, after any BEGIN that Python would insert."""
+        connection: Any = self.connection
+        reset(self)
+        plan = Plan(sql)
+        if plan.word == "PRAGMA":
+            # One about files is carried out by us, and becomes a query for its result.
+            sql = answer_pragma(connection, plan.sql)
+        elif plan.word in ("ATTACH", "VACUUM") and re.match(NAMES_ANOTHER_FILE, plan.sql):
+            refuse_sql(f"names another file in {plan.word}", "connect to it, or use backup()")
+        plan = prepare(connection, sql, parameters)
+        begin_implicitly(connection, plan)
+
+        def start() -> None:
+            """Run it in memory. If rows are left, list the cursor, so that others see its lock."""
+            BaseCursor.execute(self, sql, parameters)
+            if has_rows_left(self) and connection._session.is_running():
+                self._progress = Progress(connection, plan, parameters)
+                connection._session.cursors.add(self)
+
+        perform(connection, plan, parameters, start)
+        return self
+
+    def executemany(self, sql: str, parameters: Any, /) -> Any:
+        """Outside a transaction, each row commits. The iterator may fail, or use the database."""
+        connection: Any = self.connection
+        reset(self)
+        plan = None
+        total = 0
+        rows = iter(parameters)
+        for row in rows:
+            plan = plan or prepare(connection, sql, row)
+            begin_implicitly(connection, plan)
+            # Once a transaction has the write lock, all remaining rows can go in one call.
+            is_locked = connection.in_transaction and connection._session.lock >= WRITING
+            taken: list[object] = []  # filled as SQLite reads the rows, for the record
+            batch = noting_rows(chain([row], rows if is_locked else ()), taken)
+            perform(connection, plan, taken, partial(super().executemany, sql, batch))
+            total += super().rowcount
+        if plan is None:  # Python still compiles the statement, and begins a transaction
+            prepare(connection, "", ())
+            begin_implicitly(connection, Plan(sql))
+            perform(connection, Plan(""), (), partial(super().executemany, sql, []))
+        self._total = max(total, -1)  # each call counts -1 if the statement has no row count
+        return self
+
+    def executescript(self, script: str, /) -> Any:
+        """Run one statement at a time, as each may commit.
+
+        As in `sqlite3`, an open transaction is committed first, unless `autocommit` is set. A
+        script gets no implicit BEGIN, so the isolation level is None meanwhile.
+        """
+        connection: Any = self.connection
+        require_open(self)
+        level = connection.isolation_level
+        cursor = Cursor(connection)  # a script leaves this cursor's rows and attributes alone
+        if is_legacy(connection):
+            connection.isolation_level = None  # commits
+        try:
+            for sql in statements_of(script):
+                cursor.execute(sql).fetchall()
+        finally:
+            if level is not None:
+                connection.isolation_level = level
+        return self
+
+    @property
+    def rowcount(self) -> int:
+        return super().rowcount if self._total is None else self._total
+
+    def fetchone(self) -> Any:
+        return next(rows_of(self), None)
+
+    def fetchmany(self, size: int | None = None) -> list[Any]:
+        """Take the rows one at a time, so that the cursor's progress counts each."""
+        size = self.arraysize if size is None else size
+        if size > 0:
+            return [*islice(rows_of(self), size)]
+        # Whether such a size means all rows or none depends on the release of Python.
+        return list(fetch(self, partial(super().fetchmany, size)))
+
+    def fetchall(self) -> list[Any]:
+        return list(fetch(self, super().fetchall))
+
+    def __next__(self) -> Any:
+        return fetch(self, super().__next__)
+
+    def close(self) -> None:
+        """End any unfinished statement, which gives up its lock and may commit."""
+        require_thread(self.connection)
+        wait_to_commit(self)
+        super().close()
+        self._is_closed = True  # for `require_open`, since `sqlite3` does not show it
+        abandon(self)
+
+    def __del__(self) -> None:
+        """Dropping a cursor ends its statement, which may commit."""
+        if self._progress is not None:
+            with suppress(sqlite3.ProgrammingError):  # its connection is closed
+                BaseCursor.close(self)
+            abandon(self)
+
+
+# ---- statements in progress ----------------------------------------------------------------------
+
+
+def has_rows_left(cursor: Cursor) -> bool:
+    """`sqlite3` stays one row ahead, and drops its statement at the end. No attribute shows it."""
+    return any(type(part).__name__ == "Statement" for part in gc.get_referents(cursor))
+
+
+def rows_of(cursor: Cursor) -> Iterator[Any]:
+    """Iterate without the `__next__` of a program's subclass, which may call `fetchone`."""
+    with suppress(StopIteration):
+        while True:
+            yield Cursor.__next__(cursor)
+
+
+def noting_rows(rows: Iterable[Any], taken: list[object]) -> Iterator[Any]:
+    """Yield the rows, and copy each into `taken`, since an iterator can be read only once."""
+    for row in rows:
+        taken.append(copied(row))
+        yield row
+
+
+def wait_to_commit(cursor: Cursor) -> None:
+    """Let aiosqlite wait for readers before a RETURNING ends, which could not be tried again."""
+    connection: Any = cursor.connection
+    if cursor._progress is None or not cursor._progress.writes or not can_wait():
+        return
+    if not connection.in_transaction and connection._session.is_commit_blocked():
+        raise_error("BUSY")
+
+
+def fetch(cursor: Cursor, action: Callable[[], Any]) -> Any:
+    """Call `action`, which takes one row or all, and note how far the statement has got."""
+    connection: Any = cursor.connection
+    require_usable(connection)
+    if (progress := cursor._progress) is None:  # no rows are left, so there is no lock to follow
+        return action()
+    wait_to_commit(cursor)
+    connection._session.results = []  # collects what SQL functions return for this row
+    try:
+        return action()
+    finally:
+        if has_rows_left(cursor):
+            progress.count_row(connection)
+        else:
+            finish(cursor)
+
+
+def finish(cursor: Cursor) -> None:
+    """Unlist a cursor whose statement has ended, which frees its lock and may commit."""
+    connection: Any = cursor.connection
+    if vars(cursor).pop("_progress", None) is not None:
+        connection._session.cursors.discard(cursor)
+        after_statement(connection)
+
+
+def abandon(cursor: Cursor) -> None:
+    """Note that a statement was given up. `sqlite3` then ignores a commit that fails."""
+    with suppress(sqlite3.OperationalError):
+        finish(cursor)
+
+
+def reset(cursor: Cursor) -> None:
+    """End a cursor's statement before its next one."""
+    connection: Any = cursor.connection
+    require_open(cursor)
+    vars(cursor).pop("_total", None)  # the row count of an earlier `executemany`
+    if cursor._progress is not None:
+        wait_to_commit(cursor)
+        # An empty statement makes `sqlite3` drop the old one, without closing the cursor.
+        muted(connection, partial(BaseCursor.execute, cursor, ""))
+        abandon(cursor)
+
+
+def after_statement(connection: Connection) -> None:
+    """Do the commit or the closing that unfinished statements have put off, if none is left."""
+    session = connection._session
+    if not session.is_running():
+        return
+    if not session.is_closed:
+        # A recorded statement outside any transaction is a write that has yet to be stored.
+        if session.transaction and not connection.in_transaction and not is_writing(session):
+            release(connection, must_commit=True)
+    elif session.unfinished():
+        set_lock(connection, session.lock)  # closed, but other connections still meet its lock
+    else:
+        session.kept_lock = UNLOCKED  # that of `locking_mode = EXCLUSIVE`
+        set_lock(connection, UNLOCKED)
+        session.leave_log()  # the last user copies the write-ahead log into the main file
+
+
+def end_transaction(connection: Connection, sql: str, action: Callable[[], None]) -> None:
+    """Run `commit()` or `rollback()`, which do nothing with autocommit=True.
+
+    With autocommit=False, Python begins the next transaction at once. The plan says so, or else
+    `perform` would take the old one for still open, and store nothing.
+    """
+    require_usable(connection)
+    autocommit = getattr(connection, "autocommit", None)
+    if autocommit is False or (connection.in_transaction and autocommit is not True):
+        plan = Plan(sql)
+        plan.begins_again = autocommit is False
+        perform(connection, plan, (), action)
+
+
+def acquire_for_backup(connection: Connection, lock: int) -> None:
+    """`backup` never fails on a lock, but waits for ever, even for its own connection's write.
+
+    Nothing could free the lock during that wait, so the check ends, unless the call can be retried.
+    """
+    try:
+        if connection._session.lock >= WRITING:
+            raise_error("BUSY")
+        acquire(connection, Plan("", lock))  # loads the latest commit, or raises "BUSY"
+    except sqlite3.OperationalError as error:
+        if error.sqlite_errorcode != sqlite3.SQLITE_BUSY or can_wait():
+            raise
+        refuse_sql("waits for a lock in backup()", "end the open transaction first")
+
+
+# ---- checks and callbacks ------------------------------------------------------------------------
+
+
+def require_thread(connection: Any) -> None:
+    if connection._owner is not None:
+        connection._owner.require_current()
+
+
+def require_usable(connection: Any) -> None:
+    """Raise in the wrong thread, or if it is closed. One from before a crash counts as closed."""
+    require_thread(connection)
+    if isinstance(connection, Connection):
+        session = connection._session
+        if session.is_closed or (RUNNING.effects is not None and not session.is_running()):
+            raise sqlite3.ProgrammingError("Cannot operate on a closed database.")
+
+
+def require_open(cursor: Cursor) -> None:
+    if "_is_closed" in vars(cursor):
+        raise sqlite3.ProgrammingError("Cannot operate on a closed cursor.")
+    require_usable(cursor.connection)
+
+
+def in_own_thread(base: type, name: str) -> Callable[..., Any]:
+    """Return a version of a connection's or a cursor's method that checks the thread first.
+
+    Executor jobs get no real thread here, so the check in `sqlite3` itself would never fail.
+    """
+
+    def method(self: Any, /, *arguments: Any, **options: Any) -> Any:
+        require_thread(self if base is Base else self.connection)
+        if name in EXECUTORS and arguments:
+            watch_statement(arguments[0], lambda sql: [*BaseCursor(self.connection).execute(sql)])
+        return getattr(base, name)(self, *arguments, **options)
+
+    method.__name__ = name  # traces name a job after its function
+    return method
+
+
+def recording(name: str) -> Callable[..., Any]:
+    """Return a version of a setter, such as `create_function`, that keeps its arguments.
+
+    SQLite does not show these settings, yet states must differ by them. The key has the call's
+    strings and numbers, so defining the same SQL function again replaces the earlier record.
+    """
+
+    def method(connection: Connection, /, *arguments: Any, **options: Any) -> Any:
+        require_usable(connection)
+        session = connection._session
+        key = name, *(each for each in arguments if isinstance(each, str | int))
+        session.settings[key] = arguments, options
+        # Hide our own statements from observers, and note what the program's functions return.
+        if name in (*OBSERVERS, "create_function"):
+            wrap = partial(unless_muted if name in OBSERVERS else noting_results, session)
+            arguments = tuple(wrap(each) if callable(each) else each for each in arguments)
+            options = {key: wrap(each) if callable(each) else each for key, each in options.items()}
+        return getattr(Base, name)(connection, *arguments, **options)
+
+    return method
+
+
+def unless_muted(session: Session, callback: Callable[..., object]) -> Callable[..., object]:
+    """Wrap an authorizer or a tracer, so that it sees only the program's statements."""
+
+    def call(*arguments: object) -> object:
+        is_ours = session.is_muted or arguments == (BARRIER_QUERY,)
+        return sqlite3.SQLITE_OK if is_ours else callback(*arguments)
+
+    return call
+
+
+def noting_results(session: Session, function: Callable[..., object]) -> Callable[..., object]:
+    """Wrap an SQL function. Its results may be in rows that are not yet fetched or committed."""
+
+    def call(*arguments: object) -> object:
+        result = function(*arguments)
+        session.results.append(result)
+        return result
+
+    return call
+
+
+for setter in filter(vars(Base).__contains__, SETTERS):
+    setattr(Connection, setter, recording(setter))
+    setattr(MemoryConnection, setter, in_own_thread(Base, setter))
+for checked in ("commit", "rollback", "close", "__exit__", "blobopen", "serialize", "deserialize"):
+    setattr(MemoryConnection, checked, in_own_thread(Base, checked))
+for checked in (*EXECUTORS, "fetchone", "fetchmany", "fetchall", "__next__", "close"):
+    setattr(MemoryCursor, checked, in_own_thread(BaseCursor, checked))
+
+
+# ---- connecting ----------------------------------------------------------------------------------
+
+
+@calls.replaces("connect", module=sqlite3)
+def connect(database: Any, *arguments: Any, **options: Any) -> Any:
+    """Stand for `sqlite3.connect`: use our class for a file or for memory, under any `factory`."""
+    if arguments and sys.version_info >= (3, 15):  # as the real function does from then on
+        raise TypeError("connect() takes at most 1 positional argument")
+    options = dict(zip(PARAMETERS, arguments, strict=False)) | options
+    own = Connection if names_a_file(database) else MemoryConnection
+    return combined(options.pop("factory", Base), own)(database, **options)
+
+
+def with_owner(
+    connection: Shortcuts, arguments: tuple[object, ...], options: dict[str, Any]
+) -> dict[str, Any]:
+    """Take over `check_same_thread`, and return all of a constructor's options by name.
+
+    Executor jobs get no real thread here. An `Owner` remembers the simulated one, and raises in
+    others.
+    """
+    options = dict(zip(PARAMETERS, arguments, strict=False)) | options
+    if options.get("check_same_thread", True):
+        connection._owner = Owner()
+    return options | {"check_same_thread": False}  # the checker may compare it in another thread
+
+
+@cache
+def combined(factory: Any, own: type) -> Any:
+    """Return a class like the program's `factory`, whose calls of `super()` lead to `own`."""
+    if factory in (Base, BaseCursor):
+        return own
+    if not isinstance(factory, type):
+        if own in (MemoryConnection, MemoryCursor):  # it cannot bypass a file
+            return factory
+        refuse_real("SQLite with a factory that is no class")
+    return factory if issubclass(factory, own) else type(factory.__name__, (factory, own), {})
+
+
+# ---- comparing -----------------------------------------------------------------------------------
+
+
+def read_connection(connection: Connection) -> Iterable[object]:
+    """Yield the parts by which states compare a connection: what may affect later statements.
+
+    Its data is covered by the file and the statements of the open transaction. ValueError tells the
+    checker that the connection cannot be read.
+    """
+    session = connection._session
+    # The attributes of a program's subclass, and then what can block others even after `close`.
+    yield {name: part for name, part in vars(connection).items() if part is not session}
+    yield from (session.lock, session.kept_lock, session.log)
+    if session.is_closed:
+        return
+    if session.is_unreadable:
+        raise ValueError("an attached database is not compared")
+    # `life` tells a connection from before a crash. The path omits the checker's working folder.
+    yield from (session.life, session.inode, portable(session.path))
+    yield from (session.options, session.settings, tuple(session.transaction))
+    # Which commit it sees matters only under a lock, or if the program asks about changes.
+    # Otherwise it loads the latest one before it reads.
+    if session.held_lock() or "data_version" in session.settings:
+        yield session.loaded, session.is_outdated(), session.blocks_checkpoint(), session.needs_log
+    yield session.has_temporaries and image_of(connection, "temp")  # no file holds temporary tables
+    yield defers_foreign_keys(connection)
+    yield from run(connection, "SELECT last_insert_rowid(), changes()")
+    yield Detail(session.clock, Base.total_changes.__get__(connection))
+    yield from (connection.isolation_level, connection.row_factory, connection.text_factory)
+    yield getattr(connection, "autocommit", None)
+
+
+def read_cursor(cursor: Cursor) -> Iterable[object]:
+    """Return the parts by which states compare a cursor, among them its progress."""
+    names = ("connection", "description", "rowcount", "lastrowid", "arraysize", "row_factory")
+    return dict(vars(cursor)), *(getattr(cursor, name) for name in names)
+
+
+DATABASE_READERS: dict[type, Reader] = {
+    Connection: Reader(lambda connection: [*read_connection(connection)], is_whole=True),
+    Cursor: Reader(read_cursor, is_whole=True),
+    Log: Reader(Log.compared, is_whole=True),
+    sqlite3.Row: Reader(lambda row: (*row.keys(), *row), is_whole=True, is_value=True),
+}

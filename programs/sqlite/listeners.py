@@ -1,0 +1,133 @@
+"""A listener that a step puts on a class of SQLAlchemy belongs to that program.
+
+After `event.listen(Engine, "connect", ...)`, every engine of the process calls the listener. But
+SQLAlchemy is sealed, so its tables of listeners are shared by all programs, and by all copies of
+each. So a program's listeners are swapped like its globals: added before each step, and removed
+after it. The same goes for mapped classes, their attributes and tables, which are shared too.
+
+A *key* is SQLAlchemy's `_EventKey`: a target, the name of an event, and the listener.
+"""
+
+from __future__ import annotations
+
+import sys
+from collections.abc import Callable
+from functools import partial
+from types import FrameType
+from typing import Any, NamedTuple
+
+from roamcheck.nodes.class_node import CURRENT, handler_effects
+from roamcheck.nodes.guards.reachability import is_declaration
+from roamcheck.programs.globals.variables import Global, Store
+from roamcheck.programs.runtime.fidelity import is_faithful
+from roamcheck.programs.runtime.frames import line_of, module_of
+
+KEY = "sqlalchemy.event.registry._EventKey"
+SHARED_REMOVAL = (
+    "{name} removes a listener at {line} that an import has given to SQLAlchemy, so all programs"
+    " lose it; add the listener in main instead"
+)
+
+
+class Listener(NamedTuple):
+    key: Any
+    arguments: tuple[Any, ...]
+    options: dict[str, Any]
+    state: tuple[object, ...]  # what tells it from others; a key would count as unreadable
+
+
+class Listeners(Global):
+    label = "sqlalchemy.listeners"
+
+    def __init__(self) -> None:
+        self.target = self
+        self.active: list[Listener] = []  # those of the running program
+
+    def listen(self, key: Any, arguments: tuple[Any, ...], options: dict[str, Any]) -> None:
+        state: tuple[object, ...] = key.target, key.identifier, key.fn, arguments, {**options}
+        if key.contains():
+            if not isinstance(key.dispatch_target, type):  # only a class takes a listener twice
+                return
+            key = type(key)(key.target, key.identifier, partial(key.fn), key.dispatch_target)
+        if options.pop("once", False):  # it must stay used up when it is added for the next step
+            key = key.with_wrapper(sys.modules["sqlalchemy.util"].only_once(key.fn, False))
+            state += (key,)
+        self.add(Listener(key, arguments, options, state))
+
+    def remove(self, key: Any) -> bool:
+        """Remove a listener, and return whether it was the program's own."""
+        as_real(key.remove)
+        before = len(self.active)
+        self.active = [each for each in self.active if each.key._key != key._key]
+        return len(self.active) < before
+
+    def add(self, listener: Listener) -> None:
+        as_real(listener.key.listen, *listener.arguments, **listener.options)
+        self.active.append(listener)
+
+    def swap_in(self, changed: Store, kept: Store) -> None:
+        changed.pop(self.label, None)
+        for listener in kept.pop(self.label, ()):
+            self.add(listener)
+
+    def swap_out(self, changed: Store, kept: Store) -> None:
+        if self.active:
+            kept[self.label] = [*self.active]
+            changed[self.label] = tuple(listener.state for listener in self.active)
+            self.reset()
+
+    def reset(self) -> None:
+        while self.active:
+            if (key := self.active.pop().key).contains():
+                as_real(key.remove)
+
+
+def as_real(method: Callable[..., object], /, *arguments: Any, **options: Any) -> None:
+    """Call a method of a key outside the step, where its stub passes the call on."""
+    previous = CURRENT.set(None)
+    try:
+        method(*arguments, **options)
+    finally:
+        CURRENT.reset(previous)
+
+
+def outside_caller() -> FrameType | None:
+    """Return the frame that has called the `event` module, unless it is SQLAlchemy's own."""
+    frame: Any = sys._getframe(3)  # behind the stub and its dispatcher
+    while module_of(frame) == "sqlalchemy.event.api":
+        frame = frame.f_back
+    return None if module_of(frame).startswith("sqlalchemy.") else frame
+
+
+def is_shared(key: Any) -> bool:
+    targets = key.target, key.dispatch_target
+    return any(isinstance(target, type) or is_declaration(target) for target in targets)
+
+
+def own_listeners() -> Listeners:
+    effects: Any = CURRENT.value
+    shared = effects.references.globals
+    if Listeners.label not in shared.owned:
+        shared.own(Listeners.label, Listeners())
+    listeners: Listeners = shared.owned[Listeners.label]
+    return listeners
+
+
+def listen(_node: object, key: Any, /, *arguments: Any, **options: Any) -> None:
+    if outside_caller() is not None and is_shared(key) and is_faithful():
+        # The guards swap the globals when they meet new code, which must not happen halfway.
+        handler_effects("listen").unguarded(own_listeners().listen, key, arguments, options)
+    else:
+        as_real(key.listen, *arguments, **options)
+
+
+def remove(node: Any, key: Any) -> None:
+    caller = outside_caller()
+    if caller is None or not is_shared(key) or not is_faithful():
+        as_real(key.remove)
+    elif not handler_effects("remove").unguarded(own_listeners().remove, key):
+        warning = SHARED_REMOVAL.format(name=node.name, line=line_of(caller))
+        node._loop.clock.precision.warnings.setdefault("listener", warning)
+
+
+LISTENER_STUBS: dict[str, Callable[..., Any]] = {f"{KEY}.listen": listen, f"{KEY}.remove": remove}

@@ -1,0 +1,98 @@
+"""`check_same_thread`: only the thread that has made a connection may use it.
+
+A program's loop and jobs all run in one real thread, so `sqlite3` itself would never object.
+
+Whether two jobs share a thread is a choice. If the code that opens a connection tells threads
+apart, as by a `threading.local`, `thread_locals.py` makes that choice, and it must hold here too.
+
+A *job* is a call that went to an executor, or *pool*. `RUNNING.job` is its current run, or None in
+the loop. That run's `is_in_thread_of` records, for each `Owner`, whether it counts as being in that
+thread. A frame of `Role.PROGRAM` runs code under test, and beyond `Role.STEP` lies the checker.
+"""
+
+from __future__ import annotations
+
+import sqlite3
+import sys
+import threading
+from inspect import CO_OPTIMIZED
+from types import FrameType
+
+from roamcheck.nodes.inspection import own_dict
+from roamcheck.programs.disk.callers import Role, role_of
+from roamcheck.programs.disk.tree import own_disk, running_disk
+from roamcheck.programs.runtime.fidelity import is_faithful
+from roamcheck.programs.runtime.refusals import RUNNING
+from roamcheck.programs.runtime.sockets.endpoint import may_happen
+from roamcheck.programs.runtime.thread_locals import running_worker
+
+THREAD_IDENTITIES = {"get_ident", "get_native_id", "current_thread"}
+WRONG_THREAD = "SQLite objects created in a thread can only be used in that same thread."
+
+
+class Owner:
+    """The thread that has made a connection."""
+
+    def __init__(self) -> None:
+        self.life = own_disk().life  # a token for this copy of the program, until it crashes
+        self.pool = running_pool()
+        self.is_per_thread = is_opened_per_thread(sys._getframe())
+        self.worker = running_worker() if self.is_per_thread else None
+        if RUNNING.job is not None:  # a job stays in one thread, so it may use what it has opened
+            RUNNING.job.is_in_thread_of[self] = True
+
+    def require_current(self) -> None:
+        """Raise as `sqlite3` does in another thread. Properties and finalizers are in none."""
+        disk = running_disk()
+        if disk is None or disk.life is not self.life:
+            return
+        run = RUNNING.job
+        is_same_pool = running_pool() is self.pool
+        # The loop has one thread, and so has a pool with one worker.
+        if is_same_pool and (run is None or run.job.executor._max_workers == 1):
+            return
+        if run is not None and run.is_in_thread_of.get(self):
+            return
+        if self.is_per_thread:
+            if not is_faithful() or (is_same_pool and running_worker() is self.worker):
+                return
+            raise sqlite3.ProgrammingError(WRONG_THREAD)
+        # Another job of the pool may get the same thread or not. The search tries both, once per
+        # run.
+        if is_same_pool and run is not None and self not in run.is_in_thread_of:
+            run.is_in_thread_of[self] = not may_happen("another thread", "same thread")
+            if run.is_in_thread_of[self]:
+                return
+        raise sqlite3.ProgrammingError(WRONG_THREAD)
+
+
+def running_pool() -> object:
+    """Return the running job's executor, its class for a default pool, or None in the loop."""
+    return None if RUNNING.job is None else RUNNING.job.job.pool
+
+
+def is_opened_per_thread(frame: FrameType | None) -> bool:
+    """Return whether one of the program's functions on the stack tells threads apart."""
+    while frame is not None and (role := role_of(frame)) is not Role.STEP:
+        is_ours = str(frame.f_globals.get("__name__")).startswith("roamcheck.")
+        if role is Role.PROGRAM and not is_ours and tells_threads_apart(frame):
+            return True
+        frame = frame.f_back
+    return False
+
+
+def tells_threads_apart(frame: FrameType) -> bool:
+    """Look for a use of a thread's identity, or of a `threading.local` such as `self.local`."""
+    names = frame.f_code.co_names
+    variables = frame.f_locals
+    values = [*variables.values(), *(frame.f_globals.get(name) for name in names)]
+    if type(variables) is dict and frame.f_code.co_flags & CO_OPTIMIZED:
+        variables.clear()  # before Python 3.13 it is a copy, which would keep the values alive
+    # Go one level deeper: to those attributes of each value, and of its classes, that the code
+    # names.
+    for value in [*values]:
+        for holder in (value, *type(value).__mro__[:-1]):
+            attributes = own_dict(holder)
+            values += [attributes[name] for name in names if name in attributes]
+    has_storage = any(issubclass(type(value), threading.local) for value in values)
+    return has_storage or not THREAD_IDENTITIES.isdisjoint(names)

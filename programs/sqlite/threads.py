@@ -1,0 +1,151 @@
+"""aiosqlite gives each connection a thread that serves a queue, and a program can have no thread.
+
+So each call in that queue becomes a job, of a pool with one worker.
+
+A statement that meets the lock of another connection would block its thread. To fail at once would
+be a false alarm in every service that opens a connection per request. So its job stays in the
+queue, and is tried again after each call of another connection.
+
+A *job* is a future with a `call`. It waits in `loop.jobs`, and the search may `run` it as a step
+whenever it `is_ready`. The inherited `run` makes the call, and passes `finish` a `settle`, which is
+`partial(set_result, value)` or `partial(set_exception, error)`.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable
+from contextvars import Context
+from typing import Any
+
+from roamcheck.programs.runtime.jobs import Job, Workers
+from roamcheck.programs.runtime.refusals import RUNNING
+
+BATCHES = ("executemany", "executescript")  # a failed attempt may have done a part
+LOCK_WAITS = "aiosqlite in {} gives up waiting for a lock only if no other job can run"
+
+
+class Statement(Job):
+    """A call in the queue of a connection."""
+
+    timer: asyncio.TimerHandle | None = None  # runs from its first wait for a lock
+    is_blocked = False  # it has met a lock, and no call has ended since
+    is_overdue = False  # its timer has fired
+
+    def __init__(self, worker: Worker, reply: asyncio.Future[Any] | None, call: Any) -> None:
+        super().__init__(worker.loop, worker, call)
+        self.reply = reply
+
+    def is_ready(self) -> bool:
+        """A call that waits for a lock gives up only after its timeout, if nothing else can run."""
+        if not self.is_blocked:
+            return super().is_ready()
+        others = (job for job in self.loop.jobs if not getattr(job, "is_blocked", False))
+        return self.is_overdue and not self.loop.is_busy() and not any(map(Job.is_ready, others))
+
+    def run(self, may_sleep: bool = True) -> None:
+        """Try the call. `patience` is how long it may wait for a lock; 0 on its last try."""
+        database = self.executor.database
+        # Only a connection to a file has that method. A job that runs while blocked is overdue.
+        can_wait = hasattr(database, "_busy_timeout") and not self.is_blocked
+        self.patience = database._busy_timeout() if can_wait else 0
+        # A batch cannot be tried twice, so it waits beforehand.
+        if self.patience and self.is_batch() and self.may_meet_lock(database):
+            self.wait()
+        else:
+            super().run(may_sleep)
+
+    def is_batch(self) -> bool:
+        return getattr(getattr(self.call, "func", None), "__name__", "") in BATCHES
+
+    def may_meet_lock(self, database: Any) -> bool:
+        """Any batch may meet another writer. One that commits may also meet a reader."""
+        call: Any = self.call
+        is_autocommit = database.isolation_level is None and not database.in_transaction
+        commits = is_autocommit or call.func.__name__ == "executescript"
+        session = database._session  # knows the locks that other connections have on its file
+        return bool(session.has_rival_writer() or (commits and session.is_commit_blocked()))
+
+    def wait(self) -> None:
+        """Stay in the queue until another call ends, or SQLite's busy timeout expires."""
+        self.assume(LOCK_WAITS)  # for the verdict to list
+        self.is_blocked = True
+        vars(self).pop("is_held", None)  # the mark of a running job, which would prevent a retry
+        # The timeout counts from the first wait. An empty context keeps the caller's out of the
+        # state.
+        if self.timer is None:
+            self.timer = self.loop.call_later(self.patience, self.expire, context=Context())
+
+    def expire(self) -> None:
+        self.is_overdue = True
+
+    def finish(self, settle: Any) -> None:
+        """Wait if the call met a lock. Otherwise reply, and let all blocked calls try again."""
+        outcome = getattr(settle, "args", [None])[0]
+        is_locked = getattr(outcome, "sqlite_errorname", None) == "SQLITE_BUSY"
+        if is_locked and self.patience and not self.is_batch():
+            self.wait()
+            return
+        super().finish(settle)
+        if self.executor.database is None and self.done() and self.exception() is None:
+            self.executor.database = outcome  # the first call connects
+        if self.timer is not None:
+            self.timer.cancel()
+        for job in self.loop.jobs:
+            vars(job).pop("is_blocked", None)
+        if self.reply is not None and self.done():
+            # As the real thread would, through the loop.
+            self.loop.call_soon(self.answer, self.reply)
+
+    def answer(self, reply: asyncio.Future[Any]) -> None:
+        """Pass the outcome to the future that the program awaits, unless that was cancelled."""
+        if reply.done():
+            return
+        if (error := self.exception()) is None:
+            reply.set_result(self.result())
+        else:
+            reply.set_exception(error)
+
+
+class Worker(Workers):
+    """Stands for both the thread and the queue of a connection."""
+
+    _max_workers = 1
+    database: Any = None
+
+    def __init__(self, loop: Any) -> None:
+        self.loop = loop
+
+    def start(self) -> None:
+        pass
+
+    def is_running(self) -> bool:
+        """Return False for a finalizer that runs between the steps of this copy."""
+        return RUNNING.effects is not None and asyncio._get_running_loop() is self.loop
+
+    def put_nowait(self, item: Any) -> None:
+        if type(item) is tuple and self.is_running():  # any other item asks the thread to end
+            self.loop.jobs += (Statement(self, *item),)
+
+
+def init_connection(
+    node: Any, connection: Any, connector: object, iter_chunk_size: int, loop: object = None
+) -> None:
+    """Set the fields that aiosqlite's constructor sets, with a `Worker` in place of its thread."""
+    worker = Worker(node._loop)
+    vars(connection).update(
+        _running=True,
+        _connection=None,
+        _connector=connector,
+        _iter_chunk_size=iter_chunk_size,
+        _tx=worker,
+        _thread=worker,
+        start=worker.start,  # before release 0.22, the connection itself is the thread
+    )
+
+
+AIOSQLITE_STUBS: dict[str, Callable[..., Any]] = {
+    "aiosqlite.core.Connection.__init__": init_connection,
+    # When a dropped connection is freed differs between copies. Last, as older releases lack it.
+    "aiosqlite.core.Connection.__del__": lambda node, connection: None,
+}

@@ -7,7 +7,8 @@ from datetime import datetime, timedelta
 import pytest
 
 from roamcheck import Network, Program, check
-from roamcheck.programs.live.planned import routine, timers
+from roamcheck.programs.live import timers
+from roamcheck.programs.live.planned import routine
 from roamcheck.programs.searches.deviations import epilogue
 
 pytestmark = pytest.mark.integration

@@ -6,13 +6,14 @@ import os
 from collections.abc import Iterator
 from dataclasses import replace
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Protocol, runtime_checkable
+from typing import TYPE_CHECKING, Any
 
 from roamcheck.model import formats
 from roamcheck.model.interface import State
 from roamcheck.model.network import Network
 from roamcheck.nodes.errors import ReplayMismatch, UsageError
 
+from .core.hooks import OTHER_NODES, CheckerHooks
 from .core.loading.factories import as_params
 from .core.networks.stored_settings import LOG_MANIFEST
 from .core.networks.system import NetworkSystem
@@ -161,17 +162,10 @@ def replay_loaded(system: System, recording: Recording) -> Trace:
     return trace
 
 
-@runtime_checkable
-class ConfirmsRuns(Protocol):
-    """A `Runtime` whose searches save a failing run before they confirm it."""
-
-    def confirmed_trace(self, system: NetworkSystem, recording: NetworkRecording) -> Trace: ...
-
-
 def replay_unconfirmed(system: System, recording: NetworkRecording) -> Trace:
-    if not (isinstance(system, NetworkSystem) and isinstance(system.runtime, ConfirmsRuns)):
-        raise ReplayMismatch("the run was recorded with another kind of nodes")
-    return system.runtime.confirmed_trace(system, recording)
+    if not isinstance(system, NetworkSystem):
+        raise ReplayMismatch(OTHER_NODES)
+    return CheckerHooks.of(system.runtime).confirmed_trace(system, recording)
 
 
 def protocol_change(system: System, recording: Recording) -> str | None:

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Container, Iterable, Mapping, Sequence
 from contextlib import AbstractContextManager, nullcontext
-from typing import Any, Protocol, runtime_checkable
+from typing import Any, Protocol, Self, runtime_checkable
 
 from roamcheck.nodes.inspection import stored_attribute
 
@@ -36,10 +36,7 @@ class Hashes(Protocol):
 
 @runtime_checkable
 class ChoosesCuts(Protocol):
-    """A runtime whose sends do not show where a crash can cut a call, so the call chooses that."""
-
-    def run_cut(self, effects: Any, node: Any, handle: Callable[[], bool]) -> bool:
-        """Return `handle()`. If it is cut, leave the node as it was then, and send a `Cut`."""
+    def run_cut(self, effects: Any, node: Any, handle: Callable[[], bool]) -> bool: ...
 
 
 class Runtime:
@@ -126,6 +123,18 @@ class Runtime:
 
 
 PLAIN_RUNTIME = Runtime()
+
+
+class Hooks:
+    """The base of what a higher layer lets a `Runtime` replace, in terms of that layer's types.
+
+    Each layer has one subclass, in its `hooks.py`, whose methods serve plain nodes. A runtime
+    inherits from it and marks its own methods with `@override`, so that mypy notices a renaming.
+    """
+
+    @classmethod
+    def of(cls, runtime: Runtime) -> Self:
+        return runtime if isinstance(runtime, cls) else cls()
 
 
 def runtime_of(kind: object) -> Runtime:

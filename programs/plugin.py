@@ -17,9 +17,13 @@ from functools import partial
 from typing import TYPE_CHECKING, Any
 from warnings import catch_warnings
 
+from roamcheck.checker.core.hooks import CheckerHooks
+from roamcheck.checker.explorer.hooks import ExplorerHooks
+from roamcheck.model.hooks import ModelHooks
 from roamcheck.nodes.errors import UsageError
 from roamcheck.nodes.guards import watches
 from roamcheck.nodes.learned import FORMER_SOCKETS, Learned
+from roamcheck.nodes.overriding import override
 from roamcheck.nodes.runtime import Runtime
 
 from .crashes import run_cut_step
@@ -65,7 +69,7 @@ if TYPE_CHECKING:
 watches.STAND_IN_MODULES.add(ConstantHashes.__module__)  # its patches are no change of state
 
 
-class ProgramRuntime(Runtime):
+class ProgramRuntime(Runtime, ModelHooks, CheckerHooks, ExplorerHooks):
     name = "Program"
     deeper_engine = "search"
     entry_points = ("main",)
@@ -81,39 +85,47 @@ class ProgramRuntime(Runtime):
     patient_timers = (PATIENT_CLOCK,)
     run_cut = staticmethod(run_cut_step)  # runs a step that a crash may cut short
 
+    @override
     def why_not_handlers_alone(self) -> str:
         return f"it has a {self.name}"
 
+    @override
     def with_open_set_orders(self, library_code: list[Any]) -> list[Any]:
         return []  # the verdicts of programs say that a library's sets get one order
 
+    @override
     def own_timer_ticks(self, name: str) -> int | None:
         """An executor's job or a paused loop runs at once. A spinning loop may let a tick pass."""
         return 0 if name.startswith(JOB) else {PAUSED: 0, SPINNING: 1}.get(name)
 
+    @override
     def sampling(self) -> AlternatingSampling:
         """Return what draws, shrinks and confirms the runs of one `search`."""
         from .searches.alternation import AlternatingSampling
 
         return AlternatingSampling()
 
+    @override
     def confirmed_trace(self, system: NetworkSystem, recording: NetworkRecording) -> Trace:
         """Return the trace of a run that a search has left unconfirmed. Raises ReplayMismatch."""
         from .searches.late_confirmation import confirmed_trace
 
         return confirmed_trace(system, recording)
 
+    @override
     def lockstep(self) -> type[ProgramLockstep]:
         """Return the class with which the audit compares real programs with the search's states."""
         from .audit.lockstep import ProgramLockstep
 
         return ProgramLockstep
 
+    @override
     def uncollected(self) -> AbstractContextManager[None]:
         """Hold back garbage collection, whose finalizers would change a live program."""
         return COPIES.uncollected()
 
     @contextmanager
+    @override
     def stepping(self) -> Iterator[None]:
         """As `uncollected`, and keep file and random functions redirected across many steps.
 
@@ -122,6 +134,7 @@ class ProgramRuntime(Runtime):
         with COPIES.uncollected(), REDIRECTIONS.held(), BOUND_METHODS.redirections.held():
             yield
 
+    @override
     def holding_rest(self, node: Any, met: Container[int]) -> AbstractContextManager[None] | None:
         """Attach to the loop, while it is frozen, the tasks whose addresses are not in `met`.
 
@@ -130,6 +143,7 @@ class ProgramRuntime(Runtime):
         parked = [task for address, task in COPIES.tasks_of(node).items() if address not in met]
         return node._loop.holding(parked) if parked else None
 
+    @override
     def excuse_property(self, node: Any) -> bool:
         """A program that has paused in its first step may not have set its attributes yet."""
         if not node._loop.start_up:
@@ -140,24 +154,29 @@ class ProgramRuntime(Runtime):
         )
         return True
 
+    @override
     def outline(self, node: object) -> object:
         """Return a copy with the user's attributes, and without the loop, for traces to show."""
         return outline(node)
 
+    @override
     def outside_state(self, shared: Sequence[object]) -> Sequence[object]:
         """No global can change unseen: each that a program changes becomes part of its state."""
         return ()
 
+    @override
     def atomic_nodes(self, kinds: Mapping[str, type]) -> set[str]:
         """Keep "a crash falls only between handlers" and the like from being said of programs."""
         return {name for name, kind in kinds.items() if not is_program_class(kind)}
 
+    @override
     def class_nodes(self, network: Network, merges_dicts: bool) -> ProgramNodes:
         """Return what builds the network's class nodes, restores them, and runs their steps."""
         from .model.nodes import ProgramNodes
 
         return ProgramNodes(network, merges_dicts)
 
+    @override
     def timeouts(self) -> type[PatientTimeouts]:
         """Return what makes the steps that fire a program's timers, if the network has no time."""
         from .model.patience import PatientTimeouts
@@ -175,16 +194,19 @@ class ProgramRuntime(Runtime):
             references.uncollected = self.uncollected
             references.hashes = ConstantHashes(references)
 
+    @override
     def tcp(self) -> type[Sockets]:
         """Return what `transport="tcp"` adds to the model: a connection for each socket."""
         from .model.streams import Sockets
 
         return Sockets
 
+    @override
     def require_plain(self, kind: type, feature: str, advice: str) -> None:
         """Always refuse: a suspended coroutine cannot be copied, stored or renamed."""
         raise UsageError(f"{feature} cannot take a Program, such as {kind.__name__}: {advice}")
 
+    @override
     def running(self) -> AbstractContextManager[object]:
         """Hide output: a program runs again for nearly every question, and logs each time."""
         from roamcheck.checker.core.support.output import ACTIVE, HandlerOutput
@@ -192,6 +214,7 @@ class ProgramRuntime(Runtime):
         # If any is active, a caller has decided what becomes of the output.
         return nullcontext() if ACTIVE else HandlerOutput().diverted(runs_own_handlers=True)
 
+    @override
     def searching(self) -> AbstractContextManager[object]:
         """Silence the streams that libraries leave unclosed, which any collection may find.
 
@@ -199,6 +222,7 @@ class ProgramRuntime(Runtime):
         """
         return catch_warnings(action="ignore", category=ResourceWarning)
 
+    @override
     def spill_limit(self, max_memory: int | None) -> None:
         """Live programs cannot go to disk, so `max_memory` stops their search instead.
 
@@ -206,38 +230,45 @@ class ProgramRuntime(Runtime):
         property, whenever the model is rebuilt.
         """
 
+    @override
     def widened(self, learned: Learned) -> Learned:
         """Permit no coarser ticks: a program reads its clock, so they must be real."""
         return learned
 
+    @override
     def as_stored(self, learned: Learned) -> Learned:
         """A trace that does not name the faithful stand-ins predates them, or has met none."""
         is_faithful = STAND_INS in learned.clocks
         return learned if is_faithful else learned | Learned(clocks={STAND_INS: FORMER})
 
+    @override
     def as_released(self, version: str | None, learned: Learned) -> Learned:
         """Old traces need the sockets of their time: 0.3.0 had others, and 0.4 had no families."""
         learned |= Learned(clocks={IPV6: FAMILIES_IGNORED})
         return learned | Learned(clocks={FORMER_SOCKETS: 1}) if version == "0.3.0" else learned
 
+    @override
     def check(self) -> type[CheckWithInterlude]:
         """Return the class that runs an exhaustive search, and says early if it may not end."""
         from .searches.interlude import CheckWithInterlude
 
         return CheckWithInterlude
 
+    @override
     def check_by_deviations(self) -> type[DeviationCheck]:
         """Return the class that runs `check --deviations`."""
         from .searches.deviations.gate import DeviationCheck
 
         return DeviationCheck
 
+    @override
     def diagnosis(self) -> ProgramDiagnosis:
         """Return what tells why a search does not end, such as a counter that grows in a task."""
         from .diagnosis.growth import ProgramDiagnosis
 
         return ProgramDiagnosis()
 
+    @override
     def facts(self, system: NetworkSystem) -> ProgramFacts:
         """Return the settings and assumptions that head the verdicts. This may build programs."""
         from .model.facts import ProgramFacts
@@ -245,12 +276,14 @@ class ProgramRuntime(Runtime):
         with system.imports():  # the user's code may import the modules beside it
             return ProgramFacts(system.network, system.learned.has_common_clock)
 
+    @override
     def presenter(self) -> type[ProgramPresenter]:
         """Return the class that words the steps of traces in terms of sockets and tasks."""
         from .wording.presenter import ProgramPresenter
 
         return ProgramPresenter
 
+    @override
     def wording(self) -> ProgramWording:
         """Return what words the difference between two states of one program."""
         from .wording.presenter import ProgramWording

@@ -6,18 +6,20 @@ from contextlib import AbstractContextManager, nullcontext, suppress
 from dataclasses import field, replace
 from functools import partial
 from time import monotonic
-from typing import TYPE_CHECKING, NoReturn, Protocol, runtime_checkable
+from typing import TYPE_CHECKING, NoReturn
 
 from roamcheck.model.interface import Model
-from roamcheck.nodes.errors import RebuildModel, RoamcheckError, UsageError
+from roamcheck.nodes.errors import RebuildModel, RoamcheckError
 from roamcheck.nodes.guards.barrier import as_callback
 from roamcheck.nodes.records import record
+from roamcheck.nodes.runtime import Runtime
 
 from . import dispatch
 from .diagnosis.run import diagnostician, watching, with_note
 from .dispatch import TABLED, Engine, Observer
 from .engines.memoized.engine import MemoizedSearch
 from .engines.symmetry.applicability import option_obstacle
+from .hooks import CheckerHooks
 from .networks.buildable import BuildableNetwork
 from .results.assembly import (
     combine,
@@ -78,8 +80,7 @@ def check_system(
     options = options or EngineOptions()
     options.validate(engine.name)
     progress = as_callback(progress)
-    if options.deviations is not None and not isinstance(system.runtime, HasDeviations):
-        raise UsageError("--deviations needs a network with a Program; leave the option out")
+    kind = check_class(system.runtime, options)
     # An opaque node is restored from its history, which stays in the process that searched it.
     if not engine.is_local:
         system.refuse_opaque_nodes(f"--engine {engine.name}", "use the default engine")
@@ -102,7 +103,7 @@ def check_system(
     if options.max_states is None and options.max_memory is None:
         options = replace(options, max_states=system.default_max_states)
     diagnoses &= options.deviations is None  # it explains the number of states
-    check = check_class(system.runtime, options)(builder, engine, options, progress)
+    check = kind(builder, engine, options, progress)
     check.on_violation = on_violation
     if on_violation is not None and not options.first:
         check.announcer = Announcer(builder, check.findings, on_violation, engine.name)
@@ -357,18 +358,7 @@ class Check:
         )
 
 
-@runtime_checkable
-class HasCheck(Protocol):
-    def check(self) -> type[Check]: ...
-
-
-@runtime_checkable
-class HasDeviations(Protocol):
-    def check_by_deviations(self) -> type[Check]: ...
-
-
-def check_class(runtime: object, options: EngineOptions) -> type[Check]:
+def check_class(runtime: Runtime, options: EngineOptions) -> type[Check]:
     """Return the class that searches a network on this `Runtime`."""
-    if options.deviations is not None and isinstance(runtime, HasDeviations):
-        return runtime.check_by_deviations()
-    return runtime.check() if isinstance(runtime, HasCheck) else Check
+    hooks = CheckerHooks.of(runtime)
+    return hooks.check() if options.deviations is None else hooks.check_by_deviations()

@@ -11,10 +11,11 @@ from collections import Counter
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from dataclasses import replace
 from functools import cached_property
-from typing import TYPE_CHECKING, Any, Protocol, runtime_checkable
+from typing import TYPE_CHECKING, Any
 
 from roamcheck.model.compiler.user_code import observes_send_order, property_functions
 from roamcheck.model.compiler.validation import may_restart, validate_keywords
+from roamcheck.model.hooks import ModelHooks
 from roamcheck.model.network import Inject, Network, network_runtime, sealed_packages
 from roamcheck.nodes.analysis.origins import top_level
 from roamcheck.nodes.class_node import Blueprint, Node
@@ -316,16 +317,9 @@ class Lowering:
                 )
 
 
-@runtime_checkable
-class SuppliesClassNodes(Protocol):
-    def class_nodes(self, network: Network, merges_dicts: bool) -> ClassNodes: ...
-
-
 def class_nodes(network: Network, merges_dicts: bool) -> ClassNodes:
     """Return the `ClassNodes` that suit the network's runtime. Raises ModelError."""
-    runtime = network_runtime(network)
-    build = runtime.class_nodes if isinstance(runtime, SuppliesClassNodes) else ClassNodes
-    return build(network, merges_dicts)
+    return ModelHooks.of(network_runtime(network)).class_nodes(network, merges_dicts)
 
 
 def pack_moves(entry: Any, views: ObjectLayer) -> Any:

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Iterator, Sequence
 from dataclasses import replace
 from functools import cache
-from typing import Protocol, runtime_checkable
 
+from roamcheck.model.hooks import ModelHooks
 from roamcheck.model.interface import Disabled, Footprint, Step, StepKind
 from roamcheck.nodes.errors import HandlerError
 from roamcheck.nodes.interface import NodeState
@@ -176,11 +176,6 @@ class UntimedTimeouts:
         return Disabled(f"no message is in flight between {self.node} and {' or '.join(timers)}")
 
 
-@runtime_checkable
-class SuppliesTimeouts(Protocol):
-    def timeouts(self) -> type[UntimedTimeouts]: ...
-
-
 def timeouts_of(layout: NetworkLayout, node: str) -> type[UntimedTimeouts]:
     runtime = shared_runtime(runtime_of(node_class(each[node])) for each in layout.initial_nodes)
-    return runtime.timeouts() if isinstance(runtime, SuppliesTimeouts) else UntimedTimeouts
+    return ModelHooks.of(runtime).timeouts()

@@ -57,6 +57,9 @@ IMPORTED_IN = {  # the only places that may import each library
     ),
 }
 LOADER = "checker/loader.py"
+# A layer's hooks name the types of all its parts, which in turn call the hooks. So they are outside
+# the layer's order. That is no cycle at run time: they import those parts only inside methods.
+HOOKS = {"model/hooks.py", "checker/core/hooks.py", "checker/explorer/hooks.py"}
 # The parts of checker/core/, from the bottom up. Each may import only those before it.
 CORE = [
     *("support", "storage", "verdicts", "liveness", "search", "wording", "traces", "presenter"),
@@ -180,6 +183,8 @@ def print_violations(file: str, tree: ast.AST) -> Iterator[str]:
 def checker_order_violations(file: str, tree: ast.AST) -> Iterator[str]:
     """The core imports no feature, and its own parts only downwards."""
     match file.removesuffix(".py").split("/"):
+        case ["checker", "core", "hooks"]:
+            forbidden = [*FEATURES]
         case ["checker", "core", part, *_] if part != "__init__":
             above = [f"core.{name}" for name in CORE[CORE.index(part) + 1 :]]
             forbidden = [*above, *FEATURES]
@@ -245,7 +250,7 @@ def test_the_files_and_folders_in_each_folder_import_each_other_in_no_cycle() ->
     """Imports that are only for type checking count too."""
     files = {module_of(file).removesuffix(".__init__"): Path(file) for file in sources()}
     graph = nx.DiGraph()
-    for file in sources().keys() - {"checker/cli.py"}:
+    for file in sources().keys() - {"checker/cli.py", *HOOKS}:
         for module in imports(sources()[file], package_of(file)):
             if module in files and "_parent" not in file + str(files[module]):
                 # The edge joins the outermost folders, or else the files, in which the two differ.
@@ -255,6 +260,14 @@ def test_the_files_and_folders_in_each_folder_import_each_other_in_no_cycle() ->
                     graph.add_edge(*edge)
     cycles = nx.strongly_connected_components(graph)
     assert [sorted(map(str, cycle)) for cycle in cycles if len(cycle) > 1] == []
+
+
+@pytest.mark.parametrize("file", sorted(HOOKS))
+def test_importing_the_hooks_of_a_layer_imports_nothing_of_that_layer(file: str) -> None:
+    body = ast.parse((ROOT / file).read_text(encoding="utf-8")).body
+    eager = [node for node in body if isinstance(node, ast.Import | ast.ImportFrom)]
+    modules = imports(ast.Module(eager, []), package_of(file))
+    assert [m for m in modules if not within(m, "__future__", "typing", "roamcheck.nodes")] == []
 
 
 @pytest.mark.parametrize("library", IMPORTED_IN)

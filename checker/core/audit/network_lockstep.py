@@ -3,16 +3,18 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import TYPE_CHECKING, Any, Protocol, runtime_checkable
+from typing import TYPE_CHECKING, Any
 
 from roamcheck.checker.core.engines.memoized.memo_tables import MemoTables, Row
 from roamcheck.checker.core.engines.memoized.predicate_memo import PredicateMemos
+from roamcheck.checker.core.hooks import CheckerHooks
 from roamcheck.checker.core.live.executor import Unrepeatable
 from roamcheck.checker.core.live.networks import NetworkExecutor
 from roamcheck.checker.core.live.structure import Comparison, Difference, Shape, shape_of, short
 from roamcheck.model.compiler.network_compiler import NetworkCompiler
 from roamcheck.model.interface import Property, PropertyKind, State
 from roamcheck.nodes.interface import NodeState
+from roamcheck.nodes.runtime import Runtime
 from roamcheck.nodes.snapshot import Packet, is_snapshot, unpack
 
 from .lockstep import Claims, Disagrees, Lockstep, Position
@@ -139,14 +141,9 @@ class NetworkLockstep(Lockstep):
             raise Unrepeatable
 
 
-@runtime_checkable
-class HasLockstep(Protocol):
-    def lockstep(self) -> type[NetworkLockstep]: ...
-
-
-def lockstep_of(runtime: object) -> type[NetworkLockstep]:
+def lockstep_of(runtime: Runtime) -> type[NetworkLockstep]:
     """Return the class that compares the live nodes of a `Runtime` with those of a search."""
-    return runtime.lockstep() if isinstance(runtime, HasLockstep) else NetworkLockstep
+    return CheckerHooks.of(runtime).lockstep()
 
 
 def is_same_channel(live: Any, searched: Any) -> bool:

@@ -8,9 +8,11 @@ from enum import Enum
 from functools import cache
 from itertools import pairwise
 from sys import maxsize
-from typing import TYPE_CHECKING, Any, Protocol, runtime_checkable
+from typing import TYPE_CHECKING, Any
 
+from roamcheck.checker.core.hooks import CheckerHooks
 from roamcheck.model.interface import Model, Slot
+from roamcheck.nodes.runtime import Runtime
 
 if TYPE_CHECKING:
     from roamcheck.checker.core.networks.system import NetworkSystem
@@ -70,12 +72,7 @@ def per_round(amounts: Sequence[int], rounds: int) -> int | None:
     return step if step and not remainder and middle - first == last - middle else None
 
 
-@runtime_checkable
-class HasDiagnosis(Protocol):
-    def diagnosis(self) -> RuntimeDiagnosis: ...
-
-
 @cache
-def diagnosis_of(runtime: object) -> RuntimeDiagnosis:
+def diagnosis_of(runtime: Runtime) -> RuntimeDiagnosis:
     """Return what a `Runtime` adds to the diagnosis of a search that does not end."""
-    return runtime.diagnosis() if isinstance(runtime, HasDiagnosis) else RuntimeDiagnosis()
+    return CheckerHooks.of(runtime).diagnosis()

@@ -6,8 +6,9 @@ from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, nullcontext
 from dataclasses import field, replace
 from functools import partial
-from typing import TYPE_CHECKING, Any, ClassVar, Protocol, Self, runtime_checkable
+from typing import TYPE_CHECKING, Any, ClassVar, Self
 
+from roamcheck.checker.core.hooks import CheckerHooks
 from roamcheck.checker.core.loading.projects import Project
 from roamcheck.checker.core.loading.watchdog import watch_user_code
 from roamcheck.checker.core.storage.filenames import TraceFiles
@@ -133,8 +134,7 @@ class NetworkSystem(BuildableNetwork):
         return super().describe() | facts
 
     def runtime_facts(self) -> RuntimeFacts:
-        runtime = self.runtime
-        return runtime.facts(self) if isinstance(runtime, HasFacts) else RuntimeFacts()
+        return CheckerHooks.of(self.runtime).facts(self)
 
     def symmetry_notes(self) -> list[str]:
         if not self.network.symmetric or not self.symmetry_obstacle:
@@ -310,8 +310,3 @@ class RuntimeFacts:
 
     def to_json(self) -> dict[str, Any]:
         return {}
-
-
-@runtime_checkable
-class HasFacts(Protocol):
-    def facts(self, system: NetworkSystem) -> RuntimeFacts: ...

@@ -7,8 +7,9 @@ from contextlib import AbstractContextManager, contextmanager, nullcontext, redi
 from dataclasses import field, replace
 from functools import cache
 from io import StringIO
-from typing import TYPE_CHECKING, Any, Protocol, runtime_checkable
+from typing import TYPE_CHECKING, Any
 
+from roamcheck.checker.core.hooks import CheckerHooks
 from roamcheck.checker.core.support.output import HandlerOutput
 from roamcheck.checker.core.support.text import escape_controls
 from roamcheck.checker.core.traces import fates
@@ -37,6 +38,7 @@ from roamcheck.nodes.errors import HandlerError
 from roamcheck.nodes.interface import NodeState
 from roamcheck.nodes.outcomes import HandlerCall
 from roamcheck.nodes.records import record
+from roamcheck.nodes.runtime import Runtime
 from roamcheck.nodes.snapshot import Snapshot, unpack
 from roamcheck.nodes.values.identity import index_of, is_same
 
@@ -403,12 +405,7 @@ class NodePresenter(Presenter):
         return "\n".join([*map(escape_controls, [*lines, *start]), super().explain(trace)])
 
 
-@runtime_checkable
-class HasPresenter(Protocol):
-    def presenter(self) -> type[NodePresenter]: ...
-
-
 @cache
-def presenter_class(runtime: object) -> type[NodePresenter]:
+def presenter_class(runtime: Runtime) -> type[NodePresenter]:
     """Return the class that words the traces of a network on this `Runtime`."""
-    return runtime.presenter() if isinstance(runtime, HasPresenter) else NodePresenter
+    return CheckerHooks.of(runtime).presenter()

@@ -5,14 +5,16 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import fields, is_dataclass
 from functools import cache
-from typing import Any, Protocol, runtime_checkable
+from typing import Any
 
+from roamcheck.checker.core.hooks import CheckerHooks
 from roamcheck.model.compiler.budget import NetworkBudget
 from roamcheck.model.compiler.layout import slot_runtime
 from roamcheck.model.interface import Value
 from roamcheck.model.text import stable_repr, stable_str
 from roamcheck.nodes.interface import NodeState
 from roamcheck.nodes.records import record
+from roamcheck.nodes.runtime import Runtime
 from roamcheck.nodes.snapshot import Snapshot
 from roamcheck.nodes.values.identity import identity, index_of, is_same, node_identity
 
@@ -138,12 +140,7 @@ class NodeWording:
         return node.clocks
 
 
-@runtime_checkable
-class HasWording(Protocol):
-    def wording(self) -> NodeWording: ...
-
-
 @cache
-def wording_of(runtime: object) -> NodeWording:
+def wording_of(runtime: Runtime) -> NodeWording:
     """Return the wording for the nodes of a `Runtime`."""
-    return runtime.wording() if isinstance(runtime, HasWording) else NodeWording()
+    return CheckerHooks.of(runtime).wording()

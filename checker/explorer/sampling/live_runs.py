@@ -14,7 +14,7 @@ from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import cached_property, partial
 from random import Random
-from typing import TYPE_CHECKING, NamedTuple, Protocol, runtime_checkable
+from typing import TYPE_CHECKING, NamedTuple
 
 from roamcheck.checker.core.audit.network_lockstep import NetworkLockstep
 from roamcheck.checker.core.live.direct import DirectExecutor, has_direct_steps
@@ -28,9 +28,11 @@ from roamcheck.checker.core.support.options import COMPARED_STATES, SamplingOpti
 from roamcheck.checker.core.system.system import ModelBuilder, System
 from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
 from roamcheck.checker.core.verdicts.verdict import Unknown
+from roamcheck.checker.explorer.hooks import ExplorerHooks
 from roamcheck.model.compiler.set_warnings import set_warnings
 from roamcheck.model.interface import Model, Property, State
 from roamcheck.nodes.errors import HandlerError, RebuildModel
+from roamcheck.nodes.runtime import Runtime
 
 from .following import follow, make_lockstep
 from .known_steps import Taken, take_known_steps
@@ -92,14 +94,9 @@ class Sampling:
         return not system.merges_dicts  # merged orders are refined by comparing all calls so far
 
 
-@runtime_checkable
-class HasSampling(Protocol):
-    def sampling(self) -> Sampling: ...
-
-
-def sampling_of(runtime: object) -> Sampling:
+def sampling_of(runtime: Runtime) -> Sampling:
     """Return a new `Sampling` for the nodes of a `Runtime`."""
-    return runtime.sampling() if isinstance(runtime, HasSampling) else Sampling()
+    return ExplorerHooks.of(runtime).sampling()
 
 
 class Ending(NamedTuple):

@@ -3,20 +3,15 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from typing import Protocol, runtime_checkable
 
 from roamcheck.model.compiler.budget import FaultBudget, cuts_handlers, depends_on_fairness
+from roamcheck.model.hooks import ModelHooks
 from roamcheck.model.network import ALL, Crash, Heal, Network, Partition, Walk
 from roamcheck.nodes.learned import Learned
 from roamcheck.nodes.runtime import runtime_of, shared_runtime
 
 from .base import Fault, at_most, node_classes
 from .timer_resets import TimerResets
-
-
-@runtime_checkable
-class SuppliesTcp(Protocol):
-    def tcp(self) -> type[Fault]: ...
 
 
 def used_faults(net: Network, learned: Learned) -> Iterator[type[Fault]]:
@@ -37,10 +32,8 @@ def used_faults(net: Network, learned: Learned) -> Iterator[type[Fault]]:
 
         yield Disconnects
     if net.transport == "tcp":
-        from .tcp import Tcp
-
         runtime = shared_runtime(runtime_of(kind) for _, kind in node_classes(net))
-        yield runtime.tcp() if isinstance(runtime, SuppliesTcp) else Tcp
+        yield ModelHooks.of(runtime).tcp()
     if cuts_handlers(net):
         from .cuts import Cuts
 

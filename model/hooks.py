@@ -1,0 +1,33 @@
+"""What a `Runtime` may replace in a compiled model. Each default is imported on first use."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from roamcheck.nodes.runtime import Hooks
+
+if TYPE_CHECKING:
+    from .classes.lowering import ClassNodes
+    from .compiler.faults.base import Fault
+    from .compiler.timers import UntimedTimeouts
+    from .network import Network
+
+
+class ModelHooks(Hooks):
+    def class_nodes(self, network: Network, merges_dicts: bool) -> ClassNodes:
+        """Return what builds the network's class nodes, restores them, and runs their steps."""
+        from .classes.lowering import ClassNodes
+
+        return ClassNodes(network, merges_dicts)
+
+    def timeouts(self) -> type[UntimedTimeouts]:
+        """Return what makes the steps that fire a node's timers, if the network has no time."""
+        from .compiler.timers import UntimedTimeouts
+
+        return UntimedTimeouts
+
+    def tcp(self) -> type[Fault]:
+        """Return what `transport="tcp"` adds to the model."""
+        from .compiler.faults.tcp import Tcp
+
+        return Tcp

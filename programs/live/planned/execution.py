@@ -30,7 +30,7 @@ from .holds import Hold
 from .landings import followers, landings, may_overlap, merges
 from .lengths import Reactions
 from .log import DeviationLog
-from .plans import START, Delay, Habits, Move, Plan, Point, Prolong, Take
+from .plans import START, Delay, Habits, Move, Plan, Point, Prolong, Take, checksum
 from .routine import Routine
 from .start_up import StartUp
 
@@ -74,7 +74,7 @@ class Execution:
             self.moves.popleft()
         self.run = LiveRun.begin(observer, ScriptedStart(start.script))
         choices = self.executor.ordered_scripts.choices
-        self.point = Point(0, hash((*self.executor.scripts.taken,)))
+        self.point = Point(0, checksum(*self.executor.scripts.taken))
         self.schedule = Schedule(self.run)
         self.start_up = StartUp(self.run, plan.habits.late_ports)
         self.start_up.update(self.schedule.events)
@@ -262,7 +262,7 @@ class Execution:
     def take(self, event: Event, script: Script = ()) -> bool:
         if not self.schedule.take(event, script):
             return False
-        history = hash((self.point.history, event.key, self.run.turns[-1].script))
+        history = checksum(self.point.history, *event.key, self.run.turns[-1].script)
         self.point = self.point._replace(history=history)
         self.refused.clear()
         self.routine.note(event)

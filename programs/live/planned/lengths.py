@@ -28,7 +28,7 @@ from roamcheck.programs.live.timers import Timer
 from roamcheck.programs.runtime.precision import Precision
 from roamcheck.programs.segments import Segment
 
-from .plans import Plan, Span, Trial
+from .plans import Plan, Span, Trial, checksum
 
 REACTION_STEPS = 20
 # Bisection ends when the two lengths are within this share of each other, or this time.
@@ -86,7 +86,7 @@ class Reactions:
                 break
             caused = (event for event in self.pending[index + 1] if event.serial not in earlier)
             reaction.update(timeless(event) for event in caused if event.rank < Rank.TIME)
-        return Trial(plan.length, hash(frozenset(reaction)))
+        return Trial(plan.length, checksum(*sorted(map(repr, reaction))))
 
     def longer(self, lengthening: Lengthening) -> Plan | None:
         """Once the execution has ended, return the plan with the next length, if there is one."""

@@ -9,6 +9,7 @@ All times are in microseconds.
 from __future__ import annotations
 
 from typing import NamedTuple
+from zlib import crc32
 
 from roamcheck.checker.core.verdicts.deviation import DeviationKind
 from roamcheck.model.classes.calls import Script
@@ -25,11 +26,16 @@ LONGEST_DELAY = 100_000 * MICROSECONDS  # of those that no timer suggests; more 
 Port = tuple[str, int]  # a node, and a port number
 
 
+def checksum(*values: object) -> int:
+    """Unlike `hash`, this is alike in all processes, so that any of them can follow a plan."""
+    return crc32(repr(values).encode())
+
+
 class Point(NamedTuple):
     """A place in an execution where the schedule decides what comes next."""
 
     number: int
-    history: int | None = None  # a hash of the steps so far, which shows whether they have repeated
+    history: int | None = None  # the `checksum` of the steps so far; shows whether they repeat
 
 
 START = Point(-1)
@@ -76,7 +82,7 @@ class Habits(NamedTuple):
 
 
 class Trial(NamedTuple):
-    """A length of a delay, and a hash of the programs' reaction to it; see `lengths.py`."""
+    """A length of a delay, and a checksum of the programs' reaction to it; see `lengths.py`."""
 
     length: int
     reaction: int

@@ -13,7 +13,7 @@ from typing import Any, Literal
 from .errors import RebuildModel
 from .records import record
 
-# See `time/` and, from "ids" on, `object_ids.py` and `sockets/` in `programs/runtime/`.
+# How much the clocks of programs remember, and how they move; see `programs/runtime/time/`.
 ClockSetting = Literal[
     "level",
     "memory",
@@ -24,21 +24,20 @@ ClockSetting = Literal[
     "dates",
     "common",
     "short waits",
-    "fatal logs",
     "overdue",
-    "ids",
-    "former sockets",
-    "ipv6",
-    "stand-ins",  # see `fidelity.py` there
 ]
-OBSERVED_CLOCKS: tuple[str, ClockSetting] = "", "observed"  # a property has read a clock
-WATCHED_DATES: tuple[str, ClockSetting] = "", "dates"  # a program has made an inexact date
-COMMON_TIME: tuple[str, ClockSetting] = "", "common"
-SHORT_WAITS: tuple[str, ClockSetting] = "", "short waits"  # of the common clock
+# See `logged.py`, `object_ids.py`, `sockets/`, `addresses.py` and `fidelity.py` in their runtime.
+BehaviourSetting = Literal["fatal logs", "ids", "former sockets", "ipv6", "stand-ins"]
+SettingKey = tuple[str, ClockSetting | BehaviourSetting]  # with a node's name, or "" for all nodes
+
+OBSERVED_CLOCKS: SettingKey = "", "observed"  # a property has read a clock
+WATCHED_DATES: SettingKey = "", "dates"  # a program has made an inexact date
+COMMON_TIME: SettingKey = "", "common"
+SHORT_WAITS: SettingKey = "", "short waits"  # of the common clock
 # Any input runs the overdue timers of a program. Traces of release 0.5 lack this.
-OVERDUE_TIMERS: tuple[str, ClockSetting] = "", "overdue"
-FATAL_LOGS: tuple[str, ClockSetting] = "", "fatal logs"  # an exception that is logged fails a step
-FORMER_SOCKETS: tuple[str, ClockSetting] = "", "former sockets"  # of all nodes
+OVERDUE_TIMERS: SettingKey = "", "overdue"
+FATAL_LOGS: SettingKey = "", "fatal logs"  # an exception that is logged fails a step
+FORMER_SOCKETS: SettingKey = "", "former sockets"
 
 
 @record(frozen=True, kw_only=True)
@@ -80,8 +79,8 @@ class Learned:
     horizon: int = 0  # the ticks that a long timer counts; 0 until one is chosen
     stays_exact: bool = False  # overrides all that asks for widening
 
-    # How much the clock of each program remembers, by node and setting; 0 unless listed.
-    clocks: Mapping[tuple[str, ClockSetting], int] = field(default_factory=dict)
+    # The levels that the nodes' `Runtime` has asked for; 0 unless listed.
+    runtime_settings: Mapping[SettingKey, int] = field(default_factory=dict)
 
     @property
     def is_widened(self) -> bool:
@@ -91,7 +90,7 @@ class Learned:
     @property
     def has_common_clock(self) -> bool:
         """Whether one step moves all clocks; see `model/compiler/faults/common_clock.py`."""
-        return COMMON_TIME in self.clocks
+        return COMMON_TIME in self.runtime_settings
 
     def __or__(self, other: Learned) -> Learned:
         merged: dict[str, Any] = {}
@@ -105,8 +104,8 @@ class Learned:
 
 
 NOTHING_LEARNED = Learned()
-COMMON_CLOCK = Learned(clocks={COMMON_TIME: 1, OVERDUE_TIMERS: 1})
-ANY_DELAYS = COMMON_CLOCK | Learned(clocks={SHORT_WAITS: 1})
+COMMON_CLOCK = Learned(runtime_settings={COMMON_TIME: 1, OVERDUE_TIMERS: 1})
+ANY_DELAYS = COMMON_CLOCK | Learned(runtime_settings={SHORT_WAITS: 1})
 
 
 class RebuildWith(RebuildModel):

@@ -26,6 +26,7 @@ from roamcheck.nodes.analysis.origins import Origin, is_user_code, module_name, 
 from roamcheck.nodes.objects.adapters import FRAMES
 from roamcheck.nodes.objects.forms import LINK, MAPPING, REFERENCE, Record, Term, digest
 from roamcheck.nodes.objects.portable import MAX_DEPTH, PROGRAM_FIELDS, Label, Summarizer
+from roamcheck.nodes.overriding import override
 from roamcheck.programs.disk.files import FileIO
 from roamcheck.programs.disk.tree import Inode
 from roamcheck.programs.kinds import OWN_ATTRIBUTES, is_program_class
@@ -57,6 +58,7 @@ SQLITE_HEADER = 100  # bytes, among which is the version of the library
 class ProgramSummarizer(Summarizer):
     """Computes the portable summary."""
 
+    @override
     def label(self, name: str) -> str:
         """Return what stands for the class, function or constant that a form calls `name`."""
         item = self.references.resolve(name)
@@ -71,6 +73,7 @@ class ProgramSummarizer(Summarizer):
         self.is_as_released = False
         return ""
 
+    @override
     def record(self, record: Record, depth: int) -> Term:
         """Summarize one object, down to `depth` further levels, without the runtime's fields."""
         style, name, content, names, values = record
@@ -94,11 +97,13 @@ class ProgramSummarizer(Summarizer):
 class DetailedSummarizer(ProgramSummarizer):
     """Computes the detailed summary."""
 
+    @override
     def summary(self) -> str:
         # The order and the number of the records depend on how the runtime is arranged.
         details = {digest(part) for record in self.form[1:] for part in self.details(record)}
         return digest((super().summary(), *sorted(details)))
 
+    @override
     def record(self, record: Record, depth: int) -> Term:
         """Leave out a library's objects, whose caches depend on what the process has run before."""
         kind = self.references.resolve(record[1])

@@ -238,14 +238,18 @@ class ProgramRuntime(Runtime, ModelHooks, CheckerHooks, ExplorerHooks):
     @override
     def as_stored(self, learned: Learned) -> Learned:
         """A trace that does not name the faithful stand-ins predates them, or has met none."""
-        is_faithful = STAND_INS in learned.clocks
-        return learned if is_faithful else learned | Learned(clocks={STAND_INS: FORMER})
+        is_faithful = STAND_INS in learned.runtime_settings
+        return learned if is_faithful else learned | Learned(runtime_settings={STAND_INS: FORMER})
 
     @override
     def as_released(self, version: str | None, learned: Learned) -> Learned:
         """Old traces need the sockets of their time: 0.3.0 had others, and 0.4 had no families."""
-        learned |= Learned(clocks={IPV6: FAMILIES_IGNORED})
-        return learned | Learned(clocks={FORMER_SOCKETS: 1}) if version == "0.3.0" else learned
+        learned |= Learned(runtime_settings={IPV6: FAMILIES_IGNORED})
+        return (
+            learned | Learned(runtime_settings={FORMER_SOCKETS: 1})
+            if version == "0.3.0"
+            else learned
+        )
 
     @override
     def check(self) -> type[CheckWithInterlude]:

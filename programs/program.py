@@ -24,6 +24,7 @@ from roamcheck.nodes.class_caches import class_cache
 from roamcheck.nodes.class_node import Effects, Node, handler_effects
 from roamcheck.nodes.errors import ModelError
 from roamcheck.nodes.handlers import HANDLERS, has_method
+from roamcheck.nodes.overriding import override
 from roamcheck.nodes.runtime import ELAPSE
 from roamcheck.programs.runtime.precision import precision_of
 from roamcheck.programs.timing import JOB, PAUSED, RESUMING, SPINNING
@@ -91,6 +92,7 @@ class Program(Node):
     __runtime__ = ProgramRuntime()
     stable_id = staticmethod(stable_id)  # a stub for "builtins.id"
 
+    @override
     def __init_subclass__(cls, **options: Any) -> None:
         """Add the class's stubs to the inherited ones.
 
@@ -109,6 +111,7 @@ class Program(Node):
         """The program. It runs when the node starts, and again after each crash."""
         raise NotImplementedError
 
+    @override
     def _construct(
         self, effects: Effects, run_init: Callable[[], T], crashed: Mapping[str, Any] | None
     ) -> T:
@@ -167,6 +170,7 @@ class Program(Node):
             if vars(self).get(name) is not value:
                 effects.refuse(f"self.{name} has a name that Program uses; rename it")
 
+    @override
     def note(self, to: str, word: Any) -> None:
         """Tell the monitor `to` a value. Clock readings in it become plain numbers.
 
@@ -191,9 +195,11 @@ class Program(Node):
         """Return whether the last step only let time pass, and ran none of the program's code."""
         return self._loop.clock.is_still
 
+    @override
     def _ignores_ticks(self) -> bool:
         return self._loop.clock.ignores_ticks()
 
+    @override
     def _unretrieved_error(self) -> BaseException | None:
         """Return the exception of a task that has failed, and that nobody has awaited so far."""
         return next((task._exception for task in self._loop.failed), None)

@@ -50,6 +50,7 @@ from roamcheck.nodes.errors import ModelError
 from roamcheck.nodes.handlers import QUERIES
 from roamcheck.nodes.objects.freezing import Form, Frozen, digest
 from roamcheck.nodes.outcomes import HandlerCall
+from roamcheck.nodes.overriding import override
 from roamcheck.nodes.values.identity import canonical
 from roamcheck.programs.runtime.precision import precision_of
 
@@ -80,11 +81,13 @@ class RerunState(LocalState):
     entries: dict[RerunState, Derivation]  # by previous state, a step that may bring a spare here
     caveats: object  # the `caveat_sources` of its own history, which each spare must share
 
+    @override
     def restore(self, chooses_set_order: bool = False) -> Node:
         """Return a live program. No collection may run its finalizers between two inputs."""
         with COPIES.uncollected():
             return super().restore(chooses_set_order)
 
+    @override
     def nearest_copy(self, chooses_set_order: bool) -> tuple[Node, list[Derivation]]:
         """Search backwards for a spare, breadth first. Failing that, follow the derivations."""
         paths: dict[RerunState, list[Derivation]] = {self: []}  # from each state to this one
@@ -102,10 +105,12 @@ class RerunState(LocalState):
                         queue.append(previous)
         return super().nearest_copy(chooses_set_order)
 
+    @override
     def repeat(self, node: Node, history: Sequence[Derivation]) -> None:
         self.owner.calls += len(history)
         super().repeat(node, history)
 
+    @override
     def ready_copy(self, chooses_set_order: bool) -> Node | None:
         """Take a spare, unless there has been a garbage collection since it was made.
 
@@ -120,6 +125,7 @@ class RerunState(LocalState):
     def keep_spare(self, node: Node) -> None:
         self.spares.append(Spare(weakref.ref(node), count_collections()))
 
+    @override
     def peek(self, cached: object = None) -> Node:
         """Return a program that the caller only reads and does not keep. It stays a spare.
 
@@ -130,6 +136,7 @@ class RerunState(LocalState):
             self.keep_spare(node)
         return node
 
+    @override
     def shortcut(self, calls: Sequence[HandlerCall], end: LocalState) -> Derivation | None:
         """Return the known way from here to `end` by `calls`, if this state has many inputs.
 
@@ -149,18 +156,22 @@ class RerunState(LocalState):
         """The form of the user's attributes, without the event loop and its machinery."""
         return freeze_node(self.definition, self.kind.__runtime__.outline(self.peek())).form
 
+    @override
     def displayed(self) -> tuple[Form, Timers]:
         """Show no timers in traces: they are the loop's, and mean nothing to the user."""
         return self.outline, ()
 
+    @override
     def summarizer(self) -> ProgramSummarizer:
         """Return what digests this state for replay on another Python, without private names."""
         return ProgramSummarizer(self.form, self.definition.references)
 
+    @override
     def stored_digest(self) -> str:
         """Return the digest for files. The exact one would change with the runtime's own names."""
         return DetailedSummarizer(self.form, self.definition.references).summary()
 
+    @override
     def written_form(self, copy: Node) -> None:
         """Never blame a property for a change to its copy, which a collection may have made."""
 
@@ -168,6 +179,7 @@ class RerunState(LocalState):
 class ProgramCall(ScriptedCall):
     overlap_choices: tuple[int, ...] = ()  # their positions in the script
 
+    @override
     def pick_overlap(self) -> int:
         """Choose whether the loop pauses for another input (1), and note which choice that was."""
         self.overlap_choices += (len(self.widths),)
@@ -213,6 +225,7 @@ class ProgramTable(table.LocalStateTable):
             state.reactions[key] = self.handle(state, call, run_script)
         return state.reactions[key]
 
+    @override
     def run_twice(
         self,
         definition: NodeDefinition,
@@ -224,6 +237,7 @@ class ProgramTable(table.LocalStateTable):
             self.before_step(state)
         return super().run_twice(definition, state, call, script)
 
+    @override
     def run(
         self,
         definition: NodeDefinition,
@@ -303,6 +317,7 @@ class ProgramTable(table.LocalStateTable):
             if isinstance(state, RerunState):
                 state.spares.clear()
 
+    @override
     def offer_for_trial(self, definition: NodeDefinition, way: Derivation, result: Result) -> None:
         """Let the guards repeat only calls of plain nodes. In programs they tolerate nothing.
 
@@ -312,6 +327,7 @@ class ProgramTable(table.LocalStateTable):
         if not is_program_class(definition.kind):
             super().offer_for_trial(definition, way, result)
 
+    @override
     def state_after(self, effects: ScriptedCall, way: Derivation, frozen: Frozen) -> LocalState:
         """Return the one object for the state in which a step has left its node."""
         definition = effects.definition
@@ -345,6 +361,7 @@ class ProgramTable(table.LocalStateTable):
             note_state(definition, program)  # has the verdict mention unreferenced tasks and sets
         return state
 
+    @override
     def refuse_known_cause(self, definition: NodeDefinition, derivation: Derivation) -> None:
         """Explain why a step did something else when it ran again, by running it once more.
 

@@ -22,6 +22,7 @@ from roamcheck.nodes.class_node import Node
 from roamcheck.nodes.inspection import is_a
 from roamcheck.nodes.objects.freezing import freeze
 from roamcheck.nodes.objects.references import References
+from roamcheck.nodes.overriding import override
 from roamcheck.nodes.values.identity import SCALARS, attributes
 
 from .disk.tree import Inode
@@ -37,6 +38,7 @@ class DataSavepoint(Savepoint):
     and filling a set again may change its order.
     """
 
+    @override
     def skips(self, value: object) -> bool:
         """Also skip the runtime's objects, except files and random generators, which are data."""
         kind = type(value)
@@ -45,6 +47,7 @@ class DataSavepoint(Savepoint):
         is_runtime = str(kind.__module__).startswith("roamcheck.programs.")
         return (is_runtime and not issubclass(kind, Inode | Random)) or super().skips(value)
 
+    @override
     def save_content(self, value: Any) -> Iterator[Any]:
         """Yield a container's members, and arrange to refill it only if they have changed."""
         if not is_a(value, CONTAINERS):
@@ -78,10 +81,12 @@ class DurableValue(DataSavepoint):
         self.hidden_forms = [each.form for each in frozen]
         self.is_readable = not any(each.unreadable for each in frozen)
 
+    @override
     def skips(self, value: object) -> bool:
         """A reference back to the program does not make its other attributes durable."""
         return super().skips(value) or is_a(value, Node)
 
+    @override
     def save(self, value: Any) -> Iterator[Any]:
         """Return an object's parts, and note their number and whether C code hides others."""
         # The last base is `object`, which holds nothing.

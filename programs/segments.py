@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import ClassVar, Literal
 
+from roamcheck.nodes.overriding import override
 from roamcheck.nodes.records import record
 from roamcheck.nodes.sends import Open
 
@@ -83,10 +84,12 @@ class GroupDatagram(Segment):
     group: str = ""
 
     @property
+    @override
     def ip_version(self) -> int:  # type: ignore[override]
         return 6 if ":" in self.group else 4
 
     @property
+    @override
     def destination(self) -> tuple[str, int]:
         return self.group, self.target
 

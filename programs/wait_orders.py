@@ -23,6 +23,7 @@ from roamcheck.nodes.analysis.set_usage import called_name, syntax_at
 from roamcheck.nodes.analysis.usage import Iteration
 from roamcheck.nodes.class_node import CURRENT
 from roamcheck.nodes.guards.sets.blind_uses import only_cancels
+from roamcheck.nodes.overriding import override
 
 from .entropy.draws import RUNNING
 from .runtime.fidelity import is_faithful
@@ -55,9 +56,11 @@ def keeping_class(name: str) -> Callable[..., Any]:
 class WaitSet(set[Any]):
     order: tuple[Any, ...] = ()  # of the members at the time of the choice
 
+    @override
     def __iter__(self) -> Iterator[Any]:
         return in_order(set.__iter__(self), self.ordered(sys._getframe(1)))
 
+    @override
     def pop(self) -> Any:
         if not self:
             return super().pop()  # which raises
@@ -67,6 +70,7 @@ class WaitSet(set[Any]):
             self.order = tuple(rest)
         return first
 
+    @override
     def __repr__(self) -> str:
         return repr(set(self))
 

@@ -23,6 +23,7 @@ from roamcheck.checker.core.verdicts.audit_report import Disagreement
 from roamcheck.model.classes.live import InputLog
 from roamcheck.model.classes.table import call_key
 from roamcheck.model.network import sealed_packages
+from roamcheck.nodes.overriding import override
 from roamcheck.programs.live.network import ProgramExecutor, is_program
 from roamcheck.programs.runtime.discarded import COPIES
 from roamcheck.programs.runtime.time.clock import Clock
@@ -48,6 +49,7 @@ class ProgramLockstep(NetworkLockstep):
         self.compared: dict[Hashable, Difference | None] = {}  # by snapshot and history
         self.unrepeated: dict[Hashable, tuple[Any, InputLog]] = {}  # with floats; by their inputs
 
+    @override
     def run(self, budget: int, max_length: int) -> Disagreement | None:
         """Audit `budget` steps, in batches between which the discarded programs can be freed.
 
@@ -116,10 +118,12 @@ class ProgramLockstep(NetworkLockstep):
         with COPIES.uncollected():
             return super().run(budget, max_length)
 
+    @override
     def are_alike(self, live: Any, searched: Any) -> bool:
         """A class that is defined in a function exists once per copy, which is no difference."""
         return are_redefined(live, searched)
 
+    @override
     def compare_object(self, name: str, live: Any, snapshot: Any) -> Difference | None:
         """Return how a live node differs from its snapshot; for a program, once per history.
 

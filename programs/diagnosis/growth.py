@@ -46,6 +46,7 @@ from roamcheck.model.network import ALL
 from roamcheck.nodes.analysis.origins import is_standard
 from roamcheck.nodes.errors import HandlerError
 from roamcheck.nodes.objects.freezing import freeze
+from roamcheck.nodes.overriding import override
 from roamcheck.programs.audit.structure import program_shape
 from roamcheck.programs.restoring import ProgramTable
 from roamcheck.programs.runtime.discarded import COPIES
@@ -109,6 +110,7 @@ class ProgramDiagnosis(RuntimeDiagnosis):
     max_effort = 4_000
     max_rounds = 128
 
+    @override
     def grown(self, values: Sequence[Any], rounds: int) -> list[GrownPart]:
         """Return what best explains the growth over three states of a program, if anything grew.
 
@@ -123,6 +125,7 @@ class ProgramDiagnosis(RuntimeDiagnosis):
         advice = "Make the program end, or set clock_limit or dormant_timers in it."
         return [GrownPart(cause.part, cause.adds, advice=f"{cause.reason} {advice}".lstrip())]
 
+    @override
     def message_kind(self, message: Any) -> str:
         """Name what a socket sends by its purpose, as in "each round adds 1 write".
 
@@ -132,6 +135,7 @@ class ProgramDiagnosis(RuntimeDiagnosis):
             return "write" if message.kind in DATA else message.kind
         return super().message_kind(message)
 
+    @override
     def quick_cycle(
         self, system: NetworkSystem, deadline: Deadline, counts_queues: bool
     ) -> GrowingCycle | None:
@@ -173,6 +177,7 @@ class ProgramDiagnosis(RuntimeDiagnosis):
         # This builds the model, and calls again if a step asks for a more detailed one.
         return builder.with_model(try_runs)
 
+    @override
     def size_advice(self, model: Model) -> tuple[str, ...]:
         """Name what multiplies the states: unreadable objects, and inputs to a busy program."""
         # All programs share one table, in which the count has left their states.

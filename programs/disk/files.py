@@ -25,6 +25,7 @@ from importlib import import_module
 from typing import Any
 
 from roamcheck.nodes.errors import ModelError
+from roamcheck.nodes.overriding import override
 from roamcheck.programs.runtime.refusals import RUNNING, UNSEEN_DISK
 
 from . import calls
@@ -51,6 +52,7 @@ class Stream:
         except (OSError, ValueError, AttributeError):
             pass
 
+    @override
     def __repr__(self: Any) -> str:
         return f"<_io.{type(self).__name__} name={self.name!r}>"
 

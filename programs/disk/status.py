@@ -14,6 +14,7 @@ import stat
 from contextlib import suppress
 from typing import Any
 
+from roamcheck.nodes.overriding import override
 from roamcheck.programs.runtime.time.timeline import EPOCH, SECOND
 
 from .tree import REAL, Folder, Inode, own_disk
@@ -89,9 +90,11 @@ class Status:
             return tuple(self[each] for each in range(len(FIELDS))[index])
         return int(getattr(self, f"st_{FIELDS[index]}"))
 
+    @override
     def __eq__(self, other: Any) -> bool:
         return isinstance(other, Status | tuple) and self[:] == other[:]
 
+    @override
     def __repr__(self) -> str:
         return f"os.stat_result(st_mode={self.st_mode}, st_size={self.st_size}, ...)"
 
@@ -136,6 +139,7 @@ class Entry:
     def __fspath__(self) -> Any:
         return self.path
 
+    @override
     def __repr__(self) -> str:
         return f"<DirEntry {self.name!r}>"
 

@@ -17,6 +17,7 @@ from typing import Any, NoReturn, TypeVar
 from roamcheck.nodes.guards.watches import Watch
 from roamcheck.nodes.learned import NOTHING_LEARNED, RebuildWith
 from roamcheck.nodes.objects.references import References
+from roamcheck.nodes.overriding import override
 from roamcheck.programs.kinds import is_program_class
 from roamcheck.programs.runtime.guards import ProgramGuards
 from roamcheck.programs.runtime.precision import precision_of
@@ -60,6 +61,7 @@ class OwningGuards(ProgramGuards):
         references.property_globals = self.properties
         references.step_classes = StepClasses(references)
 
+    @override
     def enter(self, frame: FrameType) -> None:
         """Also have the verdict name the sealed packages that the code has led to."""
         super().enter(frame)
@@ -67,6 +69,7 @@ class OwningGuards(ProgramGuards):
             for package in self.shared.scan.sealed_met:
                 precision_of(effects).assume(effects.name, sealed_assumption(package))
 
+    @override
     def should_repeat(self) -> bool:
         """Return whether the next call must run twice, to show that it is deterministic.
 
@@ -93,6 +96,7 @@ class OwningGuards(ProgramGuards):
         self.shared.is_outdated = True
         raise RebuildWith(NOTHING_LEARNED)
 
+    @override
     def live_run(self, execute: Callable[[], T]) -> T:
         """Return `execute()`, a run on live nodes. Repeat it if it changes a shared global."""
         return self.live_watch.run(execute)
@@ -116,6 +120,7 @@ class OwningGuards(ProgramGuards):
             raise RebuildWith(NOTHING_LEARNED)
         return must_repeat
 
+    @override
     def after_call(self, where: object) -> None:
         """Raise ModelError, blaming the call `where`, if shared state is still changed.
 
@@ -124,16 +129,19 @@ class OwningGuards(ProgramGuards):
         suspects, self.suspects = self.suspects, None
         self.require_unchanged(self.shared.scan.watches if suspects is None else suspects, where)
 
+    @override
     def note_cached(self, frame: FrameType, result: object) -> None:
         """Watch what a cached function returns outside programs, since later callers share it."""
         if RUNNING.effects is None:  # a program has a cache of its own
             super().note_cached(frame, result)
 
+    @override
     def rebase(self) -> None:
         """Take the globals as they are now for the initial ones, as when a new check begins."""
         super().rebase()
         self.shared.is_outdated = False
 
+    @override
     def verify(self, *others: Any) -> None:
         """Before a verdict, refuse any unexplained change, and a property that has missed a global.
 
@@ -143,6 +151,7 @@ class OwningGuards(ProgramGuards):
         super().verify(*others)
         self.properties.verify()
 
+    @override
     def observed_warnings(self) -> Iterator[str]:
         """Also warn of a property that names a global, but takes no program that changes it."""
         yield from super().observed_warnings()
@@ -151,6 +160,7 @@ class OwningGuards(ProgramGuards):
         for name in sorted({*scan.sealed} - scan.sealed_met - ALWAYS_SEALED):
             yield f"{name!r} in sealed had no effect, as no node uses an installed package so named"
 
+    @override
     def unrepeatable_advice(self, kind: Any) -> str:
         """Say what to do about a step that gave two results for the same input.
 

@@ -50,6 +50,7 @@ from roamcheck.nodes.guards.watches import (
     touched,
 )
 from roamcheck.nodes.inspection import is_a, stored_attribute
+from roamcheck.nodes.overriding import override
 from roamcheck.programs.kinds import is_program_class
 from roamcheck.programs.runtime.discarded import COPIES
 from roamcheck.programs.runtime.refusals import RUNNING
@@ -284,6 +285,7 @@ class OwnGlobals(SharedState):
             return False
         return self.is_harmless(path) or self.is_in_harmless_object(watch.target)
 
+    @override
     def update(self) -> None:
         """After the scan has grown, own its new C objects, such as an `itertools.count`, at once.
 
@@ -309,12 +311,14 @@ class OwnGlobals(SharedState):
         self.watches_seen = len(self.scan.watches)
         super().update()
 
+    @override
     def warnings(self, executed: Iterable[CodeType]) -> Iterator[str]:
         """Warn of globals like `STARTED = time.time()`, if a program also reads its own clock."""
         if self.is_clock_read:
             paths = real_times(self.scan.watches, {n for code in executed for n in code.co_names})
             yield from (WARNING.format(path) for path in paths if not self.is_harmless(path))
 
+    @override
     def find_caches(self) -> None:
         """Own each newly scanned `lru_cache` that may hold state: no watch sees its entries."""
         values: list[Any] = [*islice(self.scan.visited.values(), self.inspected, None)]
@@ -330,6 +334,7 @@ class OwnGlobals(SharedState):
                 self.library_caches.add(cache)
         super().find_caches()
 
+    @override
     def add_running(self, code: CodeType, namespace: dict[str, Any]) -> None:
         """Watch the globals that `code` names, before it first runs. `namespace` is its module's.
 
@@ -339,16 +344,19 @@ class OwnGlobals(SharedState):
             self.scan.add_running(code, namespace, may_have_stubs=RUNNING.effects is None)
             self.update()
 
+    @override
     def remove(self, watch: Watch) -> None:
         """Stop watching an object. The list shrinks, so `update` must resume one earlier."""
         super().remove(watch)
         self.watches_seen -= 1
 
+    @override
     def schedule(self) -> None:
         """Compare everything after each call. A change that is noticed late has no culprit."""
         self.frequent = self.scan.watches
         self.deferred = self.inert = []
 
+    @override
     def assign_turn(self, watch: Watch) -> None:
         """Do nothing. The base class decides how often to compare a watch; here it is always."""
         pass
@@ -360,6 +368,7 @@ class OwnGlobals(SharedState):
         if self.modules != len(sys.modules):
             self.accept_changes(self.scan.watches)
 
+    @override
     def accept_changes(self, watches: Iterable[Watch]) -> None:
         """Take the present values for the import's. No program's versions may be swapped in.
 

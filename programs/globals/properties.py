@@ -29,6 +29,7 @@ from roamcheck.nodes.errors import ModelError
 from roamcheck.nodes.guards.reachability import Scan
 from roamcheck.nodes.guards.watches import ATOMS
 from roamcheck.nodes.inspection import is_a
+from roamcheck.nodes.overriding import override
 from roamcheck.nodes.snapshot import PropertyCall
 from roamcheck.nodes.values.identity import attributes
 from roamcheck.programs.kinds import is_program_class
@@ -69,6 +70,7 @@ class Reach(Scan):
         self.queue.extend(("", value) for value in values)
         self.finish()
 
+    @override
     def visit_class(self, kind: type) -> None:
         """Hold a class's members back until some code names them, and go on to its bases."""
         if is_roamcheck(kind):
@@ -76,6 +78,7 @@ class Reach(Scan):
         self.members += vars(kind).items()
         self.queue.extend(("", base) for base in kind.__bases__ if base is not object)
 
+    @override
     def visit_data(self, path: str, value: object) -> None:
         """Hold a node's attributes back until named. Skip loops and tasks: they lead to all."""
         if is_a(value, Node):
@@ -84,6 +87,7 @@ class Reach(Scan):
         elif not type(value).__module__.startswith(("asyncio.", "_asyncio")) or is_queue(value):
             super().visit_data(path, value)
 
+    @override
     def finish(self) -> None:
         """Walk until nothing is new: a member's code may name others that were held back."""
         while self.queue:
@@ -95,6 +99,7 @@ class Reach(Scan):
                 else:
                     self.members.append((name, value))
 
+    @override
     def visit_code(self, outer: CodeType, namespace: dict[str, Any]) -> None:
         """Also take strings for names of attributes, and note code that may read any attribute."""
         super().visit_code(outer, namespace)

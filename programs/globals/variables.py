@@ -38,6 +38,7 @@ from roamcheck.nodes.guards.watches import (
     read_cell,
     read_dict,
 )
+from roamcheck.nodes.overriding import override
 
 from .caches import is_pure, object_at, read_entries, write_entries
 from .containers import EXCHANGES, exchange_fields, words
@@ -85,12 +86,14 @@ class Variable(Global):
         self.write = write
         self.initial = read()
 
+    @override
     def swap_in(self, changed: Store, kept: Store) -> None:
         """Write the program's value. If it has none, the import's is in place already."""
         if self.label in changed:
             value = changed.pop(self.label)
             self.write(UNSET if value is DELETED else value)
 
+    @override
     def swap_out(self, changed: Store, kept: Store) -> None:
         """Store a value that differs. Even after an equal one, put the import's own object back."""
         if (value := self.read()) is self.initial:
@@ -99,10 +102,12 @@ class Variable(Global):
             changed[self.label] = DELETED if value is UNSET else value
         self.write(self.initial)
 
+    @override
     def reset(self) -> None:
         if not is_same(self.read(), self.initial):
             self.write(self.initial)
 
+    @override
     def rebase(self) -> None:
         self.initial = self.read()
 
@@ -114,12 +119,14 @@ class Cache(Variable):
         super().__init__(cache, partial(read_entries, cache), partial(write_entries, cache))
         self.is_pure = is_pure(cache)
 
+    @override
     def swap_in(self, changed: Store, kept: Store) -> None:
         """Install the program's entries, or else the import's, over any that others have added."""
         entries = changed.pop(self.label, kept.pop(self.label, self.initial))
         if not is_same(self.read(), entries):
             self.write(entries)
 
+    @override
     def swap_out(self, changed: Store, kept: Store) -> None:
         """Put the program's entries away, and restore the import's.
 
@@ -130,6 +137,7 @@ class Cache(Variable):
             (kept if is_memo else changed)[self.label] = entries
             self.write(self.initial)
 
+    @override
     def rebase(self) -> None:
         """Entries that were added outside the programs belong to none of them."""
 
@@ -159,6 +167,7 @@ class Container(Global):
             return deque(members, self.target.maxlen)
         return self.kind(as_dict(members) if issubclass(self.kind, dict) else members)
 
+    @override
     def swap_in(self, changed: Store, kept: Store) -> None:
         """Exchange the target with the program's body, which begins as a copy of the import's."""
         changed.pop(self.label, None)
@@ -166,6 +175,7 @@ class Container(Global):
             kept[self.label] = self.body(self.members(self.target))
         self.exchange(kept[self.label])
 
+    @override
     def swap_out(self, changed: Store, kept: Store) -> None:
         """Exchange them back, and make the body part of the state if it differs from the import's.
 
@@ -182,10 +192,12 @@ class Container(Global):
         if not (is_untouched or is_same(own, initial)):
             changed[self.label] = body
 
+    @override
     def reset(self) -> None:
         """Rebuild the import's content. After Ctrl-C, it is unknown which of the two holds it."""
         self.exchange(self.body(self.initial))
 
+    @override
     def rebase(self) -> None:
         self.initial = self.members(self.target)
 
@@ -200,6 +212,7 @@ class Environment(Global):
         self.data = vars(os.environ)["_data"]
         self.initial: dict[Any, Any] | None = None  # during a step
 
+    @override
     def swap_in(self, changed: Store, kept: Store) -> None:
         """Apply the program's (key, value) pairs, in which None deletes a variable.
 
@@ -212,6 +225,7 @@ class Environment(Global):
             else:
                 self.data[key] = value
 
+    @override
     def swap_out(self, changed: Store, kept: Store) -> None:
         """Store the variables that were set or deleted, as sorted pairs, and undo those changes."""
         if self.initial is not None and self.data != self.initial:
@@ -220,6 +234,7 @@ class Environment(Global):
             self.reset()
         self.initial = None
 
+    @override
     def reset(self) -> None:
         if self.initial is not None:
             self.data.clear()

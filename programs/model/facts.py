@@ -25,6 +25,7 @@ from roamcheck.model.compiler.validation import validate_keywords
 from roamcheck.model.network import ALL, Network, sealed_packages
 from roamcheck.nodes.analysis.origins import Origin, module_origin
 from roamcheck.nodes.class_node import Blueprint
+from roamcheck.nodes.overriding import override
 from roamcheck.programs.disk.tree import NEVER_LOST, WHOLE_INIT
 from roamcheck.programs.gaps import datagram_orders, start_orders
 from roamcheck.programs.kinds import is_program_class
@@ -103,6 +104,7 @@ class ProgramFacts(RuntimeFacts):
         for name in self.exposed:
             yield "no property or C code tests the type of a clock reading of {}", name
 
+    @override
     def heading(self, system: NetworkSystem) -> list[str]:
         """Return the settings, and then a list of assumptions: too many for one sentence."""
         # The phrases rely on valid options, and the model may not have been compiled yet.
@@ -139,6 +141,7 @@ class ProgramFacts(RuntimeFacts):
         if ONE_ORDER in self.assumed and self.hash_seed == RANDOM:
             yield UNSEEDED
 
+    @override
     def to_json(self) -> dict[str, Any]:
         """Return the same facts as fields of the JSON result.
 

@@ -34,6 +34,7 @@ from roamcheck.nodes.errors import ModelError
 from roamcheck.nodes.guards.stubs import Stubs
 from roamcheck.nodes.learned import Learned
 from roamcheck.nodes.objects.freezing import freeze
+from roamcheck.nodes.overriding import override
 from roamcheck.programs.globals.guards import OwningGuards
 from roamcheck.programs.kinds import is_program_class
 from roamcheck.programs.restoring import ProgramTable
@@ -76,6 +77,7 @@ BUILT_PROGRAMS: WeakKeyDictionary[Blueprint, dict[str, BuiltProgram]] = WeakKeyD
 
 
 class LibraryStubs(Stubs):
+    @override
     def search_new_modules(self) -> None:
         """Before a program's step, also stub the threads of libraries that it has imported.
 
@@ -94,10 +96,12 @@ class ProgramArguments(ArgumentGuard):
     """Warns if a program changes a constructor argument that others seem to share with it."""
 
     @staticmethod
+    @override
     def loses_changes(network: Network) -> bool:
         """Nobody expects them to survive a restart: they are like those of a command line."""
         return False
 
+    @override
     def locate(self, node: Node, copies: Copies, previous: Paths | None) -> Paths:
         """Search a program for its arguments only after `__init__`, when there is no `previous`.
 
@@ -131,18 +135,19 @@ class ProgramNodes(ClassNodes):
         # For properties that read a clock: note which result of each would decide a verdict.
         self.guards.properties.clocks.declare(network)
 
+    @override
     def begin_build(self, learned: Learned) -> None:
         """Have states record the globals and clock details that earlier builds found to matter.
 
         That changes which local states are equal, so the known ones are then dropped.
         """
-        has_new_clocks = learned.clocks != self.precision.limits
-        if has_new_clocks:
+        has_new_settings = learned.runtime_settings != self.precision.limits
+        if has_new_settings:
             earlier = self.precision
-            self.precision = Precision(self.surroundings, learned.clocks, earlier.reasons)
+            self.precision = Precision(self.surroundings, learned.runtime_settings, earlier.reasons)
             self.precision.logged = earlier.logged  # `search` does not repeat the runs that did
         # `is_outdated` says that an import has changed the globals from which programs start.
-        if has_new_clocks or self.guards.shared.is_outdated:
+        if has_new_settings or self.guards.shared.is_outdated:
             self.guards.shared.is_outdated = False
             self.table = cast(ProgramTable, self.new_table(self.table.may_merge))
             # A cached property, whose states belong to the old table.
@@ -155,6 +160,7 @@ class ProgramNodes(ClassNodes):
             # Clocks advance by the model's tick, which divides the latency and all known durations.
             self.precision.tick = exact_scale(self.network, learned).tick
 
+    @override
     def order_scope(self) -> Scope:
         """Warn of the sets in libraries only if some node, even a frozen one, is no program.
 
@@ -165,11 +171,13 @@ class ProgramNodes(ClassNodes):
 
         return set_scope(self.network, self.references, self.guards.shared.scan)
 
+    @override
     def argument_guard(self, blueprint: Blueprint) -> ArgumentGuard | None:
         """Return what watches a node's mutable arguments, unless no change to them can matter."""
         guard_class = ProgramArguments if is_program_class(blueprint.kind) else ArgumentGuard
         return self.shared_arguments.of_node(blueprint, guard_class)
 
+    @override
     def define(self, name: str, blueprint: Blueprint) -> NodeDefinition:
         """Let a program hold unreadable objects, such as a C parser. Its inputs stand for them.
 
@@ -181,6 +189,7 @@ class ProgramNodes(ClassNodes):
             return definition._replace(freeze=partial(freeze, lenient=True))
         return definition
 
+    @override
     def initial_state(self, name: str, blueprint: Blueprint) -> LocalState:
         """Run a node's `__init__`. Keep the settings that a program then has, for the verdict.
 
@@ -216,6 +225,7 @@ class ProgramNodes(ClassNodes):
         known[name].precisions.setdefault(repr(self.network.crashes), []).append(self.precision)
         return state
 
+    @override
     def idle_settings(self) -> Iterator[str]:
         """Warn of each name in `dormant_timers` that matched nothing: it is probably misspelt.
 

@@ -15,6 +15,7 @@ from roamcheck.model.compiler.layout import Accesses, SlotName
 from roamcheck.model.compiler.steps import SlotValues, StepFactory
 from roamcheck.model.compiler.timers import UntimedTimeouts
 from roamcheck.model.interface import Disabled
+from roamcheck.nodes.overriding import override
 from roamcheck.nodes.runtime import ELAPSE
 from roamcheck.programs.timing import JOB, PATIENT_CLOCK, PAUSED
 
@@ -33,6 +34,7 @@ class PatientTimeouts(UntimedTimeouts):
         # Only programs have a handler for the passing of time.
         self.programs = [name for name in layout.nodes if layout.has_handler(name, ELAPSE)]
 
+    @override
     def accesses(self, *timers: str) -> Accesses:
         """Return the slots that a timeout reads and appends to, while these timers are active.
 
@@ -45,6 +47,7 @@ class PatientTimeouts(UntimedTimeouts):
         )
         return [*reads, *underway], appends
 
+    @override
     def sees_traffic(self, slots: SlotValues, timer: str) -> bool:
         """Return whether a message, a paused loop or an executor's job keeps the timer waiting.
 
@@ -60,6 +63,7 @@ class PatientTimeouts(UntimedTimeouts):
             or any(slots[loopback] for loopback in self.loopbacks)
         )
 
+    @override
     def unmet_condition(self, *timers: str) -> Disabled:
         """Return what would have to be true for one of these active timers to fire.
 

@@ -49,6 +49,7 @@ from roamcheck.model.interface import Disabled, Predicate, Step
 from roamcheck.model.network import ALL, DefaultBudget, Network, Walk
 from roamcheck.nodes.errors import ModelError
 from roamcheck.nodes.learned import Learned
+from roamcheck.nodes.overriding import override
 from roamcheck.nodes.sends import Close, Open
 from roamcheck.nodes.snapshot import node_class
 from roamcheck.nodes.violation import Violation
@@ -87,6 +88,7 @@ class Sockets(Tcp):
         layout.lanes = max(layout.lanes, 2)  # only then can a node name its connections
 
     @staticmethod
+    @override
     def plan_links(net: Network, plan: LinkPlan) -> LinkPlan:
         """Give programs no links but those that they dial, which lead only to other programs.
 
@@ -105,11 +107,13 @@ class Sockets(Tcp):
         return LinkPlan(initial, possible, diallers=programs)
 
     @staticmethod
+    @override
     def assumption(net: Network, learned: Learned) -> str:
         """Return how the verdict words this transport."""
         count = "any number" if program_limit(net) == ALL else f"at most {net.connections}"
         return f"a TCP connection for each socket ({count} between two programs)"
 
+    @override
     def add_bounds(self, bounds: StateConstraints) -> None:
         """Bound the connections between two programs, whose dials are never dropped.
 
@@ -126,6 +130,7 @@ class Sockets(Tcp):
                 predicate = Predicate((self.layout.slot["ends", u, v],), check)
                 bounds.add(f"connections={limit}", [predicate], f"{min(u, v)}–{max(u, v)}")
 
+    @override
     def steps(self, factory: StepFactory) -> Iterator[Step]:
         """Yield the steps of TCP, and those in which a program gets several writes at once.
 
@@ -140,6 +145,7 @@ class Sockets(Tcp):
                 for number in range(self.limit):
                     yield from joining_steps(factory, Stream(channel, ended=number))
 
+    @override
     def reads(self, purpose: str, u: str, v: str) -> Iterable[SlotName]:
         """Return the slots that a step must read to act on the direction from u to v.
 
@@ -171,6 +177,7 @@ class StreamExecution(TcpExecution):
 
     # ---- requests --------------------------------------------------------------------------------
 
+    @override
     def request_links(self, node: str, dials: Sequence[Open | Close]) -> None:
         """Queue a step's dials and closes. A program's are served singly, never as a hand-over.
 
@@ -187,10 +194,12 @@ class StreamExecution(TcpExecution):
                 )
         super().request_links(node, dials)
 
+    @override
     def servable(self, node: str, queue: Sequence[Request]) -> Sequence[Request]:
         """Return the requests that may be served next. A program's overtake each other."""
         return queue if node in self.layout.diallers else super().servable(node, queue)
 
+    @override
     def serve_request(self, node: str) -> Iterator[Outcome | Disabled]:
         """Yield the outcomes of each request up to the first `Close`.
 
@@ -247,6 +256,7 @@ class StreamExecution(TcpExecution):
         """Return whether a partition blocks either direction."""
         return bool(self.values.get(("blocked", u, v)) or self.values.get(("blocked", v, u)))
 
+    @override
     def has_traffic(self, channel: Channel) -> bool:
         """Return whether anything is in flight, counting a program's requests as segments.
 
@@ -325,6 +335,7 @@ class StreamExecution(TcpExecution):
             branch.drop_closed(node, peer)
             yield branch
 
+    @override
     def crash(self, name: str) -> Iterator[StepExecution]:
         """A crash discards requests. If it cuts a step, the datagrams may also have left already.
 
@@ -361,6 +372,7 @@ class StreamExecution(TcpExecution):
         """Return whether the node has closed this connection, in a request that still waits."""
         return make_request([Close(peer, number)]) in map(payload, self.requests(node))
 
+    @override
     def take_message(self, channel: Channel, connection: Ended) -> None:
         """Consume the next segment of an ended connection. After "close", its number is free.
 
@@ -393,6 +405,7 @@ class StreamExecution(TcpExecution):
             sock = streams.get((side.other, side.number))
             return sock is not None and sock.sends_probes()
 
+    @override
     def expiring(self, a: str, b: str) -> list[Connection]:
         """Return the connections that a partition can time out. An idle one outlasts it.
 
@@ -410,6 +423,7 @@ class StreamExecution(TcpExecution):
             )
         ]
 
+    @override
     def end_connections(
         self, ending: Sequence[Connection], has_left: bool, is_graceful: bool = False
     ) -> Iterator[Self]:
@@ -427,6 +441,7 @@ class StreamExecution(TcpExecution):
         ]
         return super().end_connections(ending, has_left, is_graceful)
 
+    @override
     def put_on_channel(self, channel: Channel, message: Any, connection: int | None) -> None:
         """A write that vanishes is never acknowledged, so its connection does not end silently.
 
@@ -453,6 +468,7 @@ class StreamExecution(TcpExecution):
         if ended := self.values.get(("ended", peer, node)):
             self.values["ended", peer, node] = tuple(map(noticed, ended))
 
+    @override
     def remnants(
         self, side: Connection, messages: tuple[object, ...], has_left: bool, is_graceful: bool
     ) -> list[Ended]:
@@ -473,6 +489,7 @@ class StreamExecution(TcpExecution):
         kept = [each for each in remnants if each.messages or not begins_with_answer(messages)]
         return [Broken(each.number, each.messages, cause) for each in kept]
 
+    @override
     def notice(self, node: str, other: str, connection: Ended) -> Iterator[StepExecution]:
         """Tell a program, by one last segment, how a connection has ended, and free its number.
 

@@ -21,7 +21,7 @@ from itertools import count
 from typing import Any
 
 from roamcheck.nodes.class_node import CURRENT
-from roamcheck.nodes.learned import ClockSetting
+from roamcheck.nodes.learned import SettingKey
 
 from .precision import precision_of
 
@@ -35,7 +35,7 @@ FIRST_ADDRESS = IPv4Address("10.0.0.1")
 # By IP version, the first address for nodes whose main one is of the other version.
 SECOND_ADDRESSES = {4: ip_address("10.255.0.1"), 6: ip_address("fd00:ffff::1")}
 # A setting of the whole model, and its values.
-IPV6: tuple[str, ClockSetting] = "", "ipv6"
+IPV6: SettingKey = "", "ipv6"
 DUAL_STACK = 1
 FAMILIES_IGNORED = 2  # as in the traces of releases up to 0.4, where any dial reached any listener
 

@@ -10,11 +10,11 @@ then store. A trace without that setting is replayed with the former stand-ins.
 from __future__ import annotations
 
 from roamcheck.nodes.class_node import CURRENT
-from roamcheck.nodes.learned import ClockSetting
+from roamcheck.nodes.learned import SettingKey
 
 from .precision import precision_of
 
-STAND_INS: tuple[str, ClockSetting] = "", "stand-ins"  # of all nodes
+STAND_INS: SettingKey = "", "stand-ins"  # of all nodes
 FAITHFUL = 1
 FORMER = 2
 

@@ -15,6 +15,7 @@ from roamcheck.nodes.analysis.origins import (
     origin_of,
     short_path,
 )
+from roamcheck.nodes.overriding import override
 
 # The prefixes of the attributes of coroutines, asynchronous generators and generators.
 SUSPENDED = {"cr": "await", "ag": "await", "gi": "yieldfrom"}
@@ -34,6 +35,7 @@ class Line(NamedTuple):
     file: str  # a library's begins with its package
     number: int
 
+    @override
     def __str__(self) -> str:
         return f"{self.file}:{self.number}"
 

@@ -28,6 +28,7 @@ from roamcheck.nodes.guards.external import uses_files
 from roamcheck.nodes.guards.purity import Guards, skip_frame
 from roamcheck.nodes.guards.stubs import Stubs
 from roamcheck.nodes.guards.watches import Watch
+from roamcheck.nodes.overriding import override
 from roamcheck.programs.kinds import is_program_class
 from roamcheck.programs.runtime.precision import precision_of
 
@@ -72,6 +73,7 @@ class ProgramGuards(Guards):
 
     # ---- calls -----------------------------------------------------------------------------------
 
+    @override
     def objection(self, frame: FrameType, name: str) -> str | None:
         """Return why `frame` may not call `name`, or None. A program is stopped instead.
 
@@ -96,10 +98,12 @@ class ProgramGuards(Guards):
             stop(f"{call}: {advice}; {USE_REAL_FILES}")
         stop(f"{call}, whose result varies: add {name!r} to its stubs")
 
+    @override
     def tolerates(self, name: str) -> bool:
         """Never let a call to the outside pass on trial, as the guards of a class node may."""
         return False
 
+    @override
     def enter(self, frame: FrameType) -> None:
         """Inspect a function that is about to run, before the ordinary guards do.
 
@@ -128,6 +132,7 @@ class ProgramGuards(Guards):
         else:
             super().enter(frame)
 
+    @override
     def begin_import(self, name: str) -> Callable[[], None]:
         """Import a module as if at the top of the model: it outlives this copy of the node.
 
@@ -140,6 +145,7 @@ class ProgramGuards(Guards):
         outside.callback(self.shared.add_imported, name, ())
         return outside.close
 
+    @override
     def verify(self, others: Collection[Guards] = ()) -> None:
         """Also refuse a property that may mistake the real files for those of a program.
 
@@ -155,6 +161,7 @@ class ProgramGuards(Guards):
 
     # ---- addresses -------------------------------------------------------------------------------
 
+    @override
     def note_address_use(self, frame: FrameType) -> None:
         """Allow `id()` in a program, and have the verdict say that one numbering was tried."""
         if (effects := RUNNING.effects) is None:
@@ -164,6 +171,7 @@ class ProgramGuards(Guards):
 
     # ---- shared state ----------------------------------------------------------------------------
 
+    @override
     def hole_scope(self) -> Scope:
         """Omit the warnings about what programs model, unless another class node needs them.
 
@@ -173,6 +181,7 @@ class ProgramGuards(Guards):
 
         return ProgramScope() if self.has_only_programs else MixedScope()
 
+    @override
     def progress(self) -> object:
         """Keep warnings from being reused: those of programs depend on what steps have read."""
         if self.has_only_programs:
@@ -180,6 +189,7 @@ class ProgramGuards(Guards):
         references: Any = self.shared.references
         return super().progress(), references.hashes.watch.progress()
 
+    @override
     def admit(self, watch: Watch, path: str) -> bool:
         """Never let a change of state that nodes share pass on trial, not even that of a cache."""
         return False

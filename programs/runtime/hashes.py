@@ -34,6 +34,7 @@ from roamcheck.nodes.inspection import is_a
 from roamcheck.nodes.objects.class_layout import TWIN_OF
 from roamcheck.nodes.objects.forms import ATOMS
 from roamcheck.nodes.objects.references import References
+from roamcheck.nodes.overriding import override
 
 from .frames import is_program_code, is_users
 from .set_watch import SetWatch
@@ -55,9 +56,11 @@ class StandsForBase(ABCMeta):
     objects.
     """
 
+    @override
     def __instancecheck__(cls, instance: object) -> bool:
         return cls.__subclasscheck__(type(instance))
 
+    @override
     def __subclasscheck__(cls, other: type) -> bool:
         if cls is Future or cls is Task:
             return issubclass(other, cls.__bases__[0])
@@ -66,6 +69,7 @@ class StandsForBase(ABCMeta):
 
 # The classes of asyncio are written in C, and cannot be patched.
 class Future(asyncio.Future[Any], metaclass=StandsForBase):
+    @override
     def __hash__(self) -> int:
         return 0
 
@@ -82,6 +86,7 @@ class Task(asyncio.Task[Any], metaclass=StandsForBase):
         super().__init__(coro, **options)
         self.is_new = False
 
+    @override
     def get_name(self) -> str:
         """Number a default name only when it is first read: with a counter, no state would recur.
 
@@ -102,6 +107,7 @@ class Task(asyncio.Task[Any], metaclass=StandsForBase):
                 loop.named_tasks = self.name_number
         return f"Task-{self.name_number}" if self.name_number else "Task"
 
+    @override
     def __hash__(self) -> int:
         return object.__hash__(self) if self.is_new else 0
 

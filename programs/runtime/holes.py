@@ -14,6 +14,7 @@ from roamcheck.nodes.analysis.syntax_trees import Function
 from roamcheck.nodes.analysis.usage import Iteration
 from roamcheck.nodes.guards import holes
 from roamcheck.nodes.guards.sets.flow import SetUse
+from roamcheck.nodes.overriding import override
 from roamcheck.nodes.values.set_order import SkippedOrders
 
 from .set_watch import SetWatch, visible_iterations
@@ -32,6 +33,7 @@ class MixedScope(holes.Scope):
         self.watch = watch
         self.unwatched = unwatched
 
+    @override
     def warning_for(self, use: SetUse) -> str | None:
         """Warn of a use that the watch can see only if it has met a set with several orders."""
         warning = super().warning_for(use)
@@ -53,6 +55,7 @@ class ProgramScope(MixedScope):
 
     closed = (holes.ENVIRON, holes.FINALIZE, holes.NUMPY_GENERATOR, holes.EXACT_TYPE)
 
+    @override
     def triage(self, functions: list[Function]) -> tuple[list[Function], list[str]]:
         """Return the user's functions, and the places where a library shards by `hash`.
 

@@ -28,6 +28,7 @@ from typing import Any, Protocol
 
 from roamcheck.nodes.class_node import CURRENT, Effects, Node, handler_effects
 from roamcheck.nodes.objects.freezing import freeze
+from roamcheck.nodes.overriding import override
 from roamcheck.programs.timing import JOB
 
 from .addresses import Address
@@ -86,6 +87,7 @@ class Job(Future[Any]):
         self.executor = executor  # its `_max_workers` limits how many of its jobs may begin
         self.call = call
 
+    @override
     def __hash__(self) -> int:
         return 0  # a set of futures must iterate alike in every copy of a node
 
@@ -116,6 +118,7 @@ class Job(Future[Any]):
         is_dialling = self.dial is not None and self.dial.state == "connecting"
         return not self.is_held and (self.may_time_out or not is_dialling) and self.has_worker()
 
+    @override
     def cancel(self) -> bool:
         """A thread may have taken the job already, and then nothing stops it.
 

@@ -27,6 +27,7 @@ from operator import attrgetter
 from typing import TYPE_CHECKING, Any, Literal
 
 from roamcheck.nodes.class_node import CURRENT, refers_to
+from roamcheck.nodes.overriding import override
 
 from .describe import note_timer
 from .discarded import COPIES
@@ -56,6 +57,7 @@ ALWAYS_FATAL = (AssertionError, MemoryError)  # in a task, even if the program r
 class Forgetful(dict[Any, Any]):
     """Replaces asyncio's weak table of transports, which would only add to the state."""
 
+    @override
     def __setitem__(self, key: object, value: object) -> None:
         pass
 

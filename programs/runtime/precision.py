@@ -21,9 +21,10 @@ from roamcheck.nodes.learned import (
     OVERDUE_TIMERS,
     WATCHED_DATES,
     Caveats,
-    ClockSetting,
     Learned,
+    SettingKey,
 )
+from roamcheck.nodes.overriding import override
 
 if TYPE_CHECKING:
     from roamcheck.model.classes.calls import NodeDefinition
@@ -49,7 +50,7 @@ class Precision(Caveats):
     def __init__(
         self,
         surroundings: Surroundings,
-        limits: Mapping[tuple[str, ClockSetting], int] | None = None,
+        limits: Mapping[SettingKey, int] | None = None,
         reasons: Mapping[str, str] = {},
     ) -> None:
         super().__init__()
@@ -100,12 +101,12 @@ class Precision(Caveats):
         """Have the verdict state an assumption. "{}" in it stands for the nodes that rely on it."""
         self.assumed.setdefault(assumption, set()).add(node)
 
-    def need(self, key: tuple[str, ClockSetting], limit: int) -> None:
+    def need(self, key: SettingKey, limit: int) -> None:
         """Ask for a build in which this (node, setting) is at least `limit`, unless it is now."""
         if self.limits is not None and limit > self.limits.get(key, 0):
             needed = self.needed or NOTHING_LEARNED
-            if limit > needed.clocks.get(key, 0):  # a property may ask in every state
-                self.needed = needed | Learned(clocks={key: limit})
+            if limit > needed.runtime_settings.get(key, 0):  # a property may ask in every state
+                self.needed = needed | Learned(runtime_settings={key: limit})
 
     def need_tick_dividing(self, microseconds: int) -> None:
         """Ask for a timed model in which this duration is a whole number of ticks.
@@ -116,6 +117,7 @@ class Precision(Caveats):
         if self.limits is not None and microseconds not in needed.durations:
             self.needed = needed | Learned(durations=frozenset({microseconds}))
 
+    @override
     def cost_notes(self) -> Iterator[str]:
         """Yield advice for each node whose states never repeat, since they include the time."""
         for name in sorted(self.endless):

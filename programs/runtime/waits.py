@@ -19,6 +19,7 @@ from typing import Any, NamedTuple
 
 from roamcheck.nodes.analysis.origins import top_level
 from roamcheck.nodes.inspection import contents_of, is_a
+from roamcheck.nodes.overriding import override
 from roamcheck.nodes.values.identity import attributes
 
 from .frames import Place, is_program_code, is_program_module, module_of, place_in, suspended_frames
@@ -68,6 +69,7 @@ class Wait(NamedTuple):
     place: Place
     target: str | None  # such as "the lock self.lock"; None if the task is ready to run
 
+    @override
     def __str__(self) -> str:
         state = "is ready to run" if self.target is None else f"waits for {self.target}"
         return f"{state} at {self.place.line}"

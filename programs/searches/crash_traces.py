@@ -35,7 +35,7 @@ def with_crash_trace(
         return result
     builder = NetworkBuilder(replace(searched.system, selected=(NO_EXCEPTION,)))
     builder.prepare(Uses(merged_dicts=False))
-    builder.system = builder.system.with_learned(Learned(clocks={FATAL_LOGS: 1}))
+    builder.system = builder.system.with_learned(Learned(runtime_settings={FATAL_LOGS: 1}))
     try:
         second = search(builder)
     except KeyboardInterrupt as cause:

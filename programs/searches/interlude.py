@@ -87,7 +87,7 @@ class CheckWithInterlude(OverlapsLast):
         """Run what is left of levels 0 and 1, and warn if that is impossible."""
         driver = self.driver or self.new_driver()
         # With the absolute time in its states, a complete search has met no endless loop.
-        clocks = self.builder.system.learned.clocks
+        clocks = self.builder.system.learned.runtime_settings
         readers = precision_in(self.builder).clock_readers
         has_dates = any(clocks.get((name, "level"), 0) >= ABSOLUTE for name in readers)
         driver.search.steps_left = inf if has_dates else STEPS_WITHOUT_DATES

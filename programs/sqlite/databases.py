@@ -35,6 +35,7 @@ from itertools import chain, islice
 from typing import Any, NoReturn
 
 from roamcheck.nodes.guards.outside import NAMES_ANOTHER_FILE, names_a_file
+from roamcheck.nodes.overriding import override
 from roamcheck.programs.disk import calls
 from roamcheck.programs.disk.tree import Detail, own_disk, portable, refuse_real
 from roamcheck.programs.runtime.readers import Reader
@@ -153,6 +154,7 @@ class Connection(Shortcuts, Mirror, sqlite3.Connection):
         session.settings["timeout"] = options.get("timeout")
         release(self, must_commit=False)  # notes the transaction that autocommit=False begins
 
+    @override
     def __call__(self, sql: str, /) -> Any:
         """Compile a statement. Every cursor asks for that, even one that bypasses the file.
 
@@ -164,6 +166,7 @@ class Connection(Shortcuts, Mirror, sqlite3.Connection):
             refuse_sql("calls a base class of sqlite3 directly", "use cursor() or super()")
         return super().__call__(sql)
 
+    @override
     def __setattr__(self, name: str, value: Any) -> None:
         """Two attributes of a connection commit or begin a transaction when they are set.
 
@@ -179,12 +182,15 @@ class Connection(Shortcuts, Mirror, sqlite3.Connection):
             perform(self, Plan("COMMIT" if value else "BEGIN"), (), assign)
         assign()
 
+    @override
     def commit(self) -> None:
         end_transaction(self, "COMMIT", super().commit)
 
+    @override
     def rollback(self) -> None:
         end_transaction(self, "ROLLBACK", super().rollback)
 
+    @override
     def __exit__(self, kind: Any, *_: Any) -> Any:
         """Commit, or roll back after an error. The inherited method would not store the file."""
         if RUNNING.effects is None:  # a discarded copy is being freed
@@ -195,6 +201,7 @@ class Connection(Shortcuts, Mirror, sqlite3.Connection):
             Connection.rollback(self)
             raise
 
+    @override
     def close(self) -> None:
         """SQLite puts the closing off, with all locks, while a cursor has rows left."""
         require_thread(self)
@@ -215,6 +222,7 @@ class Connection(Shortcuts, Mirror, sqlite3.Connection):
             return 0
         return pragma(self, "busy_timeout") / 1000
 
+    @override
     def serialize(self, *, name: str = "main") -> bytes:
         """Count as a query, so that the latest commits of other connections are loaded first."""
         require_usable(self)
@@ -222,15 +230,18 @@ class Connection(Shortcuts, Mirror, sqlite3.Connection):
         # The header must show the file's journal format, not that of the database in memory.
         return with_header(image, self._session.format()) if name == "main" else bytes(image)
 
+    @override
     def blobopen(self, *arguments: Any, **options: Any) -> NoReturn:
         """End the check: a blob writes without a statement, so its data would miss the file."""
         refuse_real("blobopen()")
 
+    @override
     def deserialize(self, *arguments: Any, **options: Any) -> NoReturn:
         """End the check: it would replace the database in memory, apart from its file."""
         refuse_real("deserialize()")
 
     @property
+    @override
     def total_changes(self) -> int:
         """This count only grows. As a `Detail`, it stays out of states until it is needed."""
         return Detail(self._session.clock, super().total_changes).read()
@@ -267,6 +278,7 @@ class Cursor(sqlite3.Cursor):
     _progress: Progress | None = None  # set while it has rows left, and is in `disk.cursors`
     _total: int | None = None  # the rows that `executemany` has changed
 
+    @override
     def execute(self, sql: str, parameters: Any = (), /) -> Any:
         """Run one statement under the file's locks, after any BEGIN that Python would insert."""
         connection: Any = self.connection
@@ -290,6 +302,7 @@ class Cursor(sqlite3.Cursor):
         perform(connection, plan, parameters, start)
         return self
 
+    @override
     def executemany(self, sql: str, parameters: Any, /) -> Any:
         """Outside a transaction, each row commits. The iterator may fail, or use the database."""
         connection: Any = self.connection
@@ -313,6 +326,7 @@ class Cursor(sqlite3.Cursor):
         self._total = max(total, -1)  # each call counts -1 if the statement has no row count
         return self
 
+    @override
     def executescript(self, script: str, /) -> Any:
         """Run one statement at a time, as each may commit.
 
@@ -334,12 +348,15 @@ class Cursor(sqlite3.Cursor):
         return self
 
     @property
+    @override
     def rowcount(self) -> int:
         return super().rowcount if self._total is None else self._total
 
+    @override
     def fetchone(self) -> Any:
         return next(rows_of(self), None)
 
+    @override
     def fetchmany(self, size: int | None = None) -> list[Any]:
         """Take the rows one at a time, so that the cursor's progress counts each."""
         size = self.arraysize if size is None else size
@@ -348,12 +365,15 @@ class Cursor(sqlite3.Cursor):
         # Whether such a size means all rows or none depends on the release of Python.
         return list(fetch(self, partial(super().fetchmany, size)))
 
+    @override
     def fetchall(self) -> list[Any]:
         return list(fetch(self, super().fetchall))
 
+    @override
     def __next__(self) -> Any:
         return fetch(self, super().__next__)
 
+    @override
     def close(self) -> None:
         """End any unfinished statement, which gives up its lock and may commit."""
         require_thread(self.connection)

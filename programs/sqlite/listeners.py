@@ -18,6 +18,7 @@ from typing import Any, NamedTuple
 
 from roamcheck.nodes.class_node import CURRENT, handler_effects
 from roamcheck.nodes.guards.reachability import is_declaration
+from roamcheck.nodes.overriding import override
 from roamcheck.programs.globals.variables import Global, Store
 from roamcheck.programs.runtime.fidelity import is_faithful
 from roamcheck.programs.runtime.frames import line_of, module_of
@@ -65,17 +66,20 @@ class Listeners(Global):
         as_real(listener.key.listen, *listener.arguments, **listener.options)
         self.active.append(listener)
 
+    @override
     def swap_in(self, changed: Store, kept: Store) -> None:
         changed.pop(self.label, None)
         for listener in kept.pop(self.label, ()):
             self.add(listener)
 
+    @override
     def swap_out(self, changed: Store, kept: Store) -> None:
         if self.active:
             kept[self.label] = [*self.active]
             changed[self.label] = tuple(listener.state for listener in self.active)
             self.reset()
 
+    @override
     def reset(self) -> None:
         while self.active:
             if (key := self.active.pop().key).contains():

@@ -18,6 +18,7 @@ from collections.abc import Callable
 from contextvars import Context
 from typing import Any
 
+from roamcheck.nodes.overriding import override
 from roamcheck.programs.runtime.jobs import Job, Workers
 from roamcheck.programs.runtime.refusals import RUNNING
 
@@ -36,6 +37,7 @@ class Statement(Job):
         super().__init__(worker.loop, worker, call)
         self.reply = reply
 
+    @override
     def is_ready(self) -> bool:
         """A call that waits for a lock gives up only after its timeout, if nothing else can run."""
         if not self.is_blocked:
@@ -43,6 +45,7 @@ class Statement(Job):
         others = (job for job in self.loop.jobs if not getattr(job, "is_blocked", False))
         return self.is_overdue and not self.loop.is_busy() and not any(map(Job.is_ready, others))
 
+    @override
     def run(self, may_sleep: bool = True) -> None:
         """Try the call. `patience` is how long it may wait for a lock; 0 on its last try."""
         database = self.executor.database
@@ -79,6 +82,7 @@ class Statement(Job):
     def expire(self) -> None:
         self.is_overdue = True
 
+    @override
     def finish(self, settle: Any) -> None:
         """Wait if the call met a lock. Otherwise reply, and let all blocked calls try again."""
         outcome = getattr(settle, "args", [None])[0]

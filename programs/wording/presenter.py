@@ -40,6 +40,7 @@ from roamcheck.model.interface import State, Value
 from roamcheck.nodes.errors import HandlerError
 from roamcheck.nodes.interface import Close, NodeState
 from roamcheck.nodes.outcomes import HandlerCall
+from roamcheck.nodes.overriding import override
 from roamcheck.nodes.snapshot import Snapshot
 from roamcheck.programs.runtime.describe import segment_text
 from roamcheck.programs.segments import Post, Segment
@@ -63,30 +64,36 @@ from .steps import (
 
 
 class ProgramWording(NodeWording):
+    @override
     def changes(self, old: Snapshot, new: Snapshot, is_stored: bool) -> Iterable[str]:
         """List the changed attributes only: nearly every step also changes the hidden loop."""
         return diff_objects(old, new, otherwise=())
 
+    @override
     def link_changes(self, old: NodeState, new: NodeState) -> Iterable[str]:
         """Say nothing of links: a program knows only its sockets."""
         return ()
 
+    @override
     def clocks(self, node: NodeState) -> Iterable[tuple[Any, ...]]:
         """Show no deadlines of timers: each task says how long it waits."""
         return ()
 
 
 class ProgramPresenter(NodePresenter):
+    @override
     def following(self, previous: TraceStep | None, step: TraceStep) -> TraceStep:
         """Chain the steps, since tasks are described by running all earlier inputs again."""
         return replace(step, previous=previous)
 
+    @override
     def hidden_output(self, trace: Trace) -> str:
         """Run the trace once more for what it prints, which is hidden in all other runs."""
         from roamcheck.checker.core.audit.rerun import output_of
 
         return output_of(trace)
 
+    @override
     def start_lines(self, trace: Trace) -> list[str]:
         """List where each task first waits. Several initial states have a heading already.
 
@@ -101,6 +108,7 @@ class ProgramPresenter(NodePresenter):
         needs_heading = tasks and len(trace.model.initial_states) == 1
         return ["   0  the programs start", *tasks] if needs_heading else tasks
 
+    @override
     def action_text(self, step: TraceStep) -> str:
         """Word the steps that only sockets have, such as "client dials server:80"."""
         match step.action, step.arguments:
@@ -117,15 +125,18 @@ class ProgramPresenter(NodePresenter):
                 return text
         return super().action_text(step)
 
+    @override
     def description(self, message: Any) -> str | None:
         """Prefer the text of the user's `describe=`; otherwise show what the socket has sent."""
         text = super().description(message)
         return segment_text(message) if text is None else text
 
+    @override
     def describes_messages(self, state: State) -> bool:
         """What a socket sends always has a text, even without the user's `describe=`."""
         return super().describes_messages(state) or any(map(holds_program, state))
 
+    @override
     def headline(self, step: TraceStep) -> str:
         """Return the step as a sentence. For a loop's timer, only a rerun tells what it wakes.
 
@@ -136,6 +147,7 @@ class ProgramPresenter(NodePresenter):
         with self.rerunning():
             return timeout_headline(step) + "".join(cut_phrases(step))
 
+    @override
     def failed_headline(self, step: TraceStep) -> str | None:
         """A program's author has never seen its handlers, so their calls would say nothing.
 
@@ -155,6 +167,7 @@ class ProgramPresenter(NodePresenter):
             return f"{call.name} receives {self.format_message(segment)} from {sender}"
         return f"{call.name} {'restarts' if step.action == 'restart' else 'starts'}"
 
+    @override
     def timer_label(self, step: TraceStep) -> str:
         """Return a few words for the chart if a timer of a loop fires, and otherwise "".
 
@@ -165,6 +178,7 @@ class ProgramPresenter(NodePresenter):
         with self.rerunning():
             return timeout_badge(step)
 
+    @override
     def task_changes(self, step: TraceStep) -> list[SlotChange]:
         """Return the lines on what a step does to the programs' tasks, timers and files."""
         if not any(map(holds_program, step.before)):
@@ -172,6 +186,7 @@ class ProgramPresenter(NodePresenter):
         with self.rerunning():
             return [*task_changes(step)]
 
+    @override
     def join(self, trace: Trace, steps: Sequence[Iterable[str]]) -> str:
         """Join the lines of all steps, with one for each run that is natural, opens or closes."""
         with self.rerunning_trace():
@@ -188,10 +203,12 @@ class ProgramPresenter(NodePresenter):
         with self.rerunning(), gc_disabled(may_collect=False):
             yield
 
+    @override
     def deviation_texts(self, trace: Trace) -> Sequence[DeviationText]:
         with self.rerunning_trace():
             return [*deviation_texts(trace)]
 
+    @override
     def natural_folds(self, trace: Trace) -> Sequence[Fold]:
         with self.rerunning_trace():
             return [*natural_folds(trace)]
@@ -201,13 +218,16 @@ class ProgramPresenter(NodePresenter):
         with self.rerunning_trace():
             return slowness_advice(trace, has_latency)
 
+    @override
     def notes(self, trace: Trace) -> list[str]:
         return [*(each.note for each in self.advice(trace)), *super().notes(trace)]
 
+    @override
     def advised_deviations(self, trace: Trace) -> int | None:
         levels = (each.deviations for each in self.advice(trace) if each.deviations is not None)
         return min(levels, default=None)
 
+    @override
     def tasks(self, trace: Trace, position: int) -> Sequence[Mapping[str, Any]]:
         """Return where each task waits after `position` steps, and for what, as JSON.
 
@@ -219,11 +239,13 @@ class ProgramPresenter(NodePresenter):
         with self.rerunning():
             return [*wait_records(trace, position)]
 
+    @override
     def node_tasks(self, trace: Trace, position: int, node: str) -> Sequence[str]:
         """Say where each task of `node` waits after `position` steps."""
         tasks = (task for task in self.tasks(trace, position) if task["node"] == node)
         return [line for task in tasks for line in task_lines(task, "task ")]
 
+    @override
     def add_task_rows(self, trace: Trace, position: int, tables: Mapping[str, list[Any]]) -> None:
         """Extend a page's tables, by node, with where each task waits after `position` steps.
 
@@ -233,6 +255,7 @@ class ProgramPresenter(NodePresenter):
             inside = [f"in {task['inside']}"] if task["inside"] else []
             tables[task["node"]].append((f"task {task['task']}", [task["text"], *inside]))
 
+    @override
     def waiting_lines(self, trace: Trace) -> list[str]:
         """List the tasks at the end of a trace that hangs, since one of them is stuck.
 
@@ -244,18 +267,22 @@ class ProgramPresenter(NodePresenter):
         moment = "at the end" if trace.loop_start is None else "whenever the cycle begins"
         return [f"waiting {moment}:", *(f"  {line}" for line in lines)] if lines else []
 
+    @override
     def opened_connections(self, step: TraceStep) -> list[list[End]]:
         """A program's dial calls no `link_up` handler, by which other connections are found."""
         return [ends] if (ends := dialled_ends(step)) else super().opened_connections(step)
 
+    @override
     def connection_changes(self, step: TraceStep) -> Iterable[SlotChange]:
         """Omit a close: the headline has it, and the peer's "close" is shown in flight."""
         return () if isinstance(served_request(step), Close) else super().connection_changes(step)
 
+    @override
     def is_late(self, step: TraceStep) -> bool:
         """A program reads all that its peer wrote before closing, which needs no remark."""
         return super().is_late(step) and not isinstance(step.consumed, Segment)
 
+    @override
     def link_line(self, step: TraceStep) -> LinkLine | None:
         """Draw a program's dial or close in a chart, as in "connect #2". A datagram has no line.
 
@@ -271,6 +298,7 @@ class ProgramPresenter(NodePresenter):
             return LinkLine(pair, f"close #{step.names_before.name(*pair, request.connection)}")
         return None
 
+    @override
     def verbatim_brief(self, step: TraceStep, headline: str) -> str | None:
         """Remove only the last "from a to b", since a socket's bytes may contain any words.
 
@@ -281,6 +309,7 @@ class ProgramPresenter(NodePresenter):
         before, _, after = headline.rpartition(f" from {step.arguments.get('from')}")
         return before + after.removeprefix(f" to {step.arguments.get('to')}")
 
+    @override
     def silenced_timers(self, trace: Trace) -> Sequence[str]:
         """Return warnings if the trace relies on a timer that a setting keeps from firing.
 
@@ -291,6 +320,7 @@ class ProgramPresenter(NodePresenter):
         with self.rerunning():
             return [*silence_notes(trace)]
 
+    @override
     def request_changes(
         self, step: TraceStep, slot: str, old: Any, new: Any
     ) -> Iterator[SlotChange]:
@@ -303,12 +333,14 @@ class ProgramPresenter(NodePresenter):
             return program_requests(step, node, old, new)
         return super().request_changes(step, slot, old, new)
 
+    @override
     def slot_lines(self, value: Value) -> list[str]:
         """Show a program's attributes, without the links and timers that a plain node has."""
         if isinstance(value, NodeState) and holds_program(value):
             return [*node_lines(value.node), *([] if value.up else ["crashed"])]
         return super().slot_lines(value)
 
+    @override
     def labelled_slot_lines(
         self, label: str, value: Value, connection_text: Callable[[int], str] = str
     ) -> list[str]:

@@ -52,7 +52,7 @@ def warning(result, words):
 def test_a_reading_that_shows_its_value_makes_the_absolute_time_count(use):
     result = checked("stamps_once", use=use)
     assert statuses(result) == {"is_called": "holds"}
-    assert result.system.learned.clocks["server", "level"] == 2
+    assert result.system.learned.runtime_settings["server", "level"] == 2
 
 
 @pytest.mark.parametrize("use", TYPE_TESTS)
@@ -163,7 +163,7 @@ def test_zero_and_infinity_do_not_make_the_absolute_time_count():
 def test_a_reading_can_go_to_a_monitor():
     result = checked("notes")
     assert statuses(result) == {"has_seen": "holds"}
-    assert result.system.learned.clocks["reporter", "level"] == 2
+    assert result.system.learned.runtime_settings["reporter", "level"] == 2
 
 
 def test_a_trace_replays_with_what_the_search_learned_on_other_paths(tmp_path):

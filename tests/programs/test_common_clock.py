@@ -47,7 +47,9 @@ def test_a_clock_moves_without_timers_of_its_own():
     trace, enabled = run({"a": Sleeper([2], peer="b"), "b": Sleeper()}, "wait; deliver(a, b)")
     assert log(trace, "b") == [("start", 0), ("message", 2)]
     assert enabled == {"timeout(a)"}
-    assert trace.system.learned.clocks == COMMON_CLOCK.clocks  # no rebuild for the readings
+    assert (
+        trace.system.learned.runtime_settings == COMMON_CLOCK.runtime_settings
+    )  # no rebuild for the readings
 
 
 def test_a_timer_cannot_fire_before_it_is_due():
@@ -75,7 +77,9 @@ def test_overdue_timers_fire_one_by_one_only_in_traces_of_release_0_5():
     nodes = {"a": Sleeper([2, 1], reads=False), "b": Sleeper([5])}
     trace, _ = run(nodes, "wait; wait; timeout(a)")
     assert log(trace, "a") == ["start", 1, 2]
-    trace, enabled = run(nodes, "wait; wait; timeout(a)", Learned(clocks={COMMON_TIME: 1}))
+    trace, enabled = run(
+        nodes, "wait; wait; timeout(a)", Learned(runtime_settings={COMMON_TIME: 1})
+    )
     assert log(trace, "a") == ["start", 1]
     assert enabled == {"timeout(a)", "timeout(b)"}
 

@@ -39,7 +39,7 @@ def test_latency_gives_a_common_clock_without_the_absolute_time(name):
     result = checked("two", name=name, wait=3)
     assert not violated(result)
     assert not result.warnings
-    assert ("a", "level") not in result.system.learned.clocks
+    assert ("a", "level") not in result.system.learned.runtime_settings
     assert violated(checked("two", name=name, wait=2)) == {name}
 
 

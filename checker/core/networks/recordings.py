@@ -53,7 +53,7 @@ def as_recorded(system: NetworkSystem, inputs: Mapping[str, Any]) -> NetworkSyst
 
     `inputs` comes from the trace's header. Step indices and states depend on these facts.
     """
-    from roamcheck.checker.core.storage.branch_limits import read_clocks
+    from roamcheck.checker.core.storage.branch_limits import read_settings
 
     is_explicit = bool(inputs.get("explicit_duplicates"))
     ordered_classes = inputs.get("keeps_dict_order")  # None: no dict order was merged
@@ -62,7 +62,7 @@ def as_recorded(system: NetworkSystem, inputs: Mapping[str, Any]) -> NetworkSyst
         persistent_messages=not is_explicit,
         ordered_classes=frozenset(ordered_classes or ()),
         parallel_connections=inputs.get("lanes") or 1,
-        clocks=read_clocks(inputs.get("clocks") or {}),
+        runtime_settings=read_settings(inputs.get("clocks") or {}),
     )
     tick = inputs.get("tick_microseconds")
     if tick and (horizon := inputs.get("horizon_ticks")):

@@ -280,11 +280,10 @@ def stored_inputs(system: NetworkSystem, model: Model) -> dict[str, Any]:
         inputs["tick_microseconds"] = tick
     if system.scale is not None and system.scale.is_widened:
         inputs["horizon_ticks"] = system.scale.horizon
-    # What the clocks of programs remember.
-    if clocks := system.learned.clocks:
+    if settings := system.learned.runtime_settings:
         from roamcheck.checker.core.storage.branch_limits import as_branch_limits
 
-        inputs["clocks"] = as_branch_limits(Learned(clocks=clocks))
+        inputs["clocks"] = as_branch_limits(Learned(runtime_settings=settings))
     # The source locations of the exceptions whose steps the search pruned.
     if system.excluded_failures:
         inputs["excluded_failures"] = system.excluded_failures

@@ -1,6 +1,7 @@
 """The stored form of `Learned`: a mapping from phrases to numbers.
 
-A checkpoint's manifest has all of it as "branch limits", and a trace's header has the "clocks".
+A checkpoint's manifest has all of it as "branch limits", and a trace's header has the runtime's
+settings as "clocks". Files call each of those a clock, as the first ones were.
 """
 
 from __future__ import annotations
@@ -8,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any, cast
 
-from roamcheck.nodes.learned import NOTHING_LEARNED, ClockSetting, Learned
+from roamcheck.nodes.learned import NOTHING_LEARNED, Learned, SettingKey
 
 # By field, its key. A field that has its default is left out, and the value of a flag is not used.
 KEYS = {
@@ -46,8 +47,8 @@ def as_branch_limits(learned: Learned) -> dict[str, int]:
             limits[key] = int(value)
     for name, (prefix, _) in SETS.items():
         limits |= {f"{prefix}{member}": 1 for member in sorted(getattr(learned, name))}
-    clocks = {f"{CLOCK}{node}: {setting}": n for (node, setting), n in learned.clocks.items()}
-    return limits | dict(sorted(clocks.items()))
+    settings = learned.runtime_settings.items()
+    return limits | dict(sorted((f"{CLOCK}{node}: {name}", n) for (node, name), n in settings))
 
 
 def from_branch_limits(limits: Mapping[str, int]) -> Learned:
@@ -61,13 +62,13 @@ def from_branch_limits(limits: Mapping[str, int]) -> Learned:
         keys = [key for key in rest if key.startswith(prefix)]
         facts[name] = frozenset(kind(key.removeprefix(prefix)) for key in keys)
         rest = {key: limit for key, limit in rest.items() if key not in keys}
-    return Learned(outcomes=rest, clocks=read_clocks(limits), **facts)
+    return Learned(outcomes=rest, runtime_settings=read_settings(limits), **facts)
 
 
-def read_clocks(limits: Mapping[str, int]) -> dict[tuple[str, ClockSetting], int]:
-    clocks = {}
+def read_settings(limits: Mapping[str, int]) -> dict[SettingKey, int]:
+    settings = {}
     for key, limit in limits.items():
         node, _, setting = key.removeprefix(CLOCK).rpartition(": ")
         if key.startswith(CLOCK):
-            clocks[node, cast(ClockSetting, setting)] = max(limit, 1)
-    return clocks
+            settings[cast(SettingKey, (node, setting))] = max(limit, 1)
+    return settings

@@ -130,7 +130,7 @@ class CommonClock(Time):
             footprint=Footprint(reads=slots, appends=slots),
             constraints=tuple(self.deadlines(factory, slots)),
         )
-        for longest in LONGEST_WAITS if SHORT_WAITS in self.layout.learned.clocks else ():
+        for longest in LONGEST_WAITS if SHORT_WAITS in self.layout.learned.runtime_settings else ():
             arguments = ((AT_MOST, str(longest / MICROSECONDS)),)
             yield step(arguments, StepKind.MAY, act=partial(wait, longest))
         yield step((), StepKind.PROTOCOL, act=partial(wait, None))

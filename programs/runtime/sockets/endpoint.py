@@ -27,6 +27,7 @@ from math import inf
 from typing import Any, NoReturn, Protocol, Self
 
 from roamcheck.nodes.class_node import handler_effects
+from roamcheck.nodes.overriding import override
 from roamcheck.programs.runtime.addresses import (
     WILDCARD,
     Address,
@@ -173,9 +174,11 @@ class Socket(Options):
         if type != -1 and type & getattr(socket, "SOCK_NONBLOCK", 0):
             self.timeout = 0.0
 
+    @override
     def __hash__(self) -> int:
         return 0  # a set of sockets must iterate alike in every copy of a node
 
+    @override
     def __repr__(self) -> str:
         return f"<socket {self.state}, port={self.port}, peer={self.peer}>"
 

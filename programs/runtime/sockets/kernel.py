@@ -31,6 +31,7 @@ from typing import Any
 
 from roamcheck.nodes.class_node import CURRENT, Effects, handler_effects
 from roamcheck.nodes.learned import FORMER_SOCKETS
+from roamcheck.nodes.overriding import override
 from roamcheck.nodes.sends import Close, Send
 from roamcheck.programs.runtime.addresses import (
     Resolver,
@@ -129,6 +130,7 @@ class Kernel(selectors._BaseSelectorImpl):
 
     # ---- the loop's side -------------------------------------------------------------------------
 
+    @override
     def select(self, timeout: float | None = None) -> list[tuple[selectors.SelectorKey, int]]:
         """Return the ready sockets, in the order in which their input arrived.
 
@@ -161,6 +163,7 @@ class Kernel(selectors._BaseSelectorImpl):
         """Return the mask of the events that the loop waits for and the socket has."""
         return self._fd_to_key[fd].events & self.sockets[fd].events() if fd in self.sockets else 0
 
+    @override
     def register(self, fileobj: Any, events: int, data: Any = None) -> selectors.SelectorKey:
         """Watch a socket. Ours are numbered from `FIRST_FD`, so a lower descriptor is real."""
         if self._fileobj_lookup(fileobj) < FIRST_FD:

@@ -27,6 +27,7 @@ from typing import Any, NoReturn
 from roamcheck.nodes.analysis.origins import Origin, origin_of
 from roamcheck.nodes.class_node import CURRENT, handler_effects
 from roamcheck.nodes.errors import ModelError
+from roamcheck.nodes.overriding import override
 from roamcheck.programs.runtime.fidelity import is_faithful
 from roamcheck.programs.runtime.frames import function_name, place_in, running_frames
 from roamcheck.programs.runtime.precision import precision_of
@@ -247,6 +248,7 @@ class Extras(dict[str, object]):
     A stub for that method would miss a property that calls it.
     """
 
+    @override
     def __getitem__(self, name: str) -> object:
         if (value := super().__getitem__(name)) is UNKNOWN:
             refuse_question(EXTRAS[name])

@@ -29,6 +29,7 @@ from roamcheck.nodes.errors import ModelError
 from roamcheck.nodes.guards.external import is_only_printed
 from roamcheck.nodes.guards.purity import IMPORT_CODE
 from roamcheck.nodes.guards.watches import ATOMS
+from roamcheck.nodes.overriding import override
 from roamcheck.programs.runtime.frames import is_program_code
 
 from .functions import CLOCKS, CONVERSIONS, with_time
@@ -61,6 +62,7 @@ class PropertyUses(Uses):
         self.has_tick = True  # turns those warnings off
         self.margins = margins
 
+    @override
     def compared(self, outcome: bool, may_change: bool, margin: float) -> None:
         self.margins.add(margin)
 

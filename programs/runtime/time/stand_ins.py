@@ -34,6 +34,7 @@ from copy import deepcopy
 from typing import Any, NamedTuple, Protocol
 
 from roamcheck.nodes.class_node import CURRENT
+from roamcheck.nodes.overriding import override
 from roamcheck.programs.kinds import is_program_class
 
 from .timeline import EPOCH, LATEST, MICROSECOND, SECOND, UPTIME, Timeline
@@ -169,18 +170,22 @@ def note_use_of_class() -> None:
 class StandIn(type):
     """The type of a class that stands for `float`. A program may get one from `map(type, ...)`."""
 
+    @override
     def __eq__(cls, other: object) -> bool:
         note_use_of_class()
         return cls is other
 
+    @override
     def __hash__(cls) -> int:
         note_use_of_class()
         return type.__hash__(cls)
 
+    @override
     def __repr__(cls) -> str:
         note_use_of_class()
         return type.__repr__(cls)
 
+    @override
     def __getattribute__(cls, name: str) -> Any:
         note_use_of_class()
         return type.__getattribute__(cls, name)
@@ -208,12 +213,14 @@ class ClockReading(metaclass=StandIn):
         return self.number() if module_of(caller()).startswith(CHECKER) else self.revealed()
 
     @property  # type: ignore[misc]
+    @override
     def __class__(self) -> type:
         # Code that asks for the type may go on to treat it differently from a real number.
         if module_of(caller()).startswith((*CHECKER, "asyncio.")):
             return type(self)
         return type(self.revealed())
 
+    @override
     def __getattribute__(self, name: str) -> Any:
         """Show other code only the attributes of a number, as for `getattr(t, "value", t)`."""
         frame = sys._getframe(1)
@@ -223,6 +230,7 @@ class ClockReading(metaclass=StandIn):
         getattr(self.number(), name)  # raises AttributeError for any value
         return getattr(self.revealed(), name)
 
+    @override
     def __hash__(self) -> int:
         """Return a constant. Use as a key reveals the number, except in a timer's own hash.
 
@@ -240,12 +248,15 @@ class ClockReading(metaclass=StandIn):
     def __index__(self) -> int:
         return int(self.revealed())
 
+    @override
     def __repr__(self) -> str:
         return repr(self.shown())
 
+    @override
     def __format__(self, specification: str) -> str:
         return format(self.shown(), specification)
 
+    @override
     def __reduce_ex__(self, protocol: object) -> tuple[Any, ...]:
         number = self.revealed()
         return type(number), (number,)
@@ -358,9 +369,11 @@ class Instant(ClockReading):
             self.clock.need_memory(bound - self.value)
         return self.value
 
+    @override
     def number(self) -> Any:
         return in_unit(self.value - EPOCH + self.moment.origin, self.unit)
 
+    @override
     def revealed(self) -> Any:
         self.clock.need_absolute()
         return self.number()
@@ -368,6 +381,7 @@ class Instant(ClockReading):
     def is_like(self, other: Any) -> bool:
         return type(other) is Instant and other.clock is self.clock and other.unit == self.unit
 
+    @override
     def compare(self, other: Any, comparison: Comparison) -> Any:
         """Compare with anything. Only a number that could be a time reveals the absolute one."""
         if self.is_like(other):
@@ -503,15 +517,18 @@ class CommonInstant(Instant):
         value = self.value - self.clock.time.now + clock.time.now
         return Instant(clock, moment, value, self.unit), other
 
+    @override
     def compare(self, other: Any, comparison: Comparison) -> Any:
         own, other = self.operands(other)
         return own.compare(other, comparison)
 
+    @override
     def __add__(self, amount: Any) -> Any:
         return self.of(super().__add__(amount))
 
     __radd__ = __add__
 
+    @override
     def __sub__(self, other: Any) -> Any:
         own, other = self.operands(other)
         return self.of(own - other)
@@ -542,13 +559,16 @@ class Elapsed(ClockReading):
     def compared(self) -> tuple[object, ...]:
         return (f"{'more' if self.rate > 0 else 'less'} than {self.bound}",)
 
+    @override
     def number(self) -> Any:
         return self.value
 
+    @override
     def revealed(self) -> Any:
         self.clock.need_memory(max(1, (self.value - self.bound) * self.rate))
         return self.value
 
+    @override
     def compare(self, other: Any, comparison: Comparison) -> Any:
         """Compare with a limit. If `bound` does not decide that, ask for the missing memory."""
         if not is_number(other):
@@ -646,9 +666,11 @@ class Followed(metaclass=StandIn):
         return result
 
     @property  # type: ignore[misc]
+    @override
     def __class__(self) -> type:
         return type(self) if module_of(caller()).startswith(CHECKER) else type(bare(self))
 
+    @override
     def __hash__(self) -> int:
         return hash(bare(self))
 
@@ -662,6 +684,7 @@ class Followed(metaclass=StandIn):
         self._converted()
         return float(bare(self))
 
+    @override
     def __reduce_ex__(self, protocol: object) -> tuple[Any, ...]:
         note_use_of_class()  # a float is pickled in another way
         return type(bare(self)), (self._converted(),)
@@ -749,6 +772,7 @@ class Duration(Followed):
     def _compared(self) -> tuple[object, ...]:
         return bare(self), self._slack.lean
 
+    @override
     def _compare(self, other: Any, comparison: Comparison) -> bool:
         """Compare with a limit. For two durations, test their difference, which has both slacks."""
         if issubclass(type(other), Duration):
@@ -797,6 +821,7 @@ class Duration(Followed):
     def __abs__(self) -> Any:
         return self if self._number() >= 0 else -self
 
+    @override
     def __format__(self, specification: str) -> str:
         """Format as a number. If it is inexact, sending that text will give a warning."""
         text = format(bare(self), specification)
@@ -846,9 +871,11 @@ class Stamp(Followed):
     def _compared(self) -> tuple[object, ...]:
         return (bare(self),)
 
+    @override
     def _is_inexact(self) -> bool:
         return self._moment.era is not None
 
+    @override
     def _number(self) -> Any:
         if self._moment.is_wall and not is_harmless(caller()):
             self._clock.uses.assume_wall_clock()  # the result may be compared unnoticed
@@ -867,6 +894,7 @@ class Stamp(Followed):
         self._number()
         return difference, UNKNOWN if self._is_inexact() else EXACT
 
+    @override
     def _compare(self, other: Any, comparison: Comparison) -> bool:
         if module_of(caller()).startswith(CHECKER):
             return comparison(bare(self), bare(other))

@@ -134,7 +134,9 @@ class DeviationSearch:
         if self.learned is None:
             self.learned = learned
         is_lost = execution.end is End.LOST
-        return learned.clocks != self.learned.clocks or (is_lost and learned != self.learned)
+        return learned.runtime_settings != self.learned.runtime_settings or (
+            is_lost and learned != self.learned
+        )
 
     def count(self, execution: Execution, runs: ProgramRuns) -> None:
         if execution.plan.level < self.level:

@@ -35,7 +35,7 @@ def test_every_field_is_stored_under_the_key_that_releases_use():
     assert all(value != getattr(NOTHING_LEARNED, name) for name, value in vars(learned).items())
     assert learned.outcomes == {"deliver": 3}
     assert learned.durations == {250, 1000}
-    assert learned.clocks == {("a: b", "level"): 2}
+    assert learned.runtime_settings == {("a: b", "level"): 2}
     assert as_branch_limits(learned) == STORED
 
 

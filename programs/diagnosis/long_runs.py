@@ -27,6 +27,7 @@ from roamcheck.checker.core.diagnosis.sizes import fault_of
 from roamcheck.checker.core.traces.elapsed import is_tick
 from roamcheck.model.classes.table import LocalState
 from roamcheck.model.interface import Disabled, Model, Step, fire
+from roamcheck.programs.live.ending import QUIET
 from roamcheck.programs.runtime.discarded import COPIES
 from roamcheck.programs.runtime.frames import function_name, suspended_frames
 from roamcheck.programs.runtime.time.clock import Clock
@@ -38,7 +39,6 @@ from roamcheck.programs.wording.steps import holds_program
 from .subjects import Subjects
 
 STEPS_PER_ROUND = 16  # where no timer fires
-MAX_WAIT = 300  # steps in a row in which only time passes
 
 
 class LongRun:
@@ -125,7 +125,7 @@ class LongRun:
         """Go on until there have been so many rounds. Return False if the run ends sooner.
 
         It notes who was active, which timers fired and who got messages, to explain what keeps the
-        run going. Steps in which only time passes do not count.
+        run going. Steps in which only time passes do not count, and a long stretch of them ends it.
         """
         self.active = set()
         self.fired = {}
@@ -139,7 +139,7 @@ class LongRun:
             calls = table.calls
             step = self.take_step()
             deadline.calls += table.calls - calls
-            if step is None or waits > MAX_WAIT:
+            if step is None or QUIET.is_reached(waits):
                 return False
             arguments = dict(step.arguments)
             node = arguments.get("node", "")

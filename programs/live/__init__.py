@@ -10,6 +10,7 @@ inputs to branch from one of its states. That costs about a hundred times as muc
   each with the options that it chose (`replays.py`).
 * `events.py` lists what can happen next, and `schedule.py` puts that in the natural order.
 * `planned/` follows a plan that leaves the natural order in a few places.
-* `calm.py` ends a run that never comes to rest.
+* `ending.py` has the rule that ends a run which never comes to rest.
+* `calm.py` continues a run on the natural schedule, until its liveness properties settle.
 * `confirmation/` turns a failure into a trace. Until then, a live run has proved nothing.
 """

@@ -1,10 +1,9 @@
-"""A random run says nothing about liveness: its timers fire early, and its messages may wait.
+"""The *calm phase* of a run: no more faults or deviations, only the natural schedule.
 
-So it goes on in a *calm phase*, which follows the natural schedule, as a real system does once its
-faults are over. A property has *settled* once it has stayed true for a while.
-
-The run's *executor* takes the steps, and its *observer* evaluates the properties. A state begins
-with one entry for each node.
+A random run says nothing about liveness: its timers fire early, and its messages may wait. So it
+goes on calmly, as a real system does once its faults are over. A planned execution is calm from its
+last deviation on, and goes on here if a property is in doubt. A property has *settled* once it has
+stayed true for a while. `ending.py` says for how long to wait for that.
 """
 
 from __future__ import annotations
@@ -16,25 +15,18 @@ from typing import Any, NamedTuple
 
 from roamcheck.model.classes.live import MAX_RECORDED_INPUTS
 from roamcheck.model.compiler.durations import MICROSECONDS
-from roamcheck.model.compiler.faults.common_clock import LONGEST_SECONDS
 from roamcheck.model.interface import Property, PropertyKind
 from roamcheck.nodes.errors import ModelError, RebuildModel
 
+from .ending import EXECUTION, LAST_QUARTER, SETTLING, seconds_to_outlast
 from .replays import LiveRun
 from .schedule import Schedule
 
-MIN_STEPS = 100
+MIN_STEPS = EXECUTION.least_steps
+MAX_CALM_STEPS = SETTLING.steps
+MANY_CALM_STEPS = SETTLING.least_steps
 # A property counts as settled once it has been true for twice as long as it took to become so.
 SETTLED_FACTOR = 3
-# Protocols count the rounds of a recurring timer, as in "give up after 15 missed heartbeats".
-AWAITED_ROUNDS = 32
-# A property is suspected if it is still false in the last quarter of a calm phase that has
-# MAX_CALM_STEPS steps, or else MANY_CALM_STEPS and MANY_CALM_SECONDS.
-LAST_QUARTER = 0.75
-MAX_CALM_STEPS = 8_000
-MANY_CALM_STEPS = 1_000
-MANY_CALM_SECONDS = 3_600
-MAX_WAITING_STEPS = 40_000  # up to which it then goes on, to outlast the pending timers
 
 
 class OutOfTime(Exception):
@@ -77,17 +69,13 @@ class CalmPhase:
 
     @property
     def awaited_seconds(self) -> float:
-        """How long the phase must be to outlast the pending timers.
+        """How long the phase must be to outlast the pending timers."""
+        awaited = (seconds_to_outlast(t, self.longest_fired[t.node]) for t in self.schedule.timers)
+        return max(awaited, default=0.0)
 
-        One is taken to recur if its node has fired one of at least half its duration, and is then
-        awaited AWAITED_ROUNDS times. Any other gets twice its duration, so that its effect shows.
-        """
-        awaited = (
-            duration * (AWAITED_ROUNDS if duration <= 2 * self.longest_fired[node] else 2)
-            for node, _, _, duration, *_ in self.schedule.timers
-            if duration < LONGEST_SECONDS * MICROSECONDS
-        )
-        return max(awaited, default=0) / MICROSECONDS
+    @property
+    def is_at_bound(self) -> bool:
+        return SETTLING.is_reached(self.length, self.seconds, self.seconds < self.awaited_seconds)
 
     @property
     def most_inputs(self) -> int:
@@ -179,7 +167,7 @@ class Calm(NamedTuple):
 
 def longest_calm(phase: CalmPhase) -> int:
     """Return the length up to which a node can still be built again from its inputs."""
-    return min(MAX_CALM_STEPS, MAX_RECORDED_INPUTS - MIN_STEPS - phase.start)
+    return min(SETTLING.steps, MAX_RECORDED_INPUTS - MIN_STEPS - phase.start)
 
 
 def refuse_results(phase: CalmPhase, kind: type[ModelError]) -> None:
@@ -201,21 +189,19 @@ def refuse_results(phase: CalmPhase, kind: type[ModelError]) -> None:
 def lengthen(phase: CalmPhase) -> list[str]:
     """Extend a phase until its properties settle, and return those that never do.
 
-    It grows in three stages: to MANY_CALM_STEPS, then to MANY_CALM_SECONDS or its most steps, and
-    then until it has outlasted the pending timers. A phase that stays below the first is too short
-    to suspect anything.
+    A phase that stays below the bound's least steps is too short to suspect anything.
     """
-    phase.extend(min(MANY_CALM_STEPS, longest_calm(phase)))
+    phase.extend(min(SETTLING.least_steps, longest_calm(phase)))
     # After so many steps, an invalid result is a mistake in the property.
     refuse_results(phase, ModelError)
-    phase.extend(longest_calm(phase), MANY_CALM_SECONDS)
+    phase.extend(longest_calm(phase), SETTLING.seconds)
     # Frequent timers may have filled the phase before a slow one has had its effect.
     with suppress(OutOfTime):
-        while phase.unsettled(LAST_QUARTER) and phase.seconds < phase.awaited_seconds:
+        while phase.unsettled(LAST_QUARTER) and not phase.is_at_bound:
             # A node records only so many inputs, without which it cannot be restored.
             room = MAX_RECORDED_INPUTS - MIN_STEPS - phase.most_inputs
-            room = min(room, MAX_WAITING_STEPS - phase.length, MIN_STEPS)
+            room = min(room, SETTLING.last_step - phase.length, MIN_STEPS)
             if room <= 0 or phase.length < MIN_STEPS:
                 break
             phase.extend(phase.length + room)
-    return phase.unsettled(LAST_QUARTER) if phase.length >= MANY_CALM_STEPS else []
+    return phase.unsettled(LAST_QUARTER) if phase.length >= SETTLING.least_steps else []

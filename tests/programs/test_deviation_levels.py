@@ -8,7 +8,7 @@ from contextlib import suppress
 import pytest
 
 from roamcheck import Network, Node, Program, check
-from roamcheck.programs.live.planned import routine
+from roamcheck.programs.live.ending import EXECUTION, QUIET
 from roamcheck.programs.searches.deviations import epilogue
 from roamcheck.programs.searches.deviations.levels import DeviationSearch
 
@@ -17,8 +17,9 @@ pytestmark = pytest.mark.integration
 
 @pytest.fixture(autouse=True)
 def short_executions(monkeypatch):
-    monkeypatch.setattr(routine, "MAX_STEPS", 120)
-    monkeypatch.setattr(routine, "QUIET_SECONDS", 8)
+    monkeypatch.setattr(EXECUTION, "steps", 120)
+    monkeypatch.setattr(EXECUTION, "last_step", 120)
+    monkeypatch.setattr(QUIET, "seconds", 8)
     monkeypatch.setattr(epilogue, "MAX_STEPS", 400)
 
 

@@ -8,7 +8,7 @@ import pytest
 
 from roamcheck import Network, Program, check
 from roamcheck.programs.live import timers
-from roamcheck.programs.live.planned import routine
+from roamcheck.programs.live.ending import EXECUTION, QUIET
 from roamcheck.programs.searches.deviations import epilogue
 
 pytestmark = pytest.mark.integration
@@ -16,8 +16,9 @@ pytestmark = pytest.mark.integration
 
 @pytest.fixture(autouse=True)
 def short_executions(monkeypatch):
-    monkeypatch.setattr(routine, "MAX_STEPS", 40)
-    monkeypatch.setattr(routine, "QUIET_STEPS", 10)
+    monkeypatch.setattr(EXECUTION, "steps", 100)
+    monkeypatch.setattr(EXECUTION, "last_step", 100)
+    monkeypatch.setattr(QUIET, "steps", 10)
     monkeypatch.setattr(epilogue, "MAX_STEPS", 400)
 
 

@@ -11,8 +11,9 @@ from roamcheck.checker.explorer.sampling.sampler import Sampler
 from roamcheck.model.classes.calls import ScriptedCall
 from roamcheck.nodes.errors import ModelError
 from roamcheck.programs import restoring
-from roamcheck.programs.live import calm, replays
-from roamcheck.programs.live.confirmation import findings, following
+from roamcheck.programs.live import ending, replays
+from roamcheck.programs.live.confirmation import confirmer, following
+from roamcheck.programs.searches import random_leads
 from roamcheck.programs.searches import random_runs as runs
 from support.commands import press_ctrl_c
 
@@ -22,12 +23,12 @@ STARTS = []
 
 @pytest.fixture(autouse=True)
 def short_phases(monkeypatch):
-    monkeypatch.setattr(calm, "MAX_CALM_STEPS", 400)
-    monkeypatch.setattr(findings, "MAX_CALM_STEPS", 400)
-    monkeypatch.setattr(calm, "MANY_CALM_STEPS", 400)
-    monkeypatch.setattr(findings, "MANY_CALM_STEPS", 400)
+    monkeypatch.setattr(ending.SETTLING, "steps", 400)
+    monkeypatch.setattr(random_leads, "MAX_CALM_STEPS", 400)
+    monkeypatch.setattr(ending.SETTLING, "least_steps", 400)
+    monkeypatch.setattr(random_leads, "MANY_CALM_STEPS", 400)
     monkeypatch.setattr(replays, "PATIENCE", 600)
-    monkeypatch.setattr(findings, "CYCLE_STEPS", 25)
+    monkeypatch.setattr(confirmer, "CYCLE_STEPS", 25)
 
 
 def sampled(network, **options):
@@ -327,12 +328,12 @@ def test_the_phase_outlasts_the_rounds_of_a_slow_timer(monkeypatch):
 
     network = Network({"c": Polling()}, eventually_always=[gives_up])
     assert not sampled(network, examples=1, steps=2).traces
-    monkeypatch.setattr(calm, "MAX_WAITING_STEPS", 400)
+    monkeypatch.setattr(ending.SETTLING, "last_step", 400)
     assert "too short to outlast" in sampled(network, examples=1, steps=2)["gives_up"].reason
 
 
 def test_a_property_that_returns_a_number_is_refused_early(monkeypatch):
-    monkeypatch.setattr(findings, "lengthen", None)
+    monkeypatch.setattr(random_leads, "lengthen", None)
     with pytest.raises(ModelError, match="returned 1"):
         sampled(Network({"c": Counting()}, eventually_always=[lambda c: 1]))
 

@@ -7,15 +7,16 @@ from contextlib import suppress
 import pytest
 
 from roamcheck import Network, Program, check
-from roamcheck.programs.live.planned import routine
+from roamcheck.programs.live.ending import EXECUTION, QUIET
 
 pytestmark = pytest.mark.integration
 
 
 @pytest.fixture(autouse=True)
 def short_executions(monkeypatch):
-    monkeypatch.setattr(routine, "MAX_STEPS", 120)
-    monkeypatch.setattr(routine, "QUIET_SECONDS", 4)
+    monkeypatch.setattr(EXECUTION, "steps", 120)
+    monkeypatch.setattr(EXECUTION, "last_step", 120)
+    monkeypatch.setattr(QUIET, "seconds", 4)
 
 
 class Script(Program):

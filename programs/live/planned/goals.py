@@ -9,7 +9,8 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 
 from roamcheck.model.interface import Property
-from roamcheck.programs.live.calm import LAST_QUARTER, Calm, CalmPhase, lengthen, unmet
+from roamcheck.programs.live.calm import Calm, CalmPhase, lengthen, unmet
+from roamcheck.programs.live.ending import LAST_QUARTER
 from roamcheck.programs.live.schedule import Schedule
 
 

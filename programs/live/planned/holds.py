@@ -11,6 +11,7 @@ from collections import Counter
 from dataclasses import dataclass, field
 
 from roamcheck.model.compiler.faults.common_clock import MARGIN
+from roamcheck.programs.live.ending import MANY_ROUNDS
 from roamcheck.programs.live.events import Event, Rank, Source
 from roamcheck.programs.live.schedule import Schedule
 from roamcheck.programs.live.timers import Site
@@ -18,10 +19,9 @@ from roamcheck.programs.live.timers import Site
 from .plans import DELAY_LIMITS, LONGEST_DELAY, Delay, Habits, Take
 
 GROWTH = 4  # of a delay that only outlasts more rounds of the same timers
-# A delay ends in each of so many rounds of a timer before it grows. Any timer but a beat may be
-# that of a retry loop, whose every round can differ. But it may also poll fast for what is late.
-BEAT_ROUNDS = 4  # as a detector of failures may count
-RETRY_ROUNDS = 32
+# A delay ends in each of the MANY_ROUNDS of what may be a retry loop, whose every round can differ.
+# It grows sooner with a beat: after as many rounds as a detector of failures may count.
+BEAT_ROUNDS = 4
 NO_TIMER: tuple[str, Site] = ("", ())  # a deadline that is a tick, or a bound of the latency
 
 
@@ -61,7 +61,7 @@ class Hold:
         self.rounds.update(due)
         for node, site in due:
             is_beat = site in habits.beats and schedule.now > habits.last_news
-            if self.rounds[node, site] >= (BEAT_ROUNDS if is_beat else RETRY_ROUNDS):
+            if self.rounds[node, site] >= (BEAT_ROUNDS if is_beat else MANY_ROUNDS):
                 self.outlasted.add((node, site))
         # The bounds of a latency recur for as long as messages do. A tick is the user's own choice.
         if not due and schedule.executor.layout.net.latency is not None:

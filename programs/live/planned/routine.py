@@ -1,9 +1,8 @@
-"""Decide when an execution that never comes to rest has shown all that it is going to.
+"""Apply the rule of `ending.py` to a planned execution: tell which of its timers are awaited.
 
-A heartbeat looks like a loop that gives up after fifty attempts, until that one gives up. So a
-timer counts as *endless* only if it still recurs when an execution reaches its bound. The
-executions that branch from that one then end early: they are *calm* once nothing but endless timers
-has fired for a while, and each has had its rounds. The same goes for endless traffic.
+A timer counts as *endless* if it still recurs when an execution reaches its bound. The executions
+that branch from that one then end early, once nothing but endless timers has fired for a long
+stretch, and each has had its rounds. The same goes for endless traffic.
 
 Any other timer is awaited, unless it is a *leftover*: a library's long timer that has expired in
 the first execution too, as aiohttp's five minutes for a request do on every WebSocket.
@@ -15,41 +14,20 @@ from __future__ import annotations
 
 from collections import Counter
 
-from roamcheck.model.compiler.durations import MICROSECONDS
+from roamcheck.programs.live.ending import (
+    EXECUTION,
+    HOUR,
+    LAST_QUARTER,
+    ROUNDS,
+    Stretch,
+    quiet_bound,
+)
 from roamcheck.programs.live.events import Event, Rank
 from roamcheck.programs.live.schedule import STEP_MICROSECONDS, Schedule
 from roamcheck.programs.live.timers import Site, Timer
 
 from .plans import DELAY_LIMITS, Habits
 from .traffic import Traffic
-
-MAX_STEPS = 2_000  # after the last deviation
-# With slow timers the bound comes sooner, after so many steps and minutes. A timer that has yet to
-# recur is still awaited for an hour.
-MANY_STEPS = 100
-MANY_MINUTES = 10
-HOUR = 3_600 * MICROSECONDS
-ROUNDS = 2
-# An endless loop may watch a deadline, such as that of a lease, for which it sets no timer. One
-# that `may_poll` gets MANY_MINUTES instead.
-QUIET_SECONDS = 30
-QUIET_STEPS = 200
-CALM_BOUND = (
-    f"until only endless loops have run for {QUIET_SECONDS} s or {QUIET_STEPS} steps, and for at"
-    f" most {MAX_STEPS:,} steps, or {MANY_STEPS} steps and {MANY_MINUTES} minutes"
-)
-
-
-class Stretch:
-    """Counts the steps and the rounds of timers since some moment."""
-
-    def __init__(self, began: int) -> None:
-        self.began = began
-        self.steps = 0
-        self.rounds: Counter[tuple[str, Site]] = Counter()  # how often it fired or was cancelled
-
-    def has_repeated(self, timer: Timer) -> bool:
-        return self.rounds[timer.node, timer.site] >= ROUNDS
 
 
 class Routine:
@@ -120,10 +98,8 @@ class Routine:
     def is_calm(self, event: Event) -> bool:
         """Return whether the execution may end instead of taking this event."""
         schedule = self.schedule
-        quiet_time = schedule.now - self.quiet.began
-        may_poll = any(timer.may_poll for timer in schedule.timers)
-        seconds = 60 * MANY_MINUTES if may_poll else QUIET_SECONDS
-        if quiet_time < seconds * MICROSECONDS and self.quiet.steps < QUIET_STEPS:
+        bound = quiet_bound(may_poll=any(timer.may_poll for timer in schedule.timers))
+        if not bound.is_long(self.quiet.steps, self.quiet.seconds(schedule.now)):
             return False
         if self.habits.is_busy and schedule.is_congested:
             pace = 1 / STEP_MICROSECONDS
@@ -131,7 +107,7 @@ class Routine:
             first = min(schedule.timers, key=lambda timer: timer.due, default=None)
             if first is None or not self.is_routine(first):
                 return False
-            pace = self.quiet.steps / max(1, quiet_time)
+            pace = self.quiet.steps / max(1, schedule.now - self.quiet.began)
         else:
             return False
         timers = (timer for timer in schedule.timers if not self.is_leftover(timer))
@@ -143,22 +119,22 @@ class Routine:
     def is_distant(self, timer: Timer, pace: float) -> bool:
         """Return whether a timer lies beyond the bound, at so many steps per microsecond."""
         steps = (timer.due - self.schedule.now - self.schedule.lag) * pace
-        return self.whole.steps + steps >= MAX_STEPS or timer.due > self.whole.began + HOUR
+        is_too_many = self.whole.steps + steps >= EXECUTION.last_step
+        return is_too_many or timer.due > self.whole.began + HOUR
 
     def is_at_bound(self) -> bool:
         whole = self.whole
-        if whole.steps < MANY_STEPS:
+        seconds = whole.seconds(self.schedule.now)
+        if not EXECUTION.is_long(whole.steps, seconds):
             return False
-        minutes = (self.schedule.now - whole.began) / MICROSECONDS / 60
         timers = [*self.schedule.timers]
-        is_long = minutes > MANY_MINUTES and any(map(whole.has_repeated, timers))
-        is_awaiting = any(not whole.has_repeated(t) and t.due <= whole.began + HOUR for t in timers)
-        return whole.steps >= MAX_STEPS or (is_long and not is_awaiting)
+        is_awaiting = any(map(whole.awaits, timers)) or not any(map(whole.has_repeated, timers))
+        return EXECUTION.is_reached(whole.steps, seconds, is_awaiting)
 
     def habits_at_bound(self) -> Habits:
         """Add to the habits what has had its rounds, and shows no sign of ending."""
         now = self.schedule.now
-        last_quarter = now - (now - self.whole.began) // 4
+        last_quarter = self.whole.began + LAST_QUARTER * (now - self.whole.began)
         active = {key for key, time in self.last_round.items() if time >= last_quarter}
         active |= {(timer.node, timer.site) for timer in self.schedule.timers}
         recurring = {site for node, site in active if self.whole.rounds[node, site] >= ROUNDS}
@@ -167,5 +143,5 @@ class Routine:
             beats=self.habits.beats | {site for site in recurring if self.fired[site] >= ROUNDS},
             last_news=self.habits.last_news if self.habits.endless else self.traffic.last_news(),
             leftovers=self.habits.leftovers | self.leftovers,
-            is_busy=self.habits.is_busy or self.schedule.busy_steps > MAX_STEPS // 2,
+            is_busy=self.habits.is_busy or self.schedule.busy_steps > EXECUTION.steps // 2,
         )

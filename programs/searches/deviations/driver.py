@@ -11,40 +11,48 @@ from collections.abc import Callable, Collection
 from contextlib import suppress
 from dataclasses import replace
 from functools import partial
+from math import inf
 from sys import maxsize
 from time import monotonic
 from typing import Self
 
 from roamcheck.checker.core.check import Check
 from roamcheck.checker.core.dispatch import Observer
+from roamcheck.checker.core.live.executor import Unrepeatable
 from roamcheck.checker.core.networks.builder import NetworkBuilder, place_of
 from roamcheck.checker.core.results.assembly import make_result
 from roamcheck.checker.core.results.early import Announcer, ViolationListener
 from roamcheck.checker.core.results.result import PropertyResult, Result
-from roamcheck.checker.core.support.interrupts import defer_interrupts
+from roamcheck.checker.core.support.interrupts import check_interrupt, defer_interrupts
 from roamcheck.checker.core.system.system import System, Uses
 from roamcheck.checker.core.verdicts.findings import Findings
 from roamcheck.checker.core.verdicts.levels import Levels
 from roamcheck.checker.core.verdicts.stats import Stats
 from roamcheck.checker.core.verdicts.verdict import Progress, Unknown, Verdict, Violated
-from roamcheck.checker.explorer.sampling.live_runs import Ending, Memory, fails_to_start
+from roamcheck.checker.explorer.sampling.live_runs import Ending, fails_to_start
 from roamcheck.checker.explorer.sampling.sampler import (
     NeedsGraph,
-    Sampler,
+    Run,
+    RunLedger,
     SamplingProgress,
     StopSampling,
 )
 from roamcheck.checker.explorer.sampling.search import decisive_properties, with_discoveries
-from roamcheck.checker.explorer.sampling.weights import constant
 from roamcheck.model.interface import Model
-from roamcheck.nodes.learned import ANY_DELAYS
+from roamcheck.nodes.errors import HandlerError
+from roamcheck.nodes.learned import ANY_DELAYS, NOTHING_LEARNED, Learned, RebuildWith
 from roamcheck.programs.live.confirmation.leads import Leads
+from roamcheck.programs.live.ending import CALM_BOUND
+from roamcheck.programs.live.executor import CannotStart
 from roamcheck.programs.live.planned.execution import End
-from roamcheck.programs.live.planned.routine import CALM_BOUND
 from roamcheck.programs.searches.crash_traces import with_crash_trace
-from roamcheck.programs.searches.random_runs import ProgramRuns
 
+from .epilogue import Epilogues
 from .levels import DeviationSearch
+from .outcomes import PlanOutcome, outcome_of
+from .runner import PlanRunner, failing, lead_of
+from .scrutiny import COMPARED, Evidence
+from .workers import PlanWorkers, WorkerDied, knowledge
 
 ENGINE = "deviations"  # as results and traces name it
 SPARE_STEPS = 50_000  # for a repeated search, since `steps` omits those that are taken twice
@@ -64,26 +72,35 @@ ENDINGS = {
 class Driver:
     """Explores the executions of `system` with up to `limit` deviations."""
 
-    search_class = DeviationSearch
-
     def __init__(
         self,
         system: System,
-        limit: int,
         *,
+        limit: int,
         first: bool,
         show: Callable[[str], None],
         on_violation: ViolationListener | None,
+        is_thorough: bool = False,
+        workers: PlanWorkers | None = None,
     ) -> None:
-        """`first` ends a turn at a violation. `show` gets the progress in words."""
+        """`first` ends a turn at a violation. `show` gets the progress in words.
+
+        Only a driver that `is_thorough` gathers the evidence that a `holds` needs.
+        """
         builder = system.builder()
         assert isinstance(builder, NetworkBuilder)
         builder.prepare(Uses(merged_dicts=False))  # which forgets what another search has learned
         builder.system = builder.system.with_learned(ANY_DELAYS)
         self.builder = builder
-        self.search = self.search_class(limit)
+        self.limit = limit
         self.first = first
         self.show = show
+        self.workers = workers
+        self.evidence = Evidence() if is_thorough else None
+        self.epilogues = Epilogues() if is_thorough else None
+        self.search = DeviationSearch(limit)
+        self.learned: Learned | None = None  # selects the model in which the natural run ended
+        self.steps_left = inf  # for a caller that has other searches to run
         self.leads = Leads()
         self.findings = Findings(on_unconfirmed=on_violation)
         self.announcer = None
@@ -100,7 +117,15 @@ class Driver:
         self.obstacle: str | None = None  # why no further execution can be run
 
     @classmethod
-    def of_check(cls, check: Check, limit: int, observe: Observer | None) -> Self:
+    def of_check(
+        cls,
+        check: Check,
+        limit: int,
+        observe: Observer | None,
+        *,
+        is_thorough: bool = False,
+        workers: PlanWorkers | None = None,
+    ) -> Self:
         """Return a driver that reports its violations to the caller of a check."""
         began = monotonic()
 
@@ -110,10 +135,12 @@ class Driver:
 
         return cls(
             check.builder.system,
-            limit,
+            limit=limit,
             first=check.options.first,
             show=show,
             on_violation=check.on_violation,
+            is_thorough=is_thorough,
+            workers=workers,
         )
 
     @property
@@ -150,16 +177,20 @@ class Driver:
         goes_on: Callable[[], bool] = lambda: True,
         seconds: float | None = None,
         skipped: Collection[str] = (),
+        conclude: Callable[[RunLedger, Ending], Result] | None = None,
     ) -> Result:
-        """Run executions while `goes_on()`, for all properties but the `skipped` ones."""
+        """Run executions while `goes_on()`, for all properties but the `skipped` ones.
+
+        Without `conclude`, the result has only the properties of which something was found.
+        """
         began = monotonic()
         self.leads = Leads()
         skipped = {*skipped, *self.decided}
 
         def attempt(model: Model) -> Result:
-            sampler = self.make_sampler(model, seconds, skipped)
-            sampler.start_time = began
-            return self.result_of(sampler, self.explore(sampler, goes_on))
+            ledger = self.make_ledger(model, seconds, skipped)
+            ledger.start_time = began
+            return (conclude or self.result_of)(ledger, self.explore(ledger, goes_on))
 
         result = self.builder.with_model(attempt)
         self.seconds += monotonic() - began
@@ -168,21 +199,21 @@ class Driver:
         self.latest = result
         return result
 
-    def make_sampler(
+    def make_ledger(
         self, model: Model, seconds: float | None, skipped: Collection[str]
-    ) -> Sampler:
+    ) -> RunLedger:
         if self.announcer is not None:
             self.findings.listener = partial(self.announcer.announce, model)
-        sampler = Sampler(
+        ledger = RunLedger(
             model,
-            examples=maxsize,
             seconds=seconds,
             observe=self.show_progress,
             findings=self.findings,
             stop_at=decisive_properties(self.builder.system, model) if self.first else frozenset(),
         )
-        sampler.pending -= {index for index, name in sampler.names.items() if name in skipped}
-        return sampler
+        ledger.pending -= {index for index, name in ledger.names.items() if name in skipped}
+        ledger.run_count = self.executions
+        return ledger
 
     def show_progress(self, progress: SamplingProgress) -> None:
         self.show(f"level {self.search.level}, {progress.activity or self.position()}")
@@ -191,60 +222,181 @@ class Driver:
         search = self.search
         return f"{search.done[search.level]:,} of {search.known[search.level]:,} executions"
 
-    def make_runs(self, sampler: Sampler) -> ProgramRuns:
-        return ProgramRuns(self.builder, sampler, Memory(), self.leads)
-
-    def explore(self, sampler: Sampler, goes_on: Callable[[], bool]) -> Ending:
+    def explore(self, ledger: RunLedger, goes_on: Callable[[], bool]) -> Ending:
         """Run executions on one build of the model. Raises RebuildModel, ModelError."""
-        runs = None if fails_to_start(sampler.model) else self.make_runs(sampler)
+        if fails_to_start(ledger.model):
+            self.obstacle = "a node raises while it starts"
+            run = Run(ledger.graph, ledger.pending)
+            run.choices()  # the only step repeats the exception
+            ledger.count(0)
+            ledger.record(run)
+            return Ending()
+        runner = PlanRunner(
+            self.builder,
+            ledger,
+            self.leads,
+            limit=self.limit,
+            evidence=self.evidence,
+            epilogues=self.epilogues,
+        )
         try:
             with defer_interrupts(), suppress(StopSampling):
-                if runs is None:
-                    self.obstacle = "a node raises while it starts"
-                    sampler.sample(0, lambda _: constant(None))  # the only run there is
-                else:
-                    self.run_executions(runs, goes_on)
+                self.run_executions(runner, goes_on)
         except KeyboardInterrupt:
             self.is_interrupted = True
-        if sampler.error is not None:
-            raise sampler.error
-        ending = Ending() if runs is None else runs.finish()
+        finally:
+            if self.workers is not None:
+                self.workers.close()
+        if ledger.error is not None:
+            raise ledger.error
+        ending = runner.confirmer.finish()
         self.is_interrupted |= ending.is_interrupted
         return ending
 
-    def run_executions(self, runs: ProgramRuns, goes_on: Callable[[], bool]) -> None:
-        sampler = runs.sampler
-        sampler.run_count = self.executions
+    def run_executions(self, runner: PlanRunner, goes_on: Callable[[], bool]) -> None:
         while not self.is_over and goes_on():
-            sampler.require_budget()
-            sampler.pause()
-            earlier_steps = sampler.steps
+            runner.ledger.require_budget()
+            runner.ledger.pause()
             try:
-                self.advance(runs)
+                self.advance(runner)
             except NeedsGraph:
                 self.obstacle = UNRELIABLE
-            finally:
-                self.steps += sampler.steps - earlier_steps
-                self.longest = max(self.longest, sampler.max_depth)
+            except WorkerDied as error:
+                if all(map(runner.confirmer.is_goal, runner.ledger.counterexamples)):
+                    raise
+                self.obstacle = str(error)  # which keeps the violations so far
 
-    def advance(self, runs: ProgramRuns) -> None:
-        self.search.advance(runs)
+    # ---- one plan --------------------------------------------------------------------------------
 
-    def result_of(self, sampler: Sampler, ending: Ending) -> Result:
-        """Return a result that has only the properties of which something was found."""
+    def advance(self, runner: PlanRunner) -> None:
+        """Confirm the leads that are new, or else deal with the next plan. Raises StopSampling."""
+        if self.leads.is_interrupted:  # that was put off to confirm a lead
+            raise KeyboardInterrupt
+        if runner.confirmer.unexamined():
+            self.confirm_leads(runner)
+        elif (outcome := self.outcome_of_workers(runner)) is not None:
+            self.count(outcome, runner.ledger)
+            self.search.accept(outcome)
+        else:
+            self.execute(runner)
+
+    def outcome_of_workers(self, runner: PlanRunner) -> PlanOutcome | None:
+        """Return the outcome of the next plan, unless this process has to run that itself."""
+        search = self.search
+        if self.workers is None or not search.stack[-1].moves or search.ignored:
+            return None
+        outcome = self.workers.outcome(runner, search, partial(self.heed, runner.ledger))
+        if outcome is None or self.number_of(outcome) in COMPARED:
+            return None
+        return outcome if not outcome.news or outcome.news <= knowledge(runner) else None
+
+    def number_of(self, outcome: PlanOutcome) -> int | None:
+        """Return which execution of the search this is about to become, if it is a new one."""
+        search = self.search
+        is_new = outcome.plan.level == search.level and search.counted is None
+        return self.executions + 1 if is_new and outcome.end is not End.IMPOSSIBLE else None
+
+    def execute(self, runner: PlanRunner) -> None:
+        search = self.search
+        ledger = runner.ledger
+        on_step = partial(self.spend_step, ledger)
+        try:
+            execution = runner.execute(search.stack[-1], search.level, search.ignored, on_step)
+        except CannotStart:
+            search.branch([])
+            return
+        except (HandlerError, Unrepeatable):  # the former while the nodes start
+            raise NeedsGraph from None
+        if self.is_outdated(execution.end, runner.live.executor.layout.learned):
+            self.restart()
+            return
+        outcome = outcome_of(execution, runner.live)
+        is_sampled = self.number_of(outcome) in COMPARED
+        self.count(outcome, ledger)
+        if names := failing(execution):
+            self.leads.by_run.append([lead_of(execution, name, ledger) for name in names])
+            self.confirm_leads(runner)
+        else:
+            search.accept(outcome)
+        if runner.scrutiny is not None:
+            runner.scrutiny.examine(execution.run, is_sampled)
+            if runner.scrutiny.is_outdated:
+                self.restart()
+                self.leads.by_run.clear()
+                raise RebuildWith(NOTHING_LEARNED)
+
+    def heed(self, ledger: RunLedger) -> None:
+        """Keep a long execution visible, and within the reach of Ctrl-C and the time limit."""
+        check_interrupt()
+        ledger.show_progress()
+        if ledger.seconds_left <= 0:
+            raise StopSampling
+
+    def spend_step(self, ledger: RunLedger, _length: int) -> None:
+        self.heed(ledger)
+        self.steps_left -= 1
+        if self.steps_left < 0:
+            raise StopSampling
+
+    def is_outdated(self, end: End, learned: Learned) -> bool:
+        """Return whether a rebuild has changed the executions that are done.
+
+        Most rebuilds only add steps that none of them has needed.
+        """
+        if self.learned is None:
+            self.learned = learned
+        is_lost = end is End.LOST
+        has_new_settings = learned.runtime_settings != self.learned.runtime_settings
+        return has_new_settings or (is_lost and learned != self.learned)
+
+    def restart(self) -> None:
+        """Begin again at level 0."""
+        self.search = DeviationSearch(self.limit)
+        self.learned = None
+        if self.epilogues is not None:
+            self.epilogues.reset()
+
+    def count(self, outcome: PlanOutcome, ledger: RunLedger) -> None:
+        search = self.search
+        search.stack[-1] = outcome.plan
+        earlier = search.counted
+        if search.count(outcome):
+            counted = 0 if earlier is None else earlier.steps
+            ledger.run_count += earlier is None
+            ledger.recount(counted, outcome.steps)
+            self.steps += outcome.steps - counted
+            self.longest = max(self.longest, outcome.steps)
+
+    def confirm_leads(self, runner: PlanRunner) -> None:
+        for leads in runner.confirmer.unexamined():
+            runner.confirmer.examine(leads)
+            # One from an earlier build may have been dropped, and then deserves another try.
+            layout = runner.ledger.model.layout
+            self.search.ignored |= {lead.name for lead in leads if lead.layout is layout}
+
+    # ---- results ---------------------------------------------------------------------------------
+
+    def result_of(self, ledger: RunLedger, ending: Ending) -> Result:
         self.findings.publish(is_urgent=True)  # the caller's own search may go on for long
-        verdicts = found_verdicts(sampler, ending)
-        result = make_result(self.builder, ENGINE, sampler.model, verdicts, Stats(complete=False))
-        return with_discoveries(result, sampler)
+        verdicts = found_verdicts(ledger, ending)
+        result = make_result(self.builder, ENGINE, ledger.model, verdicts, Stats(complete=False))
+        return with_discoveries(result, ledger)
 
     def with_crash_trace(self, result: Result) -> Result:
         """Add the warning and the trace, if an execution has only logged an exception."""
 
         def search(builder: NetworkBuilder) -> Result:
-            limit = self.search.level
-            again = type(self)(builder.system, limit, first=True, show=self.show, on_violation=None)
+            again = Driver(
+                builder.system,
+                limit=self.search.level,
+                first=True,
+                show=self.show,
+                on_violation=None,
+                is_thorough=self.evidence is not None,
+                workers=self.workers,
+            )
             again.builder.system = again.builder.system.with_learned(builder.system.learned)
-            again.search.steps_left = 2 * self.steps + SPARE_STEPS
+            again.steps_left = 2 * self.steps + SPARE_STEPS
             return again.take_turn()
 
         if self.builder.class_nodes is None:  # it has had no turn
@@ -280,11 +432,11 @@ def place(prop: PropertyResult) -> str | None:
     return None if error is None else place_of(error)
 
 
-def found_verdicts(sampler: Sampler, ending: Ending) -> dict[str, Verdict]:
+def found_verdicts(ledger: RunLedger, ending: Ending) -> dict[str, Verdict]:
     """Return the strongest evidence for each property that has any."""
     return {
-        **sampler.suspicions,
-        **{name: Unknown(why) for name, why in sampler.disagreements.items()},
+        **ledger.suspicions,
+        **{name: Unknown(why) for name, why in ledger.disagreements.items()},
         **ending.unconfirmed,
-        **{name: Violated(hit.counterexample) for name, hit in sampler.counterexamples.items()},
+        **{name: Violated(hit.counterexample) for name, hit in ledger.counterexamples.items()},
     }

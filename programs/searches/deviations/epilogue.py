@@ -26,15 +26,11 @@ from roamcheck.checker.core.traces.elapsed import format_seconds
 from roamcheck.model.classes.live import MAX_RECORDED_INPUTS
 from roamcheck.model.compiler.durations import MICROSECONDS
 from roamcheck.programs.live.calm import unmet
+from roamcheck.programs.live.ending import HOUR
 from roamcheck.programs.live.events import Rank
 from roamcheck.programs.live.planned.execution import End, Execution
-from roamcheck.programs.live.planned.routine import HOUR
 from roamcheck.programs.live.timers import Site, Timer
-from roamcheck.programs.model.nodes import precision_in
 from roamcheck.programs.runtime.precision import Precision
-from roamcheck.programs.searches.random_runs import ProgramRuns
-
-from .levels import DeviationSearch
 
 MAX_STEPS = MAX_RECORDED_INPUTS - 1_000  # of the whole run; beyond, no node could be restored
 SLOW_ROUNDS = 8  # of a slow loop; any further ones are routine
@@ -61,6 +57,7 @@ class Epilogue:
         self.longest = longest
         self.until = until
         self.began = self.schedule.now
+        self.calm_length = len(self.run.taken)
         self.overdue = {*filter(self.is_slow, self.schedule.timers)}  # these must be seen
         self.gentle = self.gentle_jump()
         self.fastest = min(self.periods(), default=inf)
@@ -210,6 +207,17 @@ class Epilogue:
         has_mishap = self.execution.mishap() is not None
         self.is_over = has_mishap or not has_moved or self.has_crashed
 
+    def conclude(self) -> None:
+        """Keep these steps in the execution only if they are a counterexample."""
+        run = self.run
+        if not self.has_failed:
+            del run.taken[self.calm_length :]
+            del run.turns[self.calm_length :]
+        elif run.failures:
+            self.execution.end = End.FAILURE
+        elif self.execution.goals.suspected:
+            self.execution.end = End.UNSETTLED
+
     def suspicion(self) -> str:
         """Say what has gone wrong after a jump."""
         for timer in sorted(self.overdue):
@@ -233,61 +241,62 @@ def unfired(timer: Timer) -> str:
     return f"an execution ends before the timer of {timer.node} at {timer.site[0]} ({length})"
 
 
-class SearchWithEpilogues(DeviationSearch):
-    """The search of a gate, which must not pass what it has not seen."""
+class Epilogues:
+    """Gives each calm execution of a gate its epilogue, since that must not pass what is unseen."""
 
-    def begin(self) -> None:
-        super().begin()
+    def __init__(self) -> None:
+        self.reset()
+
+    def reset(self) -> None:
         self.longest_jump = inf  # shorter, once long ones have proved to break the programs
         self.warning: str | None = None  # the first; more would not be worth their time
 
-    def execute(self, runs: ProgramRuns) -> Execution:
-        self.precision = precision_in(runs.builder)
-        self.jump_limit = self.longest_jump
-        self.until = 0
+    def follow(
+        self, attempt: Callable[[Callable[[Execution], None]], Execution], precision: Precision
+    ) -> Execution:
+        """Return the execution of a plan. `attempt` runs it, and lets its argument continue it."""
+        jump_limit = self.longest_jump
+        until = 0
         suspicion = None
         while True:
-            execution = super().execute(runs)
-            epilogue = self.epilogue
+            execution, epilogue = self.try_jumps(attempt, precision, jump_limit, until)
             if epilogue is None:
                 return execution
             if epilogue.greatest_jump and epilogue.has_failed:
                 suspicion = epilogue.suspicion()
-                self.precision.logged = {key: self.precision.logged[key] for key in epilogue.logged}
-                self.until = epilogue.failure_time
-                self.jump_limit = epilogue.shorter_jump()
-                if epilogue.is_too_far(self.until, self.jump_limit):
+                precision.logged = {key: precision.logged[key] for key in epilogue.logged}
+                until = epilogue.failure_time
+                jump_limit = epilogue.shorter_jump()
+                if epilogue.is_too_far(until, jump_limit):
                     self.warning = suspicion
                 continue
             if epilogue.is_exhausted:
-                is_open = execution.schedule.now < self.until
+                is_open = execution.schedule.now < until
                 self.warning = epilogue.unseen() or (suspicion if is_open else None)
             if not epilogue.has_failed:
-                self.longest_jump = self.jump_limit
-            self.conclude(execution, epilogue)
+                self.longest_jump = jump_limit
+            epilogue.conclude()
             return execution
 
-    def run_plan(self, execute: Callable[..., Execution]) -> Execution:
-        execution = super().run_plan(execute)
-        self.epilogue: Epilogue | None = None
-        self.calm_length = len(execution.run.taken)
-        is_calm = execution.end in (End.CALM, End.STEP_BOUND)
-        is_final = execution.habits == execution.plan.habits
-        is_new = execution.plan.level >= self.level  # others only yield their branches again
-        if is_calm and is_final and is_new and self.warning is None and not execution.starved:
-            epilogue = Epilogue(execution, self.precision, self.jump_limit, self.until)
-            if not epilogue.has_failed:
-                self.epilogue = epilogue
-                epilogue.complete()
-        return execution
+    def try_jumps(
+        self,
+        attempt: Callable[[Callable[[Execution], None]], Execution],
+        precision: Precision,
+        longest: float,
+        until: int,
+    ) -> tuple[Execution, Epilogue | None]:
+        """Run a plan once. Return its epilogue too, if it needs one."""
+        latest: Epilogue | None = None
 
-    def conclude(self, execution: Execution, epilogue: Epilogue) -> None:
-        """Keep an epilogue only if it is a counterexample."""
-        run = execution.run
-        if not epilogue.has_failed:
-            del run.taken[self.calm_length :]
-            del run.turns[self.calm_length :]
-        elif run.failures:
-            execution.end = End.FAILURE
-        elif execution.goals.suspected:
-            execution.end = End.UNSETTLED
+        def go_on(execution: Execution) -> None:
+            nonlocal latest
+            is_calm = execution.end in (End.CALM, End.STEP_BOUND)
+            if is_calm and self.warning is None and not execution.starved:
+                epilogue = Epilogue(execution, precision, longest, until)
+                if not epilogue.has_failed:
+                    latest = epilogue
+                    epilogue.complete()
+
+        execution = attempt(go_on)
+        is_own = latest is not None and latest.execution is execution  # the guards repeat some
+        return execution, latest if is_own else None

@@ -9,11 +9,13 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Container, Iterable, Mapping, Sequence
 from contextlib import AbstractContextManager, nullcontext
-from typing import Any, Protocol, Self, runtime_checkable
+from dataclasses import field
+from typing import Any, Protocol, Self
 
 from roamcheck.nodes.inspection import stored_attribute
 
 from .learned import Learned
+from .records import record
 
 # A runtime adds its own code to these, so that stack frames can be attributed.
 RUNTIME_PACKAGES: set[str] = set()  # each ends in a dot; what they call counts as the model's code
@@ -34,22 +36,28 @@ class Hashes(Protocol):
     def applied(self, loop: object) -> AbstractContextManager[None]: ...
 
 
-@runtime_checkable
-class ChoosesCuts(Protocol):
-    def run_cut(self, effects: Any, node: Any, handle: Callable[[], bool]) -> bool: ...
+# Takes the effects, a node and the call of its handler, and returns that call's result. If the call
+# is cut, it leaves the node as it was at that moment, and sends a `Cut`.
+CutRunner = Callable[[Any, Any, Callable[[], bool]], bool]
 
 
+@record(frozen=True, eq=False, repr=False, kw_only=True)
 class Runtime:
-    """What the checker must know about the nodes of a class. The defaults are for plain nodes."""
+    """What the checker must know about the nodes of a class. The defaults are for plain nodes.
 
-    name = "Node"  # of the base class, for messages
-    deeper_engine = ""  # to suggest when a limit has stopped an exhaustive search
+    A subclass passes the fields by keyword, since mypy would not notice a misnamed attribute.
+    """
+
+    name: str = "Node"  # of the base class, for messages
+    deeper_engine: str = ""  # to suggest when a limit has stopped an exhaustive search
     entry_points: Sequence[str] = ()  # the user's methods that it calls
-    unrepeatable_advice = ""  # for a step that does something else when it runs again
-    stubs: Mapping[str, Callable[..., Any]] = {}  # as `Node.stubs`, but part of the semantics
+    unrepeatable_advice: str = ""  # for a step that does something else when it runs again
+    # As `Node.stubs`, but part of the semantics.
+    stubs: Mapping[str, Callable[..., Any]] = field(default_factory=dict)
     served: Collection[str] = ()  # other clock, random and file functions that it answers itself
     sealed: Collection[str] = ()  # as `Network.sealed`, but for every network
     patient_timers: Collection[str] = ()  # without time, they wait until no message is in flight
+    run_cut: CutRunner | None = None  # if a call's sends do not show where a crash can cut it
 
     def why_not_handlers_alone(self) -> str | None:
         """Return why a run of the network needs more than calls of its nodes' handlers, or None."""
@@ -128,8 +136,8 @@ PLAIN_RUNTIME = Runtime()
 class Hooks:
     """The base of what a higher layer lets a `Runtime` replace, in terms of that layer's types.
 
-    Each layer has one subclass, in its `hooks.py`, whose methods serve plain nodes. A runtime
-    inherits from it and marks its own methods with `@override`, so that mypy notices a renaming.
+    Each layer has one subclass, whose methods serve plain nodes. A runtime inherits from it and
+    marks its own methods with `@override`, so that mypy notices a renaming on either side.
     """
 
     @classmethod

@@ -34,7 +34,11 @@ class Open:
     """A request, listed among the sends, to open a link. It takes effect in a separate step."""
 
     other: str
-    is_idempotent = True  # so it is dropped while enough equal requests are pending
+
+    @property
+    def is_idempotent(self) -> bool:
+        """If so, it is dropped while enough equal requests are pending."""
+        return True
 
 
 @record(frozen=True, slots=True)

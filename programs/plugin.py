@@ -23,6 +23,7 @@ from roamcheck.model.hooks import ModelHooks
 from roamcheck.nodes.errors import UsageError
 from roamcheck.nodes.guards import watches
 from roamcheck.nodes.learned import FORMER_SOCKETS, Learned
+from roamcheck.nodes.objects.references import FreezerHooks, References
 from roamcheck.nodes.overriding import override
 from roamcheck.nodes.runtime import Runtime
 
@@ -53,7 +54,6 @@ if TYPE_CHECKING:
     from roamcheck.checker.core.traces.stored.network_reader import NetworkRecording
     from roamcheck.checker.core.traces.trace import Trace
     from roamcheck.model.network import Network
-    from roamcheck.nodes.objects.references import References
 
     from .audit.lockstep import ProgramLockstep
     from .diagnosis.growth import ProgramDiagnosis
@@ -61,29 +61,33 @@ if TYPE_CHECKING:
     from .model.nodes import ProgramNodes
     from .model.patience import PatientTimeouts
     from .model.streams import Sockets
-    from .searches.alternation import AlternatingSampling
-    from .searches.deviations.gate import DeviationCheck
-    from .searches.interlude import CheckWithInterlude
+    from .searches.deviations.gate import DeviationProcedure
+    from .searches.exhaustive import ProgramProcedure
+    from .searches.sampling import ProgramSampling
     from .wording.presenter import ProgramPresenter, ProgramWording
 
 watches.STAND_IN_MODULES.add(ConstantHashes.__module__)  # its patches are no change of state
 
+ALL_READERS = READERS | DISK_READERS | CONTEXT_READERS | TLS_READERS
 
-class ProgramRuntime(Runtime, ModelHooks, CheckerHooks, ExplorerHooks):
-    name = "Program"
-    deeper_engine = "search"
-    entry_points = ("main",)
-    unrepeatable_advice = (
-        "if it iterates over a set of functions or other objects, use a list or a dict"
-    )
-    served = (*SERVED, *FILE_FUNCTIONS)
-    stubs = ENVIRONMENT | TIME_STUBS | REFUSED_FUNCTIONS | ORDERED_FUNCTIONS | DISK_STUBS
-    stubs |= EXECUTOR_STUBS | CERTIFICATE_STUBS | TLS_STUBS | WAIT_STUBS
-    stubs |= LOG_STUBS
-    readers = READERS | DISK_READERS | CONTEXT_READERS | TLS_READERS
-    sealed = ALWAYS_SEALED
-    patient_timers = (PATIENT_CLOCK,)
-    run_cut = staticmethod(run_cut_step)  # runs a step that a crash may cut short
+
+class ProgramRuntime(Runtime, FreezerHooks, ModelHooks, CheckerHooks, ExplorerHooks):
+    def __init__(self) -> None:
+        stubs = ENVIRONMENT | TIME_STUBS | REFUSED_FUNCTIONS | ORDERED_FUNCTIONS | DISK_STUBS
+        stubs |= EXECUTOR_STUBS | CERTIFICATE_STUBS | TLS_STUBS | WAIT_STUBS | LOG_STUBS
+        super().__init__(
+            name="Program",
+            deeper_engine="search",
+            entry_points=("main",),
+            unrepeatable_advice=(
+                "if it iterates over a set of functions or other objects, use a list or a dict"
+            ),
+            stubs=stubs,
+            served=(*SERVED, *FILE_FUNCTIONS),
+            sealed=ALWAYS_SEALED,
+            patient_timers=(PATIENT_CLOCK,),
+            run_cut=run_cut_step,
+        )
 
     @override
     def why_not_handlers_alone(self) -> str:
@@ -99,16 +103,16 @@ class ProgramRuntime(Runtime, ModelHooks, CheckerHooks, ExplorerHooks):
         return 0 if name.startswith(JOB) else {PAUSED: 0, SPINNING: 1}.get(name)
 
     @override
-    def sampling(self) -> AlternatingSampling:
+    def sampling(self) -> ProgramSampling:
         """Return what draws, shrinks and confirms the runs of one `search`."""
-        from .searches.alternation import AlternatingSampling
+        from .searches.sampling import ProgramSampling
 
-        return AlternatingSampling()
+        return ProgramSampling()
 
     @override
     def confirmed_trace(self, system: NetworkSystem, recording: NetworkRecording) -> Trace:
         """Return the trace of a run that a search has left unconfirmed. Raises ReplayMismatch."""
-        from .searches.late_confirmation import confirmed_trace
+        from .live.confirmation.late_confirmation import confirmed_trace
 
         return confirmed_trace(system, recording)
 
@@ -183,13 +187,14 @@ class ProgramRuntime(Runtime, ModelHooks, CheckerHooks, ExplorerHooks):
 
         return PatientTimeouts
 
+    @override
     def extend(self, references: References) -> None:
         """Teach a network's freezer to read tasks and the like, and to keep the order of sets."""
         if references.hashes is None:  # each class of programs leads here
             # These say where an object keeps its state, when no garbage may be collected, and which
             # objects get a hash that does not depend on their address.
             references.layout_of = partial(
-                reader_layout, readers=self.readers, sealed=references.sealed
+                reader_layout, readers=ALL_READERS, sealed=references.sealed
             )
             references.uncollected = self.uncollected
             references.hashes = ConstantHashes(references)
@@ -252,18 +257,18 @@ class ProgramRuntime(Runtime, ModelHooks, CheckerHooks, ExplorerHooks):
         )
 
     @override
-    def check(self) -> type[CheckWithInterlude]:
+    def check(self) -> type[ProgramProcedure]:
         """Return the class that runs an exhaustive search, and says early if it may not end."""
-        from .searches.interlude import CheckWithInterlude
+        from .searches.exhaustive import ProgramProcedure
 
-        return CheckWithInterlude
+        return ProgramProcedure
 
     @override
-    def check_by_deviations(self) -> type[DeviationCheck]:
+    def check_by_deviations(self) -> type[DeviationProcedure]:
         """Return the class that runs `check --deviations`."""
-        from .searches.deviations.gate import DeviationCheck
+        from .searches.deviations.gate import DeviationProcedure
 
-        return DeviationCheck
+        return DeviationProcedure
 
     @override
     def diagnosis(self) -> ProgramDiagnosis:

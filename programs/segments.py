@@ -104,4 +104,8 @@ class Post(Open):
     """A request to deliver a segment for which there is no connection, such as a datagram."""
 
     segment: Segment
-    is_idempotent = False
+
+    @property
+    @override
+    def is_idempotent(self) -> bool:
+        return False

@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import pickle
 import zlib
+from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass, replace
 from hashlib import sha256
@@ -37,6 +38,13 @@ class Job:
 
 
 JobFunction = Callable[[Job], Mapping[str, Any]]  # a JobRow, if the store has that schema
+
+
+class ReportsDeaths(ABC):
+    """A job function whose error rows name their configuration."""
+
+    @abstractmethod
+    def death_row(self, job: Job, how: str) -> JobRow: ...
 
 
 @dataclass(frozen=True, slots=True)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import gc
 import json
-from abc import ABC, abstractmethod
+from abc import abstractmethod
 from contextlib import ExitStack, suppress
 from dataclasses import dataclass
 from functools import cached_property
@@ -23,7 +23,7 @@ from roamcheck.checker.probability.rates import Loss, format_loss
 from roamcheck.nodes.errors import ModelError, RoamcheckError
 
 from .assumptions import stated_phrases
-from .jobs import Job, describe_job_error, signature
+from .jobs import Job, ReportsDeaths, describe_job_error, signature
 from .schema import JobRow, Row, VerdictEntry, ViolationEntry
 from .seeds import validate_seeds
 from .warm import MemoryLimit, WarmSearch
@@ -101,7 +101,7 @@ class Kept:
 
 
 @dataclass(frozen=True)
-class JobChecker(ABC):
+class JobChecker(ReportsDeaths):
     """The job function of a sweep: exhaustive without a seed, a random search with one.
 
     A job with a loss computes probabilities instead.

@@ -25,7 +25,7 @@ from roamcheck.nodes.errors import UsageError
 
 from .hunts.plan import LABEL_COLUMNS, labels, variant_checksums
 from .hunts.results import write_findings
-from .jobs import Job, JobList, signature
+from .jobs import Job, JobList, ReportsDeaths, signature
 from .local_store import LocalStore
 from .report.scopes import finding_files
 from .rows import DEFAULTS, JobLimits, error_columns, exception_columns, result_columns
@@ -46,7 +46,7 @@ class ScopePlan(Plan):
 
 
 @dataclass(frozen=True)
-class ScopeChecker:
+class ScopeChecker(ReportsDeaths):
     """Runs jobs whose payload is the index of a configuration, and one of its scopes."""
 
     systems: Sequence[ClosureSystem]

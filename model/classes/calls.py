@@ -36,7 +36,6 @@ from roamcheck.nodes.objects.freezing import Frozen, freeze
 from roamcheck.nodes.objects.references import References
 from roamcheck.nodes.outcomes import HandlerCall
 from roamcheck.nodes.recording import untraced
-from roamcheck.nodes.runtime import ChoosesCuts
 from roamcheck.nodes.values.identity import attributes, is_atomic
 from roamcheck.nodes.values.set_order import SORT_OR_LIST, order_error
 from roamcheck.nodes.values.sets import ORDERS, ScriptedOrders
@@ -261,9 +260,8 @@ def run_query(effects: Effects, node: Node, call: HandlerCall, arguments: Any) -
 def run_cut_handler(effects: Effects, node: Node, call: HandlerCall, arguments: Any) -> Any:
     """As `run_handler`, for a call that a crash cuts short."""
     handle = partial(run_handler, effects, node, call, arguments)
-    runtime: Any = node.__runtime__
-    if effects.unguarded(isinstance, runtime, ChoosesCuts):
-        return runtime.run_cut(effects, node, handle)
+    if (run_cut := node.__runtime__.run_cut) is not None:
+        return run_cut(effects, node, handle)
     return effects.unguarded(cut_calls).run_until_cut(effects, node, call.cut, handle)
 
 

@@ -100,7 +100,6 @@ class LiveNode:
 
     observes_send_order = False  # if so, `broadcast` does not sort a set of names
     records_all = False
-    sets: Mapping[type, type] = {}  # replace those in messages, if their orders are explored
 
     def __init__(self, definition: NodeDefinition, uses_stubs: bool) -> None:
         self.definition = definition
@@ -109,6 +108,11 @@ class LiveNode:
         self.timers: dict[str, Any] = {}  # the running timers' seconds, by name
         self.history: InputLog | None = None
         self.handle(HandlerCall(definition.name, "__init__"))
+
+    @property
+    def sets(self) -> Mapping[type, type]:
+        """The classes that replace the sets in messages, if their orders are explored."""
+        return {}
 
     def handle(self, call: HandlerCall, chooser: Chooser = first_option) -> LiveCall | None:
         """Return a handler's effects, or None for LATER; the caller must then `rewind`.

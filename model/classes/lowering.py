@@ -84,10 +84,6 @@ class ClassNodes:
     order of their dicts may count as one.
     """
 
-    guards_class: type[Guards] = Guards
-    table_class: type[LocalStateTable] = LocalStateTable
-    stubs_class: type[Stubs] = Stubs
-
     def __init__(self, network: Network, merges_dicts: bool) -> None:
         validate_keywords(network)
         self.network = network
@@ -109,6 +105,18 @@ class ClassNodes:
         self.precision = Caveats()
         self.observes_send_order = observes_send_order(network)
         self.findings = Findings(self.guards)  # warnings shared with other processes
+
+    @property
+    def guards_class(self) -> type[Guards]:
+        return Guards
+
+    @property
+    def table_class(self) -> type[LocalStateTable]:
+        return LocalStateTable
+
+    @property
+    def stubs_class(self) -> type[Stubs]:
+        return Stubs
 
     def new_table(self, merges_dicts: bool) -> LocalStateTable:
         return self.table_class(

@@ -59,8 +59,15 @@ EXTERNAL_NAMES = {"environ", "getenv", "putenv", "time", "random", "datetime"}
 class Scope:
     """Decides which holes deserve a warning. A runtime that closes some of them narrows it."""
 
-    closed: Container[str] = ()  # the templates of the warnings that do not apply
-    follows_libraries = True  # see `SetFlow`
+    @property
+    def closed(self) -> Container[str]:
+        """The templates of the warnings that do not apply."""
+        return ()
+
+    @property
+    def follows_libraries(self) -> bool:
+        """See `SetFlow`."""
+        return True
 
     def triage(self, functions: list[Function]) -> tuple[list[Function], list[str]]:
         """Return the functions to analyse for sets, and the places where the rest use `hash`."""

@@ -67,7 +67,6 @@ class Guards:
     file_advice = "keep the data in the node, or add {}"
     history_advice = "keep it in self"
     live_call: Callable[..., Any] | None = None  # runs each call during a `live_run`, if set
-    shared_class: type[SharedState] = SharedState
 
     def __init__(
         self,
@@ -90,6 +89,10 @@ class Guards:
         self.trial = Trial()
         self.notes: dict[Doubt, None] = {}  # see `warn`
         self.readings = 0  # of clocks and random numbers that the hook has let pass for the trial
+
+    @property
+    def shared_class(self) -> type[SharedState]:
+        return SharedState
 
     def warn(self, text: str) -> None:
         """Keep a warning about something that the running code has done."""

@@ -20,7 +20,7 @@ from enum import Enum, Flag
 from functools import _lru_cache_wrapper
 from importlib import import_module
 from types import BuiltinFunctionType, CodeType, FunctionType, ModuleType
-from typing import Any, Protocol, runtime_checkable
+from typing import Any, Protocol
 
 from roamcheck.nodes.analysis.origins import (
     Origin,
@@ -32,7 +32,7 @@ from roamcheck.nodes.analysis.origins import (
 from roamcheck.nodes.class_node import Node
 from roamcheck.nodes.inspection import is_a, own_dict
 from roamcheck.nodes.records import record
-from roamcheck.nodes.runtime import Hashes, runtime_of
+from roamcheck.nodes.runtime import Hashes, Hooks, runtime_of
 from roamcheck.nodes.snapshot import PropertyCall
 from roamcheck.nodes.values.identity import SCALARS, canonical, is_standard
 
@@ -54,9 +54,9 @@ class FunctionCode:
     namespace: dict[str, Any]
 
 
-@runtime_checkable
-class ExtendsReferences(Protocol):
-    def extend(self, references: References) -> None: ...
+class FreezerHooks(Hooks):
+    def extend(self, references: References) -> None:
+        """Teach a network's freezer to read the objects of a `Runtime`. Plain nodes have none."""
 
 
 class NodeGlobals(Protocol):
@@ -239,9 +239,8 @@ class References:
                 self.add_constant(label if label.isidentifier() else "sentinel", item)
         items = [item for _, item in walk if is_a(item, (*DEFINITIONS, ModuleType))]
         for item in items:
-            is_node = is_a(item, type) and issubclass(item, Node)
-            if is_node and isinstance(runtime := runtime_of(item), ExtendsReferences):
-                runtime.extend(self)
+            if is_a(item, type) and issubclass(item, Node):
+                FreezerHooks.of(runtime_of(item)).extend(self)
         for item in items:
             is_own = is_user_code(item)
             # A class that was created dynamically claims to belong to one of these modules.

@@ -37,9 +37,6 @@ STEPS_PER_FLOAT_STEP = 4  # of the audit, for each input that is run again with 
 
 
 class ProgramLockstep(NetworkLockstep):
-    executor_class = ProgramExecutor
-    base_steps = 60  # each costs about ten times as much as that of a class node
-
     def __init__(self, *arguments: Any) -> None:
         """Add a memo of comparisons, and the histories that `repeat_with_floats` has yet to run."""
         super().__init__(*arguments)
@@ -48,6 +45,17 @@ class ProgramLockstep(NetworkLockstep):
         # A program has thousands of parts, and the executions repeat its few histories.
         self.compared: dict[Hashable, Difference | None] = {}  # by snapshot and history
         self.unrepeated: dict[Hashable, tuple[Any, InputLog]] = {}  # with floats; by their inputs
+
+    @property
+    @override
+    def base_steps(self) -> int:
+        """Each step costs about ten times as much as that of a class node."""
+        return 60
+
+    @staticmethod
+    @override
+    def executor_class() -> type[ProgramExecutor]:
+        return ProgramExecutor
 
     @override
     def run(self, budget: int, max_length: int) -> Disagreement | None:

@@ -58,6 +58,7 @@ from roamcheck.programs.segments import DATA, Segment
 from roamcheck.programs.wording.steps import programs_in
 
 from .long_runs import LongRun
+from .loops import dormant_line, tuple_text
 from .subjects import Subjects, is_compared
 
 MAX_OBJECTS = 50_000
@@ -105,10 +106,21 @@ CLOCK = Place(False, "clock of {}")
 
 
 class ProgramDiagnosis(RuntimeDiagnosis):
-    timer_advice = ("set patient = True in its program",)
-    # Each step of a program costs milliseconds.
-    max_effort = 4_000
-    max_rounds = 128
+    @property
+    @override
+    def timer_advice(self) -> Sequence[str]:
+        return ("set patient = True in its program",)
+
+    @property
+    @override
+    def max_effort(self) -> int:
+        """Each step of a program costs milliseconds."""
+        return 4_000
+
+    @property
+    @override
+    def max_rounds(self) -> int:
+        return 128
 
     @override
     def grown(self, values: Sequence[Any], rounds: int) -> list[GrownPart]:
@@ -340,8 +352,7 @@ def bounding_lines(run: LongRun, names: Sequence[str]) -> Iterator[str]:
     functions = [run.looping_function(node, timer) for node, timer in timers]
     # `dormant_timers` helps only if each timer has a function by which to name it.
     if all(functions) and not mattering_functions(run, names):
-        dormant = {*run.program(names[0]).dormant_timers, *filter(None, functions)}
-        yield f"dormant_timers = {tuple_text(sorted(dormant))}"
+        yield dormant_line(run.program(names[0]), filter(None, functions))
     needed = [time + run.ahead for (node, _), time in run.first_changes.items() if node in names]
     seconds = max([*needed, *(ROUNDS_TO_ALLOW * timer.duration for _, timer in timers)]) / SECOND
     yield f"clock_limit = {ceil(seconds) if seconds > 0.1 else seconds:g}"
@@ -368,11 +379,6 @@ def ignoring_line(program: Any, attributes: Sequence[str]) -> str:
     """The line replaces the class's `ignore`, so it must keep the present names."""
     names = tuple_text([*type(program).ignore, *attributes])
     return f"ignore = {names}  # only if nothing depends on it"
-
-
-def tuple_text(names: Sequence[str]) -> str:
-    items = ", ".join(f'"{name}"' for name in names)
-    return f"({items},)" if len(names) == 1 else f"({items})"
 
 
 def cause_in(state: LocalState, samples: Sequence[Counter[Place]], spacing: int) -> Cause | None:

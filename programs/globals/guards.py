@@ -36,7 +36,6 @@ NOT_VARIABLES = ("id", "open")  # among the names that `harmless` takes
 class OwningGuards(ProgramGuards):
     """Gives a program the globals that it changes. Other nodes are still refused for that."""
 
-    shared_class = OwnGlobals
     shared: OwnGlobals
 
     def __init__(
@@ -60,6 +59,11 @@ class OwningGuards(ProgramGuards):
         references.globals = self.shared
         references.property_globals = self.properties
         references.step_classes = StepClasses(references)
+
+    @property
+    @override
+    def shared_class(self) -> type[OwnGlobals]:
+        return OwnGlobals
 
     @override
     def enter(self, frame: FrameType) -> None:

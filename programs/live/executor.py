@@ -29,6 +29,7 @@ from roamcheck.model.compiler.steps import CUTTING
 from roamcheck.model.interface import Disabled, State, fire
 from roamcheck.model.runtime.live import RandomScripts
 from roamcheck.nodes.outcomes import HandlerCall, Outcome
+from roamcheck.nodes.overriding import override
 from roamcheck.nodes.snapshot import is_snapshot
 from roamcheck.nodes.values.identity import ExactTuple
 from roamcheck.programs.kinds import is_program_class
@@ -74,12 +75,15 @@ class UnfrozenState(ProgramState, SampledState):
 
 
 class UnfrozenObjects(KnownObjects):
-    wire_class = ProgramWire
-
     def __init__(self, classes: ClassNodes, choose: Chooser, scripts: OrderedScripts) -> None:
         super().__init__(classes, choose)
         self.scripts = scripts  # are told which call makes a choice
         self.trailing: dict[str, LiveNode] = {}  # by node, the object that was last rebuilt
+
+    @property
+    @override
+    def wire_class(self) -> type[ProgramWire]:
+        return ProgramWire
 
     def wrapper_of(self, kind: type) -> type[LiveNode]:
         return LiveNode if is_program_class(kind) else OrderChoosingNode

@@ -19,6 +19,7 @@ from roamcheck.model.classes.live import LiveNode
 from roamcheck.model.classes.lowering import ClassNodes
 from roamcheck.nodes.interface import NodeState
 from roamcheck.nodes.outcomes import HandlerCall
+from roamcheck.nodes.overriding import override
 from roamcheck.nodes.snapshot import node_class
 from roamcheck.nodes.values.sets import CHOICE_SETS
 from roamcheck.programs.kinds import is_program_class
@@ -53,7 +54,10 @@ class ProgramWire(Wire):
 
 
 class ProgramObjects(LiveObjects):
-    wire_class = ProgramWire
+    @property
+    @override
+    def wire_class(self) -> type[ProgramWire]:
+        return ProgramWire
 
     def state_of(self, live: LiveNode) -> LiveState:
         """Return the state that an object has just reached."""
@@ -87,8 +91,16 @@ class ProgramStepProperty(DirectStepProperty):
 
 class ProgramExecutor(NetworkExecutor):
     layout: ProgramCompiler
-    compiler_class = ProgramCompiler
-    step_property_class = ProgramStepProperty
+
+    @property
+    @override
+    def compiler_class(self) -> type[LiveCompiler]:
+        return ProgramCompiler
+
+    @property
+    @override
+    def step_property_class(self) -> type[DirectStepProperty]:
+        return ProgramStepProperty
 
     def make_objects(self, classes: ClassNodes) -> LiveObjects:
         """Return what creates the live nodes. For the audit, it checks each copy of a message."""

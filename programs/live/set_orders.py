@@ -6,6 +6,7 @@ node is copied with sets that ask for their order, which makes that one more cho
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from contextlib import suppress
 from typing import Any
 
@@ -14,6 +15,7 @@ from roamcheck.model.classes.live import LiveCall, LiveNode
 from roamcheck.nodes.objects.freezing import UnsupportedState, freeze
 from roamcheck.nodes.objects.thawing import thaw
 from roamcheck.nodes.outcomes import HandlerCall
+from roamcheck.nodes.overriding import override
 from roamcheck.nodes.values.sets import CHOICE_SETS, ORDERS, ScriptedOrders
 
 
@@ -30,7 +32,10 @@ class LiveOrders(ScriptedOrders):
 
 
 class OrderChoosingNode(LiveNode):
-    sets = CHOICE_SETS
+    @property
+    @override
+    def sets(self) -> Mapping[type, type]:
+        return CHOICE_SETS
 
     def dispatch(self, effects: LiveCall, call: HandlerCall) -> Any:
         if call.event in RUNNERS:  # a constructor or a query

@@ -114,9 +114,6 @@ class ProgramArguments(ArgumentGuard):
 
 
 class ProgramNodes(ClassNodes):
-    guards_class = OwningGuards
-    table_class = ProgramTable
-    stubs_class = LibraryStubs
     guards: OwningGuards
     table: ProgramTable
     precision: Precision
@@ -134,6 +131,21 @@ class ProgramNodes(ClassNodes):
         self.precision = Precision(self.surroundings)
         # For properties that read a clock: note which result of each would decide a verdict.
         self.guards.properties.clocks.declare(network)
+
+    @property
+    @override
+    def guards_class(self) -> type[OwningGuards]:
+        return OwningGuards
+
+    @property
+    @override
+    def table_class(self) -> type[ProgramTable]:
+        return ProgramTable
+
+    @property
+    @override
+    def stubs_class(self) -> type[Stubs]:
+        return LibraryStubs
 
     @override
     def begin_build(self, learned: Learned) -> None:

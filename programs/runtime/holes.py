@@ -26,12 +26,15 @@ LIST_IT = SkippedOrders(holes.ONE_ORDER + "keep its members in a list, or as the
 class MixedScope(holes.Scope):
     """For programs beside other nodes, which still need every warning."""
 
-    follows_libraries = False
-
     def __init__(self, watch: SetWatch | None = None, unwatched: Container[int] = ()) -> None:
         """`unwatched` has the addresses of the code that may also run outside programs' steps."""
         self.watch = watch
         self.unwatched = unwatched
+
+    @property
+    @override
+    def follows_libraries(self) -> bool:
+        return False
 
     @override
     def warning_for(self, use: SetUse) -> str | None:
@@ -53,7 +56,10 @@ class MixedScope(holes.Scope):
 class ProgramScope(MixedScope):
     """For programs alone. Their environment and finalizers are state, and their sets ordinary."""
 
-    closed = (holes.ENVIRON, holes.FINALIZE, holes.NUMPY_GENERATOR, holes.EXACT_TYPE)
+    @property
+    @override
+    def closed(self) -> Container[str]:
+        return (holes.ENVIRON, holes.FINALIZE, holes.NUMPY_GENERATOR, holes.EXACT_TYPE)
 
     @override
     def triage(self, functions: list[Function]) -> tuple[list[Function], list[str]]:

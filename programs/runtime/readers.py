@@ -1,6 +1,6 @@
 """Reads the state of the C objects that asyncio programs hold: tasks, futures and their helpers.
 
-`ProgramRuntime` lists `READERS`, so they apply to networks with a program and to no others. None of
+`ProgramRuntime` adds `READERS`, so they apply to networks with a program and to no others. None of
 these objects can be rebuilt, so a program is restored by running its inputs again.
 
 What a reader returns stands for the object when two states are compared. So it must cover all that

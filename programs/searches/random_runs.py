@@ -1,81 +1,43 @@
-"""Draw random runs of programs on live objects, and hand each to `ProgramFindings`.
+"""Draw random runs of programs on live objects, and confirm their leads.
 
 Plain nodes fall back on the state graph whenever live objects serve badly. For programs a step
 there costs about a hundred here, so they stay live, and even go on after a known exception.
 
-A run is recorded as its *origin*, the state of the random numbers before the nodes start, and its
-*turns*, each a step with the options that it chose. Those two repeat it. A *lead* is a failing run
-that the graph has yet to confirm. To confirm one often rebuilds the model, and the search then
-begins again with the same seeds. So leads are kept by seed, and outlive a `ProgramRuns`.
-
-The *executor* takes steps, which are indices into the model's, and the *observer* evaluates the
-properties. The *sampler* has the search's budget, counts and traces; its `pending` numbers the
-properties without a trace. A `Walk` is a run being drawn: its `start`, the steps `taken` with their
-states, and its `failures`. `weigh` draws how likely each step is in one run.
+To confirm a lead often rebuilds the model, and the search then begins again with the same seeds.
+So leads are kept by seed, and outlive a `ProgramRuns`.
 """
 
 from __future__ import annotations
 
-from random import Random
+from dataclasses import dataclass, field
 
-from roamcheck.checker.core.networks.buildable import BuildableNetwork
 from roamcheck.checker.core.networks.builder import NetworkBuilder
 from roamcheck.checker.core.support.interrupts import check_interrupt
-from roamcheck.checker.core.support.options import COMPARED_PROGRAM_STATES
 from roamcheck.checker.explorer.sampling import live_runs
-from roamcheck.checker.explorer.sampling.live_runs import Ending, LiveRuns, Memory, Sampling, Walk
-from roamcheck.checker.explorer.sampling.sampler import EXCEPTION, NeedsGraph, Sampler
+from roamcheck.checker.explorer.sampling.live_runs import Ending, LiveRuns, Memory, Walk
+from roamcheck.checker.explorer.sampling.sampler import NeedsGraph, Sampler
 from roamcheck.checker.explorer.sampling.weights import Periods, Weigh, Weights
 from roamcheck.model.interface import State
 from roamcheck.nodes.errors import HandlerError
-from roamcheck.programs.live.confirmation.findings import ProgramFindings
-from roamcheck.programs.live.confirmation.leads import Leads
+from roamcheck.nodes.overriding import override
+from roamcheck.programs.live.confirmation.confirmer import Confirmer
+from roamcheck.programs.live.confirmation.leads import Lead, Leads
 from roamcheck.programs.live.executor import SamplingExecutor
+from roamcheck.programs.live.model import LiveModel
 from roamcheck.programs.live.observer import ProgramObserver
 from roamcheck.programs.live.replays import LiveRun, RandomStart, Turn
 
+from .alternation import Alternation
+from .random_leads import RandomLeads
 from .weights import ProgramPlanner, choice_rates
 
 
-class OwnRandom(Random):
-    """Keeps the methods that a program's step replaces with ones that must inspect the stack."""
+@dataclass
+class FoundLeads:
+    """The leads of one search's random runs, through all builds of its model."""
 
-    random = Random.random
-    getrandbits = Random.getrandbits
-
-
-class ProgramSampling(Sampling):
-    """Serves one search, through all builds of its model."""
-
-    late_start_note = (
-        "note: sampling begins only after {max_states:,} states, which can take hours for large"
-        " programs; pass --max-states 100 to sample at once"
-    )
-
-    def __init__(self) -> None:
-        self.leads = Leads()
-
-    def live_runs(self, builder: NetworkBuilder, sampler: Sampler, memory: Memory) -> LiveRuns:
-        """Return what samples the latest build of the model.
-
-        `memory` keeps the runs that found nothing in earlier builds: a run that has asked for no
-        rebuild is a run of all later models too.
-        """
-        return ProgramRuns(builder, sampler, memory, self.leads)
-
-    def compared_states(self, is_late: bool) -> int:
-        """Return how many states to search for a shorter trace than the sampled one.
-
-        That can take as long as the sampling, so it is left out once the time limit has passed.
-        """
-        return 0 if is_late else COMPARED_PROGRAM_STATES
-
-    def can_keep_models(self, system: BuildableNetwork) -> bool:
-        """The seeds of a sweep cannot share models, since a clock is refined by all calls so far.
-
-        The result of one seed would depend on those before it.
-        """
-        return False
+    leads: Leads = field(default_factory=Leads)
+    by_seed: dict[int, list[Lead]] = field(default_factory=dict)
 
 
 class ProgramRuns(LiveRuns):
@@ -85,49 +47,47 @@ class ProgramRuns(LiveRuns):
     observer: ProgramObserver
 
     def __init__(
-        self, builder: NetworkBuilder, sampler: Sampler, memory: Memory, leads: Leads
+        self,
+        builder: NetworkBuilder,
+        sampler: Sampler,
+        memory: Memory,
+        found: FoundLeads,
+        alternation: Alternation | None,
     ) -> None:
-        """The base class makes the executor and observer. `memory` and `leads` outlive a build."""
-        super().__init__(builder, sampler, memory)
-        self.findings = ProgramFindings(builder, sampler, self.executor, leads)
+        """All but `sampler` outlive a build. `alternation` gives turns to the deviations."""
+        self.live = LiveModel(builder, sampler)
+        super().__init__(sampler, memory, self.live.executor, self.live.observer)
+        self.found = found
+        self.alternation = alternation
+        self.random_leads = RandomLeads(self.live, found.leads)
+        self.confirmer = Confirmer(self.live, found.leads, self.random_leads.shrink)
 
-    def make_executor(self) -> SamplingExecutor:
-        """Return what takes the steps. Properties are trusted to leave the programs unchanged."""
-        return self.builder.make_executor(SamplingExecutor, OwnRandom(0), trusts_properties=True)
+    @override
+    def sample(self, seed: int, weigh: Weigh) -> bool:
+        if self.alternation is not None and self.alternation.before_run(self.sampler):
+            self.live.renew_observer()
+        self.observer = self.live.observer
+        return super().sample(seed, weigh)
 
-    def make_observer(self) -> ProgramObserver:
-        """Return what evaluates the properties that have no trace yet."""
-        observer = ProgramObserver(self.executor, self.pending_properties())
-        # EXCEPTION numbers the built-in `no_exception`. Once that has a trace, runs avoid the steps
-        # that raise, instead of ending there.
-        observer.seeks_errors = EXCEPTION in self.sampler.pending
-        return observer
-
-    def planner(self) -> ProgramPlanner:
-        """Return what weighs the steps, so that the faults spread over the length of a run."""
-        return ProgramPlanner(self.model, self.sampler.max_steps)
-
+    @override
     def judge(self, seed: int, weigh: Weigh) -> bool:
         """Count the run with this seed, confirm its leads, and return whether it has any."""
-        findings = self.findings
+        found = self.found
         # A Ctrl-C was put off so that an earlier lead could still be confirmed.
-        if findings.leads.is_interrupted:
+        if found.leads.is_interrupted:
             raise KeyboardInterrupt
-        if leads := findings.leads.by_seed.get(seed):  # from before a rebuild
+        if leads := found.by_seed.get(seed):  # from before a rebuild
             self.count(leads[0].sampled_length)
-        elif not self.gives_lead(seed, weigh):
+        elif leads := self.leads_of_new_run(seed, weigh):
+            found.by_seed[seed] = leads
+            found.leads.by_run.append(leads)
+        else:
             return False
-        findings.confirm_leads(seed, self.observer)
-        # The properties that now have a trace need no more evaluation.
-        self.observer = self.make_observer()
+        self.confirmer.examine(leads)
         return True
 
-    def gives_lead(self, seed: int, weigh: Weigh) -> bool:
-        """Execute and count a new run. Raises NeedsGraph if the graph must take over the search.
-
-        Returns whether it has left a lead in `findings`. A *spot check* repeats steps on the graph,
-        whose guards notice impure code; SPOT_CHECKS has the numbers of the runs that get one.
-        """
+    def leads_of_new_run(self, seed: int, weigh: Weigh) -> list[Lead]:
+        """Execute and count a run. Raises NeedsGraph if the graph must take over the search."""
         # This calls `extend`, which sets `origin` and `turns`.
         walk = self.walk(seed, weigh)
         if walk.start is None:  # a node has raised while starting
@@ -136,30 +96,33 @@ class ProgramRuns(LiveRuns):
         length = len(walk.taken)
         # Something other than a handler has raised, such as a property.
         if walk.is_doubtful:  # the graph gives the usual report of a mistake in the model
-            self.findings.spot_check(run, length)
+            self.confirmer.spot_check(run, length)
             raise NeedsGraph
         self.count(length)
-        if self.findings.judge(run, seed):
-            return True
+        if leads := self.random_leads.leads_of(run):
+            return leads
         if self.sampler.run_count in live_runs.SPOT_CHECKS:  # the guards see a few runs anyway
-            self.findings.spot_check(run)
+            self.confirmer.spot_check(run)
         if len(self.lengths) < live_runs.MAX_REMEMBERED_RUNS:
             self.lengths[seed] = length  # after a rebuild, it is only counted
-        return False
+        return []
 
+    @override
     def finish(self) -> Ending:
-        """Confirm the leads that are left when the sampling stops.
-
-        The result tells the search of a Ctrl-C, of the traces that it need not shrink, and of the
-        leads without a trace. `example` is the number of the run that found a trace, and
-        `graph_from` that of the last run before the graph took over.
-        """
-        self.findings.confirm_remaining(self.make_observer())
-        found = self.sampler.counterexamples
+        ending = self.confirmer.finish()
+        sampler = self.sampler
+        if self.alternation is not None:
+            self.alternation.add_counts(sampler)
         # Until the graph took over, each run was shrunk on live objects, or before it was stored.
-        shrunk = [name for name in found if found[name].example <= self.sampler.graph_from]
-        return Ending(self.findings.leads.is_interrupted, shrunk, self.findings.unconfirmed)
+        found = sampler.counterexamples.items()
+        return ending._replace(shrunk=[n for n, hit in found if hit.example <= sampler.graph_from])
 
+    @override
+    def planner(self) -> ProgramPlanner:
+        """Return what weighs the steps, so that the faults spread over the length of a run."""
+        return ProgramPlanner(self.model, self.sampler.max_steps)
+
+    @override
     def extend(self, walk: Walk, periods: Periods) -> None:
         """Fill the empty `walk` with a run, and record what repeats it.
 
@@ -176,9 +139,10 @@ class ProgramRuns(LiveRuns):
         self.earlier_repeats = self.executor.objects.repeated_inputs
         # Hold back garbage collection, whose finalizers would change a live program. Also redirect
         # the file and random functions once, rather than in every step.
-        with self.findings.runtime.stepping():
+        with self.live.builder.system.runtime.stepping():
             super().extend(walk, periods)
 
+    @override
     def advance(self, walk: Walk, untried: list[int], index: int | None, weights: Weights) -> bool:
         """Take step `index`, or else another of `untried`. Return whether the run goes on.
 
@@ -197,6 +161,7 @@ class ProgramRuns(LiveRuns):
         repeats = self.executor.objects.repeated_inputs - self.earlier_repeats
         return repeats <= live_runs.MAX_REPEATS_PER_STEP * (len(walk.taken) + live_runs.GRACE_STEPS)
 
+    @override
     def take(self, state: State, index: int, cut_off: list[int]) -> State | None:
         """Return the state after a step, if any, and record its turn.
 

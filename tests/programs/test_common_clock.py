@@ -47,9 +47,8 @@ def test_a_clock_moves_without_timers_of_its_own():
     trace, enabled = run({"a": Sleeper([2], peer="b"), "b": Sleeper()}, "wait; deliver(a, b)")
     assert log(trace, "b") == [("start", 0), ("message", 2)]
     assert enabled == {"timeout(a)"}
-    assert (
-        trace.system.learned.runtime_settings == COMMON_CLOCK.runtime_settings
-    )  # no rebuild for the readings
+    # The readings need no rebuild.
+    assert trace.system.learned.runtime_settings == COMMON_CLOCK.runtime_settings
 
 
 def test_a_timer_cannot_fire_before_it_is_due():

@@ -68,8 +68,6 @@ NO_CLAIMS = Claims(properties=(), found_exception=True)
 class Lockstep:
     """Compares `executor` with `tables`, and its properties with their `memos`."""
 
-    base_steps = 160  # the default budget after a short search: about 50 ms
-
     def __init__(
         self, executor: Executor, tables: MemoTables, memos: PredicateMemos, claims: Claims
     ) -> None:
@@ -91,6 +89,11 @@ class Lockstep:
         self.agreed = 0  # steps in all executions; calling `start` is one
         self.remaining = 0  # steps of the budget
         self.execution: list[Callable[[], str]] = []  # gives the text of each step on demand
+
+    @property
+    def base_steps(self) -> int:
+        """The default budget after a short search: about 50 ms."""
+        return 160
 
     def is_comparable(self, prop: Property) -> bool:
         return prop.kind in STATE_KINDS

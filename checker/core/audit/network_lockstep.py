@@ -29,7 +29,6 @@ class NetworkLockstep(Lockstep):
     """`compiler` is the one that built the search's model."""
 
     executor: NetworkExecutor
-    executor_class = NetworkExecutor
 
     def __init__(
         self,
@@ -48,6 +47,10 @@ class NetworkLockstep(Lockstep):
         self.last_row: Row = ()
         if executor.objects is not None:
             executor.objects.on_rebuild = self.require_repeated
+
+    @staticmethod
+    def executor_class() -> type[NetworkExecutor]:
+        return NetworkExecutor
 
     def is_comparable(self, prop: Property) -> bool:
         # A node that changes its class also changes what a liveness property demands of it.

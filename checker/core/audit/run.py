@@ -29,7 +29,7 @@ MIN_STEPS = 40  # a search that has wrongly merged states has small counts
 DISAGREES = "the audit disagrees with the search"
 
 
-def default_budget(stats: Stats, model: Model, base_steps: int = Lockstep.base_steps) -> int:
+def default_budget(stats: Stats, model: Model, base_steps: int) -> int:
     """Return a number of steps that costs about 50 ms, or a twentieth of a longer search.
 
     It depends on counts alone, so that a result is repeatable. Larger searches are faster per
@@ -114,5 +114,5 @@ def lockstep_for(
     memos = PredicateMemos(tables.values) if search is None else search.predicates
     kind = lockstep_of(builder.system.runtime)
     trusts_properties = builder.lowering is None or builder.lowering.views.shares_copies
-    executor = builder.make_executor(kind.executor_class, Random(SEED), trusts_properties)
+    executor = builder.make_executor(kind.executor_class(), Random(SEED), trusts_properties)
     return kind(executor, tables, memos, claims, builder.compiler)

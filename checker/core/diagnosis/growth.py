@@ -32,10 +32,20 @@ class GrownPart:
 class RuntimeDiagnosis:
     """What a `Runtime` can tell about the growth of its nodes, beyond their attributes."""
 
-    timer_advice: Sequence[str] = ()  # further ways to keep a timer from filling a queue
-    # Lower limits for a runtime whose steps are slow.
-    max_effort = maxsize  # states in one count
-    max_rounds = maxsize  # of a cycle, to confirm that it keeps growing
+    @property
+    def timer_advice(self) -> Sequence[str]:
+        """Further ways to keep a timer from filling a queue."""
+        return ()
+
+    @property
+    def max_effort(self) -> int:
+        """The most states in one count. A runtime whose steps are slow lowers it."""
+        return maxsize
+
+    @property
+    def max_rounds(self) -> int:
+        """The most rounds of a cycle, to confirm that it keeps growing."""
+        return maxsize
 
     def grown(self, values: Sequence[Any], rounds: int) -> list[GrownPart] | None:
         """Return what grew over three values of a slot, or None to have its attributes compared."""

@@ -59,8 +59,6 @@ class Wire(Packer):
 class LiveObjects(ObjectLayer):
     """What the live nodes of one executor share. `choose` resolves their choices."""
 
-    wire_class: type[Wire] = Wire
-
     def __init__(self, classes: ClassNodes, choose: Chooser, compares_copies: bool) -> None:
         self.classes = classes
         self.wire = self.wire_class(classes.references, compares_copies)
@@ -69,6 +67,10 @@ class LiveObjects(ObjectLayer):
         self.on_rebuild: Callable[[LiveState], object] | None = None
         self.repeated_inputs = 0  # by all rebuilds
         self.lent: list[LiveState] = []  # to the property that is being evaluated
+
+    @property
+    def wire_class(self) -> type[Wire]:
+        return Wire
 
     def launch_all(self) -> Network:
         """Return the network with a live object in place of each blueprint."""

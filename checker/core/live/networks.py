@@ -178,8 +178,6 @@ class NetworkExecutor(Executor):
     """
 
     has_live_objects = True
-    compiler_class = LiveCompiler
-    step_property_class = DirectStepProperty
 
     def __init__(
         self,
@@ -225,6 +223,14 @@ class NetworkExecutor(Executor):
         self.unconditional: list[int] = []
         for index, step in enumerate(model.steps):
             self.add_condition(index, step)
+
+    @property
+    def compiler_class(self) -> type[LiveCompiler]:
+        return LiveCompiler
+
+    @property
+    def step_property_class(self) -> type[DirectStepProperty]:
+        return DirectStepProperty
 
     def make_objects(self, classes: ClassNodes) -> LiveObjects:
         from .live_nodes import LiveObjects  # slow to import

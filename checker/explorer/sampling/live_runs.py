@@ -10,6 +10,7 @@ The graph samples the models that live objects would serve badly; see `Sampling`
 
 from __future__ import annotations
 
+from abc import ABC, abstractmethod
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import cached_property, partial
@@ -30,7 +31,7 @@ from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
 from roamcheck.checker.core.verdicts.verdict import Unknown
 from roamcheck.checker.explorer.hooks import ExplorerHooks
 from roamcheck.model.compiler.set_warnings import set_warnings
-from roamcheck.model.interface import Model, Property, State
+from roamcheck.model.interface import Model, State
 from roamcheck.nodes.errors import HandlerError, RebuildModel
 from roamcheck.nodes.runtime import Runtime
 
@@ -57,8 +58,10 @@ MAX_REMEMBERED_RUNS = 100_000  # bounds `Memory.lengths`
 class Sampling:
     """How one search samples a network of plain nodes. A `Runtime` may supply a subclass."""
 
-    # For a sweep, which samples only after an exhaustive search has reached `{max_states}`.
-    late_start_note = ""
+    @property
+    def late_start_note(self) -> str:
+        """For a sweep, which samples only after a search has reached `{max_states}`."""
+        return ""
 
     def begin(
         self, system: System, options: SamplingOptions, on_violation: ViolationListener | None
@@ -83,7 +86,7 @@ class Sampling:
         if memory.layout is not sampler.model.layout:
             memory.layout = sampler.model.layout
             memory.lengths.clear()
-        return LiveRuns(builder, sampler, memory) if memory.is_suitable else None
+        return PlainRuns(builder, sampler, memory) if memory.is_suitable else None
 
     def compared_states(self, is_late: bool) -> int:
         """Return how many states to search for a shorter trace. `is_late`: the time is up."""
@@ -157,32 +160,23 @@ def has_predictable_code(classes: ClassNodes) -> bool:
     return not any(set_warnings(classes.network, nodes, shared.scan, keeps_sets=True))
 
 
-class LiveRuns:
-    """Executes runs for a strategy, and passes their counts and findings to `sampler`."""
+class LiveRuns(ABC):
+    """Draws runs on live objects for a strategy. A subclass judges them, for its kind of nodes."""
 
-    def __init__(self, builder: NetworkBuilder, sampler: Sampler, memory: Memory) -> None:
-        self.builder = builder
+    def __init__(
+        self, sampler: Sampler, memory: Memory, executor: DirectExecutor, observer: Observer
+    ) -> None:
         self.sampler = sampler
         self.lengths = memory.lengths
-        executors = {} if memory.executors is None else memory.executors
-        if id(sampler.model) not in executors:
-            executors[id(sampler.model)] = self.make_executor()
-        self.executor = executors[id(sampler.model)]
-        self.rng = self.executor.rng  # each run sets its own seed
-        self.model = self.executor.model
+        self.executor = executor
+        self.observer = observer
+        self.rng = executor.rng  # each run sets its own seed
+        self.model = executor.model
         self.is_node_step = [step.kind.is_node_step for step in self.model.steps]
-        self.observer = self.make_observer()
-        self.followed = 0  # runs
 
-    def make_executor(self) -> DirectExecutor:
-        return self.builder.make_executor(DirectExecutor, Random(0), trusts_properties=True)
-
-    def make_observer(self) -> Observer:
-        return Observer(self.executor, self.pending_properties())
-
-    def pending_properties(self) -> list[Property]:
-        properties = enumerate(self.sampler.model.properties)
-        return [prop for index, prop in properties if index in self.sampler.pending]
+    @abstractmethod
+    def judge(self, seed: int, weigh: Weigh) -> bool:
+        """Do what `sample` says, once the budget allows it. Raises NeedsGraph."""
 
     def planner(self) -> Planner:
         return Planner(self.model)
@@ -207,61 +201,6 @@ class LiveRuns:
     def count(self, length: int) -> None:
         self.sampler.count(length)
         self.sampler.live_runs += 1
-
-    def is_wasteful(self) -> bool:
-        sampler = self.sampler
-        repeats = self.executor.objects.repeated_inputs
-        return (
-            repeats > MAX_REPEATS_PER_STEP * (sampler.steps + GRACE_STEPS)
-            or self.followed > MAX_FOLLOWED_SHARE * sampler.run_count + GRACE_RUNS
-            # A live run ends at an exception, whereas one on the graph takes another step.
-            or EXCEPTION not in sampler.pending
-        )
-
-    def judge(self, seed: int, weigh: Weigh) -> bool:
-        if self.is_wasteful():
-            raise NeedsGraph
-        sampler = self.sampler
-        walk = self.walk(seed, weigh)
-        is_spot_check = sampler.run_count + 1 in SPOT_CHECKS
-        is_suspect = walk.failures or walk.is_doubtful
-        if not (is_suspect or is_spot_check):
-            if len(self.lengths) < MAX_REMEMBERED_RUNS:
-                self.lengths[seed] = len(walk.taken)
-            self.count(len(walk.taken))
-            return False
-        self.followed += 1
-        taken = walk.taken if is_suspect else walk.taken[:MAX_SPOT_CHECK_STEPS]
-        run = follow(self.lockstep, sampler, walk.start, taken)
-        if isinstance(run, str) or (walk.failures and not run.violations):
-            self.report(walk, seed, weigh, run if isinstance(run, str) else "no such failure")
-            raise NeedsGraph
-        if not run.violations:
-            self.lengths[seed] = len(walk.taken)
-            self.count(len(walk.taken))
-            return False
-        self.count(len(run.steps))
-        sampler.record(run)
-        self.observer = self.make_observer()
-        return True
-
-    @cached_property
-    def lockstep(self) -> NetworkLockstep:
-        return make_lockstep(self.builder, self.executor, self.sampler.graph)
-
-    def report(self, walk: Walk, seed: int, weigh: Weigh, reason: str) -> None:
-        """Record the failures that the graph does not confirm, unless the user's code is why."""
-        self.builder.verify()  # a handler that changes a global is refused
-        # A property may change its arguments. Such a failure goes away if they are rebuilt.
-        self.executor = self.builder.make_executor(DirectExecutor, self.rng, False)
-        self.observer = self.make_observer()
-        for name in self.walk(seed, weigh).failures if walk.failures else ():
-            self.sampler.disagreements[name] = (
-                f"run {self.sampler.run_count + 1} fails on live objects, but does not replay:"
-                f" {reason}"
-            )
-
-    # ---- on live objects -------------------------------------------------------------------------
 
     def walk(self, seed: int, weigh: Weigh) -> Walk:
         """Execute a run until it fails, ends or reaches the step limit."""
@@ -334,3 +273,76 @@ class LiveRuns:
             return after
         cut_off.append(index)
         return None
+
+
+class PlainRuns(LiveRuns):
+    """Follows each suspect run on the graph, and leaves the search to it if that is faster."""
+
+    def __init__(self, builder: NetworkBuilder, sampler: Sampler, memory: Memory) -> None:
+        executors = {} if memory.executors is None else memory.executors
+        if id(sampler.model) not in executors:
+            executors[id(sampler.model)] = builder.make_executor(
+                DirectExecutor, Random(0), trusts_properties=True
+            )
+        executor = executors[id(sampler.model)]
+        super().__init__(
+            sampler, memory, executor, Observer(executor, sampler.pending_properties())
+        )
+        self.builder = builder
+        self.followed = 0  # runs
+
+    def make_observer(self) -> Observer:
+        return Observer(self.executor, self.sampler.pending_properties())
+
+    def is_wasteful(self) -> bool:
+        sampler = self.sampler
+        repeats = self.executor.objects.repeated_inputs
+        return (
+            repeats > MAX_REPEATS_PER_STEP * (sampler.steps + GRACE_STEPS)
+            or self.followed > MAX_FOLLOWED_SHARE * sampler.run_count + GRACE_RUNS
+            # A live run ends at an exception, whereas one on the graph takes another step.
+            or EXCEPTION not in sampler.pending
+        )
+
+    def judge(self, seed: int, weigh: Weigh) -> bool:
+        if self.is_wasteful():
+            raise NeedsGraph
+        sampler = self.sampler
+        walk = self.walk(seed, weigh)
+        is_spot_check = sampler.run_count + 1 in SPOT_CHECKS
+        is_suspect = walk.failures or walk.is_doubtful
+        if not (is_suspect or is_spot_check):
+            if len(self.lengths) < MAX_REMEMBERED_RUNS:
+                self.lengths[seed] = len(walk.taken)
+            self.count(len(walk.taken))
+            return False
+        self.followed += 1
+        taken = walk.taken if is_suspect else walk.taken[:MAX_SPOT_CHECK_STEPS]
+        run = follow(self.lockstep, sampler, walk.start, taken)
+        if isinstance(run, str) or (walk.failures and not run.violations):
+            self.report(walk, seed, weigh, run if isinstance(run, str) else "no such failure")
+            raise NeedsGraph
+        if not run.violations:
+            self.lengths[seed] = len(walk.taken)
+            self.count(len(walk.taken))
+            return False
+        self.count(len(run.steps))
+        sampler.record(run)
+        self.observer = self.make_observer()
+        return True
+
+    @cached_property
+    def lockstep(self) -> NetworkLockstep:
+        return make_lockstep(self.builder, self.executor, self.sampler.graph)
+
+    def report(self, walk: Walk, seed: int, weigh: Weigh, reason: str) -> None:
+        """Record the failures that the graph does not confirm, unless the user's code is why."""
+        self.builder.verify()  # a handler that changes a global is refused
+        # A property may change its arguments. Such a failure goes away if they are rebuilt.
+        self.executor = self.builder.make_executor(DirectExecutor, self.rng, False)
+        self.observer = self.make_observer()
+        for name in self.walk(seed, weigh).failures if walk.failures else ():
+            self.sampler.disagreements[name] = (
+                f"run {self.sampler.run_count + 1} fails on live objects, but does not replay:"
+                f" {reason}"
+            )

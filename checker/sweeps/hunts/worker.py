@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import json
-from abc import ABC, abstractmethod
+from abc import abstractmethod
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Generic
@@ -18,7 +18,7 @@ from roamcheck.checker.explorer.hunts.hunter import Hunter
 from roamcheck.checker.explorer.hunts.interface import F, HuntRun, R, SeedHunter
 from roamcheck.checker.explorer.hunts.pairs import MessageSize, Pairing
 from roamcheck.checker.explorer.hunts.runs import Failure, Run
-from roamcheck.checker.sweeps.jobs import Job
+from roamcheck.checker.sweeps.jobs import Job, ReportsDeaths
 from roamcheck.checker.sweeps.rows import (
     DEFAULTS,
     OUTCOMES,
@@ -34,7 +34,7 @@ from roamcheck.spec.protocols import KNOWN_PROTOCOLS
 
 
 @dataclass(kw_only=True)
-class SeedWorker(ABC, Generic[R, F]):
+class SeedWorker(ReportsDeaths, Generic[R, F]):
     """Runs a job's seed. A job without one has a seed and a property to shrink as its payload.
 
     The hunts are kept here, because a payload is pickled again for every few seeds.

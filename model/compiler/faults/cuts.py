@@ -7,7 +7,7 @@ crashing node has an optional twin, with the argument "cut". The twin runs the s
 
 A class node can be cut just before and just after each message, and has its attributes of that
 moment. A frozen node has no moments: it has its next state, and any prefix of its sends. If a
-node's runtime `ChoosesCuts`, each call has one point, with an outcome for each of its moments.
+node's runtime has `run_cut`, each call has one point, with an outcome for each of its moments.
 """
 
 from __future__ import annotations
@@ -29,7 +29,7 @@ from roamcheck.nodes.errors import HandlerError
 from roamcheck.nodes.interface import NodeState
 from roamcheck.nodes.outcomes import REQUESTS, HandlerCall
 from roamcheck.nodes.recording import RECEIVER_DOWN
-from roamcheck.nodes.runtime import ChoosesCuts, runtime_of
+from roamcheck.nodes.runtime import runtime_of
 from roamcheck.nodes.sends import Cut
 from roamcheck.nodes.snapshot import is_snapshot, node_class
 
@@ -144,7 +144,7 @@ def is_cut(sends: Sequence[Any]) -> bool:
 
 
 def chooses_cuts(node: Any) -> bool:
-    return issubclass(type(runtime_of(node_class(node))), ChoosesCuts)
+    return runtime_of(node_class(node)).run_cut is not None
 
 
 def count_cuts(node: Any, whole: list[Any]) -> int:

@@ -38,7 +38,7 @@ from roamcheck.checker.core.traces.trace import Trace, TraceStep, live_node, wit
 from roamcheck.checker.core.traces.widened import ImpossibleTiming, extended
 from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
 from roamcheck.checker.core.verdicts.verdict import Violated
-from roamcheck.checker.explorer.outlook import LIVENESS_KINDS, SUPPORTED_KINDS, Lookahead
+from roamcheck.checker.explorer.outlook import LIVENESS_KINDS, SUPPORTED_KINDS, Lookahead, Prospect
 from roamcheck.checker.explorer.sampling.lazy_graph import LazyGraph
 from roamcheck.model.interface import (
     Disabled,
@@ -234,11 +234,11 @@ class Explorer:
         )
         # Each next step is marked with the prospects of the selected property after it.
         marks = [
-            "must fail" if s.error or has_failed else self.outlook_label(s.after, selected)
+            Prospect.MUST_FAIL if s.error or has_failed else self.outlook_label(s.after, selected)
             for s in successors
         ]
         if trace.is_widened:  # the look-ahead does not solve for real times
-            marks = [mark.replace("can fail", "might fail") for mark in marks]
+            marks = [Prospect.MIGHT_FAIL if m is Prospect.CAN_FAIL else m for m in marks]
         if trace.violation is None:
             # A longer wait repeats a tick that is already counted.
             single_marks = [m for s, m in zip(successors, marks, strict=True) if s.count == 1]
@@ -333,23 +333,22 @@ class Explorer:
         nodes = self.builder.system.presenter.nodes(self.model, state).items()
         return {name: self.restore(n) if isinstance(n, Snapshot) else n for name, n in nodes}
 
-    def outlook_label(self, state: State, selected: str) -> str:
-        """Return a mark such as "can fail" for a state, or "" if the look-ahead is inconclusive."""
+    def outlook_label(self, state: State, selected: str) -> Prospect:
         if selected not in self.lookaheads:
-            return ""
+            return Prospect.UNKNOWN
         outlook = self.lookaheads[selected].outlook_from(state)
-        return "" if outlook is None else outlook.label
+        return Prospect.UNKNOWN if outlook is None else outlook.label
 
     def with_progress_headline(
-        self, view: TraceView, trace: Trace, selected: str, marks: list[str]
+        self, view: TraceView, trace: Trace, selected: str, marks: list[Prospect]
     ) -> TraceView:
         """Return the view with the headline for an execution that shows no violation.
 
-        `marks` has a label for each enabled step. "can fail" and "must fail" mean that the selected
-        property can be violated after that step.
+        `marks` has the prospect of the selected property after each enabled step.
         """
         steps = trace.length
-        risky = sum(mark.endswith("fail") for mark in marks)
+        failing = Prospect.MIGHT_FAIL, Prospect.CAN_FAIL, Prospect.MUST_FAIL
+        risky = sum(mark in failing for mark in marks)
         position = "At the start" if not steps else f"After {steps} step{'s' * (steps > 1)}"
         enabled = f"{len(marks)} {'step is' if len(marks) == 1 else 'steps are'} enabled"
         if not marks:
@@ -368,7 +367,7 @@ class Explorer:
         path: Execution,
         state: State,
         selected: str,
-        choices: Iterable[tuple[TraceStep, Row, str]],
+        choices: Iterable[tuple[TraceStep, Row, Prospect]],
         impossible: Iterable[str],
     ) -> str:
         """Return HTML with a link for each enabled step, and the list of disabled ones.
@@ -382,7 +381,7 @@ class Explorer:
             # `count` exceeds 1 for a wait of several clock ticks.
             steps_taken = path.steps + (step.index,) * step.count
             href = escape(self.address(Execution(steps_taken, path.initial), selected))
-            css_class = {"must fail": "bad", "safe": "safe"}.get(mark, "")
+            css_class = {Prospect.MUST_FAIL: "bad", Prospect.SAFE: "safe"}.get(mark, "")
             label = escape(row.brief)
             badge = f' <i class="{css_class}">{mark}</i>'
             lines.append(

@@ -6,7 +6,8 @@ import os
 from dataclasses import replace
 from pathlib import Path
 
-from roamcheck.checker.core.presenter.fault_text import is_one_way, timer_changes, timer_deadlines
+from roamcheck.checker.core.presenter.fault_text import is_one_way, timer_deadlines
+from roamcheck.checker.core.presenter.presenter import NodePresenter
 from roamcheck.checker.core.presenter.tcp_text import step_end
 from roamcheck.checker.core.support.text import without_lists
 from roamcheck.checker.core.traces import fates
@@ -18,7 +19,7 @@ from roamcheck.checker.core.traces.queue_changes import queue_changes
 from roamcheck.checker.core.traces.trace import Trace, TraceStep
 from roamcheck.checker.core.traces.tracking import TrackedMessage
 from roamcheck.checker.core.verdicts.failures import user_frames
-from roamcheck.checker.core.wording.changes import OVERLAP, PAUSE, SlotChange, diff_values
+from roamcheck.checker.core.wording.changes import slot_differences
 from roamcheck.checker.core.wording.display import display_violation
 from roamcheck.checker.core.wording.readable import readable
 from roamcheck.model.compiler.network_layout import is_history
@@ -32,6 +33,13 @@ from .view import Arrow, Row, Table, Topology, TraceView, truncate
 
 class NetworkPagePresenter(PagePresenter):
     """Describes the trace of a user-defined network for its HTML page."""
+
+    def __init__(self, trace: Trace) -> None:
+        super().__init__(trace)
+        presenter = trace.system.presenter
+        assert isinstance(presenter, NodePresenter)
+        self.presenter = presenter
+        self.headlines = replace(presenter, shorten=headline_value)
 
     def captions(self, messages: list[TrackedMessage]) -> Captions:
         """Return the text above the chart: a title, the outcome and the model's settings."""
@@ -56,37 +64,28 @@ class NetworkPagePresenter(PagePresenter):
     def row(self, step: TraceStep) -> Row:
         """Return a step's row, with the changes that it makes to the nodes."""
         arguments = step.arguments
-        source, target = arguments.get("from"), arguments.get("to")
-        headline = str(step)
-        if type(step.consumed) is tuple:
-            # Show a plain tuple message without the quotes around its strings.
-            headline = headline.replace(readable(step.consumed), compact(step.consumed))
-        # The arrow already shows the sender.
-        if (brief := step.presenter.verbatim_brief(step, headline)) is None:
-            headline = shorten_enums(headline)
-            brief = headline.replace(f" from {source} to {target}", "")
-            brief = brief.replace(f" from {source}", "")
-        changes = change_lines(step)
-        if any(line.endswith((PAUSE, OVERLAP)) for line in changes):
-            brief += ", and pauses"
-        actor = arguments.get("who") or arguments.get("node") or target
+        headline, brief = self.headlines.sentence(step), self.headlines.brief(step)
+        actor = arguments.get("who") or arguments.get("node") or arguments.get("to")
         # No node acts when a message is lost, or is dropped by a partition.
         is_dropped = LinkSlots.of(step.model).is_blocked_delivery(step.step, step.before)
         # A "local" step is drawn as a badge, because no arrow ends in it. That includes a step that
         # raises, if the message that it consumed is unknown.
         has_unknown_input = step.error is not None and step.consumed is None
+        if has_unknown_input:  # the sentence may quote the handler's call
+            headline, brief = shorten_enums(headline), shorten_enums(brief)
+        changes = change_lines(step, self.presenter)
         row = Row(
             headline=truncate(headline, 300),
             brief=truncate(brief + cut_off_note(step), 120),
             actor=None if step.action == "lose" or is_dropped else actor,
             is_local=has_unknown_input or step.action not in (*fates.DELIVERIES, "return", "lose"),
             changes=tuple(truncate(shorten_enums(line), 400) for line in changes),
-            badge=badge_text(step),
+            badge=badge_text(step, replace(self.presenter, shorten=compact)),
             steps=step.count,
             time="" if step.time is None else format_seconds(step.time),
             is_tick=is_tick(step.step),
         )
-        if step.error is None and (line := step.presenter.link_line(step)):
+        if step.error is None and (line := self.presenter.link_line(step)):
             return replace(row, link=line.nodes, link_label=line.label, is_link_up=line.is_up)
         return row
 
@@ -112,7 +111,9 @@ class NetworkPagePresenter(PagePresenter):
             ends = (end._replace(number=names.name(*end[:3])) for end in topology.connections)
             topologies.append(replace(topology, connections=tuple(ends)))
         for tables, position in zip(view.tables, view.step_numbers, strict=True):
-            self.trace.system.presenter.add_task_rows(self.trace, position, tables)
+            for task in self.trace.tasks(position):
+                inside = [f"in {task['inside']}"] if task["inside"] else []
+                tables[task["node"]].append((f"task {task['task']}", [task["text"], *inside]))
         return replace(view, topologies=tuple(topologies))
 
     def topology(self, state: State) -> Topology:
@@ -204,19 +205,23 @@ def describe_outcome(trace: Trace) -> tuple[str, str]:
     return headline, "\n".join([*table, detail]) if table else detail
 
 
-def change_lines(step: TraceStep) -> list[str]:
+def headline_value(value: object) -> str:
+    """Format a message or timer; a plain tuple without the quotes around its strings."""
+    return compact(value) if type(value) is tuple else shorten_enums(readable(value))
+
+
+def change_lines(step: TraceStep, presenter: NodePresenter) -> list[str]:
     """Return what a step changes in the nodes, or the traceback if it raises."""
     before, after = node_states(step.model, step.before), node_states(step.model, step.after)
     histories = history_slots(step.model)
-    changes = [*step.presenter.choices(step)]
+    changes = [*presenter.choices(step)]
     for name in before:
         if name in histories:
             changes += note_changes(name, step, histories[name])
         else:
-            changes += (SlotChange(name, text) for text in diff_values(before[name], after[name]))
+            changes += slot_differences(name, before[name], after[name])
     if step.error is None:
-        changes += step.presenter.task_changes(step)
-        changes += (*timer_changes(step), *step.presenter.connection_changes(step))
+        changes += presenter.runtime_changes(step)
     frames = user_frames(step.error) if step.error else ()
     # Shorten the paths of installed libraries to start at the package's name.
     traceback = [frame.split(f"site-packages{os.sep}", 1)[-1].strip() for frame in frames]
@@ -243,7 +248,7 @@ def cut_off_note(step: TraceStep) -> str:
     return f", cutting off {counts}" if counts else ""
 
 
-def badge_text(step: TraceStep) -> str:
+def badge_text(step: TraceStep, presenter: NodePresenter) -> str:
     """Return a few words for the actor's lifeline, or "" if the headline is short enough.
 
     The actor is the node that takes the step. The cases are a message from outside ("tell"), a
@@ -255,10 +260,8 @@ def badge_text(step: TraceStep) -> str:
     match step.action, step.arguments:
         case "tell", {"message": message}:
             return f"input {truncate(message.partition('(')[0] or message, 16)}"
-        case _ if label := step.presenter.timer_label(step):
-            return label
         case (("timeout" | "timeout too early"), _):
-            return f"timer {compact(step.consumed)}"
+            return presenter.timer_badge(step)
         case "act", _:
             return message_labels([step.consumed])[0][-1]  # the action's shortest label
         case "partition", {"a": a, "b": b}:

@@ -179,7 +179,7 @@ function drawNetwork() {
   const drawn = [...drawLinks(net, before, geometry), ...drawHops(net, geometry), ...drawNodes(net, geometry), ...drawMessages(geometry)].join("");
   const tree = data.order.map((b) => (net.follows[b] ? `${b} below ${net.follows[b]}` : b in net.follows ? `${b} at the top` : `${b}${net.down.includes(b) ? " is down" : ""}`));
   const clients = Object.entries(net.at).map(([c, b]) => (b ? `${c} at ${b}` : `${c} away`));
-  const height = geometry.bottom + (clients.some((c) => c.endsWith(" away")) ? 16 : -20);
+  const height = geometry.bottom + (Object.values(net.at).some((b) => !b) ? 16 : -20);
   $("net").innerHTML = `<svg viewBox="0 0 ${WIDTH} ${height}" role="img" aria-label="${esc([...tree, ...clients].join(", "))}">${drawn}</svg>${describeFaults(net)}${describeRoutes(net)}`;
   if ($("selector")) $("selector").onchange = (event) => { subscriber = event.target.value; show(); };
 }

@@ -19,9 +19,14 @@ from roamcheck.checker.pubsub.coverage.instrumentation import source
 from roamcheck.checker.pubsub.coverage.line_tags import describe as describe_lines
 from roamcheck.checker.pubsub.coverage.line_tags import executable_tags, executed
 from roamcheck.checker.pubsub.presenter import explanations
-from roamcheck.checker.pubsub.presenter.changes import format_history
-from roamcheck.checker.pubsub.presenter.own_fields import OwnChange, field_items, own_names
-from roamcheck.checker.pubsub.presenter.trace import config_of, executed_lines
+from roamcheck.checker.pubsub.presenter.changes import (
+    DrawnChange,
+    NodeChange,
+    RouteChange,
+    format_history,
+)
+from roamcheck.checker.pubsub.presenter.own_fields import field_items, own_names
+from roamcheck.checker.pubsub.presenter.trace import config_of, executed_lines, headline
 from roamcheck.checker.pubsub.scenario_files import bundled_scenarios, load_scenario
 from roamcheck.model.interface import State
 from roamcheck.model.pubsub.heartbeats import HeartbeatOverlay
@@ -39,32 +44,6 @@ from .view import Arrow, Row, Table, Topology, TraceView, truncate
 
 WORD = r"[\w-]+"  # the name of a node or an event
 NODE_KINDS = {Broker: "broker", Subscriber: "subscriber", Publisher: "publisher"}
-CHANGE_REWRITES = (  # from the papers' notation to a phrase that follows the node's name
-    (r"R \(\S+, (\S+) → (\S+), \1\)", r"now reaches \1 through \2, no longer directly"),
-    (r"R \(\S+, (\S+) → (\S+), \2\)", r"now reaches \2 directly, no longer through \1"),
-    (r"R \((\S+), (\S+) → (\S+), (\S+)\)", r"now reaches \4 through \3, no longer through \2"),
-    (r"R \+ \((\S+), (\S+), (\S+)\)", r"adds a route: \1 of \3 via \2"),
-    (r"R − \((\S+), (\S+), (\S+)\)", r"removes the route for \1 of \3"),
-    (r"T\((\S+)\) \((\d+), (\S+)\) → \(\2, (\S+)\)", r"changes the hop count of \1 from \3 to \4"),
-    (r"T\((\S+)\) \((\d+), \S+\) → \((\d+), (\S+)\)", r"records timestamp \3 and \4 hops for \1"),
-    (r"Q\((\S+)\) (\[.*\]) → (\[.*\])", r"changes its queue for \1 from \2 to \3"),
-    (r"owed \+ (\S+)", r"now expects \1"),
-    (r"owed − (\S+)", r"no longer expects \1"),
-    (r"received (\S+)", r"receives \1"),
-    (r"t \d+ → (\d+)", r"advances its timestamp to \1"),
-)
-BRIEF_REWRITES = (  # from a headline to its short form beside the chart
-    (r"(\S+ receives .*) from \S+", r"\1"),
-    (r"the radio loses (.*) from \S+ to \S+", r"the radio loses \1"),
-    (r"(\S+ joins \S+), .*", r"\1"),
-    (r"(\S+ round) from \S+ to \S+ (is delayed)", r"\1 \2"),
-    (r"half the period is over: .*", r"half the period is over"),
-    (r"the heartbeat of the new leader reaches (\S+), .*", r"\1 reverses its next hop"),
-    (r"the timer of (\S+) for (\S+) .*", r"\1 retransmits to \2"),
-    (r"(\S+) detects that its link to (\S+) is down", r"\1 detects link to \2 down"),
-    (r"(\S+) learns that (.*) was not delivered to \S+", r"\1 gets \2 back"),
-)
-REDUNDANT_CHANGES = r"N|C|publishers|P\(|greets"  # already shown by the topology or an arrow
 
 
 class PubSubPagePresenter(PagePresenter):
@@ -114,24 +93,24 @@ class PubSubPagePresenter(PagePresenter):
     def row(self, step: TraceStep) -> Row:
         """Return a step's row, and add the pseudocode lines that it executes to `code`."""
         arguments = step.arguments
-        headline = str(step)
-        if step.message is not None:
-            headline = headline.replace(describe(step.message), short_label(step.message))
-        headline = headline.replace(" migrates to ", " moves to ")
+        text, brief = headline(step, short_label)
+        if step.action == "migrate":
+            text = f"{arguments['broker']} moves to {arguments['to']}"
+        if step.error is not None:
+            text, brief = str(step), ""
         # A retransmission timer belongs to the sending end of its link.
         actor_keys = ("broker", "subscriber", "publisher", "from")
         actor = next((arguments[key] for key in actor_keys if key in arguments), None)
         # "hear", "miss" and "delay" receive, lose and postpone a heartbeat.
         consumes_message = step.message is not None or step.action in ("hear", "miss", "delay")
         link = tuple(arguments["link"].split("–")) if "link" in arguments else None
-        sentences = [text for change in step.changes if (text := describe_change(change))]
         return Row(
-            headline=headline,
-            brief=rewrite(headline, BRIEF_REWRITES),
+            headline=text,
+            brief=brief or text,
             actor=arguments["to"] if consumes_message else actor,
             is_local=not consumes_message,
             link=cast("tuple[str, str] | None", link),
-            changes=merge_route_changes(sentences),
+            changes=change_sentences(step.changes),
             is_link_up=step.action == "link-up",
             badge=f"link to {arguments['to']} down" if step.action == "notice" else "",
             code_keys=collect_code_lines(step, self.code) if step.error is None else (),
@@ -325,42 +304,34 @@ def shown_items(value: object) -> list[str]:
     return [*map(show, value)] if type(value) is tuple else [show(value)]
 
 
-def describe_change(change: SlotChange) -> str | None:
-    """Return a change as a sentence, or None if the drawing already shows it."""
-    slot = change.slot
-    description = change.description
-    if isinstance(change, OwnChange):
-        return str(change)
-    # A slot with "→" in its name is a channel, whose messages are drawn as arrows.
-    if slot == "(environment)" or "→" in slot or re.match(REDUNDANT_CHANGES, description):
-        return None
-    if slot.startswith("fallen "):  # the topology shows which end has yet to detect a failure
-        return None
-    return str(change) if slot == "(overlay)" else f"{slot} {rewrite(description, CHANGE_REWRITES)}"
+def change_sentences(changes: Sequence[SlotChange]) -> tuple[str, ...]:
+    """Return a sentence for each change that the drawing does not show, without repeating one."""
+    routes = [change for change in changes if isinstance(change, RouteChange)]
+    sentences = []
+    for change in changes:
+        # A slot with "→" in its name is a channel, whose messages are drawn as arrows. The topology
+        # shows which end of a "fallen" link has yet to detect that.
+        if "→" in change.slot or change.slot.startswith(("(environment)", "fallen ")):
+            continue
+        if isinstance(change, RouteChange):
+            sentences.append(f"{change.slot} {route_phrase(change, routes)}")
+        elif isinstance(change, NodeChange):
+            sentences.append(f"{change.slot} {change.phrase or change.description}")
+        elif not isinstance(change, DrawnChange):
+            sentences.append(str(change))
+    return tuple(dict.fromkeys(sentences))
 
 
-def rewrite(text: str, rules: tuple[tuple[str, str], ...]) -> str:
-    """Apply the first rule whose pattern matches the whole text."""
-    for pattern, replacement in rules:
-        if re.fullmatch(pattern, text):
-            return re.sub(pattern, replacement, text)
-    return text
-
-
-def merge_route_changes(sentences: list[str]) -> tuple[str, ...]:
-    """Merge sentences that report the same route change for different subscribers."""
-    groups: dict[tuple[str, str], list[str]] = defaultdict(list)
-    for sentence in sentences:
-        match = re.fullmatch(
-            r"(\S+ now reaches )(\S+)( through \S+, no longer through \S+)", sentence
-        )
-        # Any other sentence is its own key, and so comes out unchanged.
-        prefix, subscriber, rest = match.groups() if match else (sentence, "", "")
-        groups[prefix, rest].append(subscriber)
-    return tuple(
-        prefix + ", ".join(dict.fromkeys(subscribers)) + rest
-        for (prefix, rest), subscribers in groups.items()
-    )
+def route_phrase(change: RouteChange, routes: Sequence[RouteChange]) -> str:
+    """Word a new next hop. Of `routes`, the same change for other subscribers joins it."""
+    if change.old_hop == change.subscriber:
+        return f"now reaches {change.subscriber} through {change.new_hop}, no longer directly"
+    if change.new_hop == change.subscriber:
+        return f"now reaches {change.subscriber} directly, no longer through {change.old_hop}"
+    hops = change.old_hop, change.new_hop
+    alike = (r for r in routes if r.slot == change.slot and (r.old_hop, r.new_hop) == hops)
+    names = ", ".join(dict.fromkeys(r.subscriber for r in alike if r.subscriber not in hops))
+    return f"now reaches {names} through {change.new_hop}, no longer through {change.old_hop}"
 
 
 # ---- the network ---------------------------------------------------------------------------------

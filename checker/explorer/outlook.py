@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
+from enum import StrEnum
 from math import inf
 from time import process_time
 
@@ -35,6 +36,17 @@ SUPPORTED_KINDS = (
 LIVENESS_KINDS = (PropertyKind.RUN, PropertyKind.EVENTUALLY_ALWAYS)
 
 
+class Prospect(StrEnum):
+    """What may become of a property. The value is the mark that `explore` shows beside a step."""
+
+    UNKNOWN = ""
+    SAFE = "safe"
+    SAFE_WITHIN_BOUNDS = "no failure within bounds"
+    MIGHT_FAIL = "might fail"  # in a widened model, perhaps at no real time
+    CAN_FAIL = "can fail"
+    MUST_FAIL = "must fail"
+
+
 @dataclass(frozen=True, slots=True)
 class Outlook:
     """A summary of all executions that continue from a state."""
@@ -45,11 +57,10 @@ class Outlook:
     is_bounded: bool = False  # some execution leaves the state constraint
 
     @property
-    def label(self) -> str:
-        """The mark that `explore` shows beside a step."""
+    def label(self) -> Prospect:
         if self.violation_distance is None:
-            return "no failure within bounds" if self.is_bounded else "safe"
-        return "can fail" if self.can_succeed else "must fail"
+            return Prospect.SAFE_WITHIN_BOUNDS if self.is_bounded else Prospect.SAFE
+        return Prospect.CAN_FAIL if self.can_succeed else Prospect.MUST_FAIL
 
 
 class Lookahead:

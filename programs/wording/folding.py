@@ -74,7 +74,7 @@ def routine_changes(step: TraceStep) -> Iterator[SlotChange]:
     """
     presenter = step.presenter
     assert isinstance(presenter, NodePresenter)
-    yield from step.presenter.connection_changes(step)
+    yield from presenter.connection_changes(step)
     yield from message_changes(step)
     # A life is a program's inputs so far, and is new if it ran. Its scene says where tasks wait.
     before, after = lives_around(step)

@@ -14,7 +14,7 @@ from roamcheck.checker.core.traces.elapsed import format_seconds, is_tick
 from roamcheck.checker.core.traces.fates import DELIVERIES
 from roamcheck.checker.core.traces.trace import Fold, Trace, TraceStep
 from roamcheck.checker.core.verdicts.deviation import DeviationKind
-from roamcheck.checker.core.wording.changes import diff_values
+from roamcheck.checker.core.wording.changes import slot_differences
 from roamcheck.nodes.interface import NodeState
 from roamcheck.programs.timing import JOB, RESUMING
 
@@ -67,7 +67,7 @@ def telling_steps(trace: Trace) -> Collection[int]:
 def changes_data(step: TraceStep) -> bool:
     """Return whether a step changes an attribute, a global or a file."""
     for old, new in zip(step.before, step.after, strict=True):
-        if isinstance(old, NodeState) and any(diff_values(old, new)):
+        if isinstance(old, NodeState) and any(slot_differences("", old, new)):
             return True
     before, after = lives_around(step)
     return any(life.scene.files != after[name].scene.files for name, life in before.items())

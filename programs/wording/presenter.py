@@ -25,15 +25,15 @@ from typing import Any
 from roamcheck.checker.core.presenter.dial_text import dial_phrases
 from roamcheck.checker.core.presenter.fault_text import cut_phrases
 from roamcheck.checker.core.presenter.presenter import NodePresenter, node_lines
-from roamcheck.checker.core.presenter.tcp_text import step_end
+from roamcheck.checker.core.presenter.tcp_text import LinkLine, step_end
 from roamcheck.checker.core.support.collector import gc_disabled
 from roamcheck.checker.core.traces.connection_events import End
 from roamcheck.checker.core.traces.connection_names import ConnectionNames
 from roamcheck.checker.core.traces.links import LinkSlots
-from roamcheck.checker.core.traces.trace import Fold, LinkLine, Trace, TraceStep, note_lines
+from roamcheck.checker.core.traces.trace import Fold, Trace, TraceStep, note_lines
 from roamcheck.checker.core.verdicts.deviation import DeviationText
 from roamcheck.checker.core.verdicts.failures import INDENT
-from roamcheck.checker.core.wording.changes import OVERLAP, NodeWording, SlotChange
+from roamcheck.checker.core.wording.changes import NodeWording, SlotChange
 from roamcheck.checker.core.wording.object_diff import diff_objects
 from roamcheck.model.compiler.dialling import sends_of
 from roamcheck.model.interface import State, Value
@@ -51,10 +51,12 @@ from .natural_steps import natural_folds
 from .silence import silence_notes
 from .slowness import Advice, slowness_advice
 from .steps import (
+    OVERLAP,
     cut_starts,
     holds_program,
     is_loop_timeout,
     paused_programs,
+    pauses,
     programs_in,
     task_changes,
     timeout_badge,
@@ -70,7 +72,7 @@ class ProgramWording(NodeWording):
         return diff_objects(old, new, otherwise=())
 
     @override
-    def link_changes(self, old: NodeState, new: NodeState) -> Iterable[str]:
+    def link_changes(self, node: str, old: NodeState, new: NodeState) -> Iterable[SlotChange]:
         """Say nothing of links: a program knows only its sockets."""
         return ()
 
@@ -105,8 +107,10 @@ class ProgramPresenter(NodePresenter):
         tasks += [f"{INDENT}{name}: {OVERLAP}" for name in paused]
         with self.rerunning():
             tasks += [INDENT + line for line in cut_starts(trace)]
-        needs_heading = tasks and len(trace.model.initial_states) == 1
-        return ["   0  the programs start", *tasks] if needs_heading else tasks
+        heading = super().start_lines(trace)
+        if tasks and not heading:
+            heading = ["   0  the programs start"]
+        return [*heading, *tasks]
 
     @override
     def action_text(self, step: TraceStep) -> str:
@@ -121,7 +125,7 @@ class ProgramPresenter(NodePresenter):
                 if any(arguments[-1:] == (Segment("silence"),) for _, _, arguments in step.events):
                     connection = step.names_before.text(node, peer, int(number))
                     return f"{node} hears no more from {peer} on {connection}"
-            case (("deliver" | "deliver ended"), _) if text := handshake_headline(step):
+            case (("deliver" | "deliver ended"), _) if text := handshake_headline(step, self.route):
                 return text
         return super().action_text(step)
 
@@ -151,10 +155,11 @@ class ProgramPresenter(NodePresenter):
     def failed_headline(self, step: TraceStep) -> str | None:
         """A program's author has never seen its handlers, so their calls would say nothing.
 
-        So this words a step that raises, and the caller adds "and raises …". It is asked only if
-        the step has no `consumed`, so what receives nothing is a start or restart. None keeps the
-        usual wording, for a plain node or an error outside a handler.
+        A step without `consumed` that receives nothing is a start or restart. None keeps the usual
+        wording, for a plain node or an error outside a handler.
         """
+        if step.consumed is not None:
+            return self.headline(step)
         call = step.error.source if isinstance(step.error, HandlerError) else None
         if not isinstance(call, HandlerCall):
             return None
@@ -164,27 +169,33 @@ class ProgramPresenter(NodePresenter):
             return self.headline(step)
         if call.event == "receive":
             sender, segment = call.arguments
-            return f"{call.name} receives {self.format_message(segment)} from {sender}"
+            return f"{call.name} receives {self.format_message(segment)}{self.route(sender)}"
         return f"{call.name} {'restarts' if step.action == 'restart' else 'starts'}"
 
     @override
-    def timer_label(self, step: TraceStep) -> str:
-        """Return a few words for the chart if a timer of a loop fires, and otherwise "".
-
-        The model has one timer for a whole loop, so only a rerun tells which of its own fires.
-        """
+    def timer_badge(self, step: TraceStep) -> str:
+        """A whole loop has one timer in the model, so only a rerun tells which of its own fires."""
         if not is_loop_timeout(step):
-            return ""
+            return super().timer_badge(step)
         with self.rerunning():
             return timeout_badge(step)
 
     @override
-    def task_changes(self, step: TraceStep) -> list[SlotChange]:
-        """Return the lines on what a step does to the programs' tasks, timers and files."""
-        if not any(map(holds_program, step.before)):
-            return []
+    def brief(self, step: TraceStep) -> str:
+        brief = super().brief(step)
+        if step.error is not None or not any(map(holds_program, step.before)):
+            return brief
         with self.rerunning():
-            return [*task_changes(step)]
+            return f"{brief}, and pauses" if pauses(step) else brief
+
+    @override
+    def runtime_changes(self, step: TraceStep) -> list[SlotChange]:
+        """Begin with what a step does to the programs' tasks, timers and files."""
+        if not any(map(holds_program, step.before)):
+            return super().runtime_changes(step)
+        with self.rerunning():
+            tasks = [*task_changes(step)]
+        return [*tasks, *super().runtime_changes(step)]
 
     @override
     def join(self, trace: Trace, steps: Sequence[Iterable[str]]) -> str:
@@ -246,16 +257,6 @@ class ProgramPresenter(NodePresenter):
         return [line for task in tasks for line in task_lines(task, "task ")]
 
     @override
-    def add_task_rows(self, trace: Trace, position: int, tables: Mapping[str, list[Any]]) -> None:
-        """Extend a page's tables, by node, with where each task waits after `position` steps.
-
-        A row is a label with its lines. "inside" is the library call in which the task waits.
-        """
-        for task in self.tasks(trace, position):
-            inside = [f"in {task['inside']}"] if task["inside"] else []
-            tables[task["node"]].append((f"task {task['task']}", [task["text"], *inside]))
-
-    @override
     def waiting_lines(self, trace: Trace) -> list[str]:
         """List the tasks at the end of a trace that hangs, since one of them is stuck.
 
@@ -297,17 +298,6 @@ class ProgramPresenter(NodePresenter):
         if isinstance(request, Close) and request.connection is not None:
             return LinkLine(pair, f"close #{step.names_before.name(*pair, request.connection)}")
         return None
-
-    @override
-    def verbatim_brief(self, step: TraceStep, headline: str) -> str | None:
-        """Remove only the last "from a to b", since a socket's bytes may contain any words.
-
-        A page shortens headlines where its chart shows both nodes. None leaves that to the page.
-        """
-        if not isinstance(step.consumed, Segment):
-            return None
-        before, _, after = headline.rpartition(f" from {step.arguments.get('from')}")
-        return before + after.removeprefix(f" to {step.arguments.get('to')}")
 
     @override
     def silenced_timers(self, trace: Trace) -> Sequence[str]:
@@ -399,7 +389,7 @@ def served_phrase(step: TraceStep, node: str, request: Post | Close) -> str:
     return f"{'delivers' if receivers else 'fails to deliver'} its {datagram} to {peer}"
 
 
-def handshake_headline(step: TraceStep) -> str | None:
+def handshake_headline(step: TraceStep, route: Callable[[str], str]) -> str | None:
     """Return the sentence for a step that tells a program of a new connection.
 
     The dialler gets "accept" or "refuse". The listener then gets "confirm", the third segment of
@@ -412,7 +402,7 @@ def handshake_headline(step: TraceStep) -> str | None:
     return {
         "accept": f"{node} learns that its dial to {peer} has made connection {name}",
         "refuse": f"{node} learns that {peer} has refused connection {name}",
-        "confirm": f"{node} accepts connection {name} from {peer}",
+        "confirm": f"{node} accepts connection {name}{route(peer)}",
     }.get(step.consumed.kind)
 
 

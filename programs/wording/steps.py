@@ -21,7 +21,7 @@ from typing import Any
 from roamcheck.checker.core.presenter.choices import handler_calls, sent_by
 from roamcheck.checker.core.presenter.presenter import EVENTS
 from roamcheck.checker.core.traces.trace import Trace, TraceStep
-from roamcheck.checker.core.wording.changes import OVERLAP, PAUSE, SlotChange
+from roamcheck.checker.core.wording.changes import SlotChange
 from roamcheck.model.classes.merging import MergedSnapshot
 from roamcheck.model.compiler.layout import slot_runtime
 from roamcheck.model.interface import Model, State, Value
@@ -36,6 +36,9 @@ from roamcheck.programs.timing import JOB, PAUSED, RESUMING
 from .reruns import Life
 
 Lives = Mapping[str, Life]
+
+PAUSE = "pauses while its loop is still busy"
+OVERLAP = f"{PAUSE} (an overlap)"  # unlike the pause of a loop that never becomes idle
 
 
 def holds_program(value: Value) -> bool:
@@ -231,6 +234,13 @@ def file_changes(before: Scene, after: Scene) -> Iterator[str]:
         else:
             yield f"file {path} now holds {bytes_text(data)}" if data else f"file {path} is empty"
     yield from (f"deletes {path}" for path in deleted)
+
+
+def pauses(step: TraceStep) -> bool:
+    """Return whether a program that has run in a step is left with its loop still busy."""
+    before, after = lives_around(step)
+    up = programs_in(step.model, step.after, only_up=True)
+    return any(after[name] is not before[name] and after[name].scene.is_paused for name in up)
 
 
 def task_changes(step: TraceStep) -> Iterator[SlotChange]:

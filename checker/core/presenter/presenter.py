@@ -16,14 +16,14 @@ from roamcheck.checker.core.traces import fates
 from roamcheck.checker.core.traces.elapsed import is_tick
 from roamcheck.checker.core.traces.histories import history_slots
 from roamcheck.checker.core.traces.links import LinkSlots
-from roamcheck.checker.core.traces.trace import LinkLine, Presenter, Trace, TraceStep
+from roamcheck.checker.core.traces.trace import Presenter, Trace, TraceStep
 from roamcheck.checker.core.verdicts.failures import INDENT, summarize
 from roamcheck.checker.core.wording.changes import (
     SlotChange,
     diff_multiset,
     diff_queue,
-    diff_values,
     display_value,
+    slot_differences,
 )
 from roamcheck.checker.core.wording.readable import fold, node_attributes, readable
 from roamcheck.model.compiler.budget import FaultBudget, NetworkBudget, RenewableBudget, key_label
@@ -47,17 +47,19 @@ from . import fault_text
 if TYPE_CHECKING:
     from roamcheck.checker.core.traces.tracking import TrackedMessage
 
+    from .tcp_text import LinkLine
+
 # Bookkeeping that the headlines or `fault_text` already cover.
 HIDDEN_SLOTS = (
     *("fallen ", "back ", "blocked ", "live ", "ended ", "recovering "),
     *(LANE, "ends ", "opening "),
     *("(left)", "(crashes)", "(partitions)", "(disconnects)"),
 )
-HEADLINES = {  # by action; the other placeholders are the step's arguments
-    "deliver": "{to} receives {consumed} from {from}",
-    DELIVER_TOGETHER: "{to} receives {consumed} (several writes) from {from}",
-    "deliver ended": "{to} receives {consumed} from {from}",
-    "deliver again later": "{to} receives {consumed} from {from}; a duplicate stays in flight",
+HEADLINES = {  # by action; `action_text` adds to the step's arguments
+    "deliver": "{to} receives {consumed}{origin}",
+    DELIVER_TOGETHER: "{to} receives {consumed} (several writes){origin}",
+    "deliver ended": "{to} receives {consumed}{origin}",
+    "deliver again later": "{to} receives {consumed}{origin}; a duplicate stays in flight",
     "return": "{to} learns that {consumed} did not arrive at {from}",
     "notice": "{node} detects that its link to {of} is down",
     "timeout": "{node}: timer {consumed} fires",
@@ -67,7 +69,7 @@ HEADLINES = {  # by action; the other placeholders are the step's arguments
     "learn": "{node} learns of a connection to {of}",
     "crash": "{who} crashes",
     "restart": "{who} restarts",
-    "lose": "{consumed} from {from} to {to} is lost",
+    "lose": "{consumed}{route} is lost",
 }
 WEAK_FAIRNESS = "this assumes weak fairness: only a step that stays enabled must happen"
 EVENTS = {  # by action: the handler whose last argument the step consumes
@@ -103,6 +105,8 @@ class NodePresenter(Presenter):
     imports: Callable[[], AbstractContextManager[object]] = nullcontext  # to call user code in
     is_stored: bool = False  # whether to use the wording of JSON, which cannot change
     network: Network | None = field(default=None, compare=False)  # names the keys of budgets
+    shorten: Callable[[Any], str] = readable  # a page has less room for a value
+    has_arrows: bool = False  # whether a chart shows the way of each message
 
     @contextmanager
     def rerunning(self) -> Iterator[None]:
@@ -114,7 +118,7 @@ class NodePresenter(Presenter):
         if self.is_stored:
             return display_value(value)
         with self.imports():
-            return readable(value)
+            return self.shorten(value)
 
     def format_message(self, message: Any) -> str:
         return self.description(message) or self.show(message)
@@ -192,11 +196,10 @@ class NodePresenter(Presenter):
             source = "" if consumed_slot is None else step.model.layout.slots[consumed_slot].name
             return f"{step.step} receives {message} from {source}" if source else str(step.step)
         if (fate := fates.input_fate(step)) == fates.BLOCKED:
-            return (
-                f"{message} from {arguments['from']} to {arguments['to']} {fates.FATE_TEXTS[fate]}"
-            )
+            route = self.route(arguments["from"], arguments["to"])
+            return f"{message}{route} {fates.FATE_TEXTS[fate]}"
         if fates.is_delivery_to_crashed_node(step.step, step.before):
-            return f"{message} from {arguments['from']} is lost: {arguments['to']} is down"
+            return f"{message}{self.route(arguments['from'])} is lost: {arguments['to']} is down"
         if not arguments.keys() - {"move", "way", "budget", "cut"}:  # a move that is a function
             return step.action.replace("_", " ")
         if step.action == "walk":
@@ -205,6 +208,9 @@ class NodePresenter(Presenter):
             ]
             return f"{arguments['who']} {' and '.join(parts)}"
         values = {"consumed": message, "message": None, **arguments}
+        if "from" in arguments:
+            values["origin"] = self.route(arguments["from"])
+            values["route"] = self.route(arguments["from"], arguments.get("to"))
         if step.action == "tell":  # its argument is the stored text of the message
             inputs = (args for _, event, args in step.events if event == "receive")
             values["message"] = next((self.show(args[1]) for args in inputs), values["message"])
@@ -212,8 +218,26 @@ class NodePresenter(Presenter):
         if LinkSlots.of(step.model).live:
             from .tcp_text import connection_suffix
 
-            text += connection_suffix(step, self)
+            text += connection_suffix(step, self.is_late(step))
         return text
+
+    def is_late(self, step: TraceStep) -> bool:
+        """Return whether to remark that a message arrives on a connection that has ended."""
+        return step.action == "deliver ended"
+
+    def route(self, sender: str, receiver: str | None = None) -> str:
+        """Return " from a" or " from a to b", unless an arrow shows that."""
+        if self.has_arrows:
+            return ""
+        return f" from {sender}" if receiver is None else f" from {sender} to {receiver}"
+
+    def brief(self, step: TraceStep) -> str:
+        """Return the step's sentence as it reads beside a chart."""
+        return replace(self, has_arrows=True).sentence(step)
+
+    def timer_badge(self, step: TraceStep) -> str:
+        """Return a few words for a chart, where a timer fires."""
+        return f"timer {self.show(step.consumed)}"
 
     def changes(self, step: TraceStep) -> list[SlotChange]:
         stored = replace(self, is_stored=True)
@@ -248,11 +272,13 @@ class NodePresenter(Presenter):
                 of_nodes += self.slot_changes(step, slot, is_channel=False)
             elif not is_connection and not spec.name.startswith(HIDDEN_SLOTS):
                 others += self.slot_changes(step, slot, is_channel=slot in links.channels)
-        of_nodes += self.task_changes(step)
-        of_nodes += fault_text.timer_changes(step)
-        if links.live:
-            of_nodes += self.connection_changes(step)
-        return [*of_nodes, *fault_text.message_changes(step), *others]
+        return [*of_nodes, *self.runtime_changes(step), *fault_text.message_changes(step), *others]
+
+    def runtime_changes(self, step: TraceStep) -> list[SlotChange]:
+        """Return what a step does to nodes apart from their attributes."""
+        has_connections = LinkSlots.of(step.model).live
+        connections = self.connection_changes(step) if has_connections else ()
+        return [*fault_text.timer_changes(step), *connections]
 
     def connection_changes(self, step: TraceStep) -> Iterable[SlotChange]:
         from .tcp_text import connection_changes
@@ -292,7 +318,7 @@ class NodePresenter(Presenter):
         elif is_channel and self.describes_messages(step.before):
             texts = diff_queue(old, new, show)
         else:
-            texts = diff_values(old, new, self.is_stored)
+            return slot_differences(name, old, new, self.is_stored)
         return (SlotChange(name, text) for text in texts)
 
     def request_changes(
@@ -378,16 +404,14 @@ class NodePresenter(Presenter):
             message.description = self.description(message.payload)
         return messages
 
-    def start_lines(self, trace: Trace) -> list[str]:
-        """Return what the nodes are doing before the first step."""
-        return []
-
     def explain(self, trace: Trace) -> str:
-        """Return the trace as text, after its initial state if there are several."""
-        count = len(trace.model.initial_states)
-        start = self.start_lines(trace)
-        if count == 1:
-            return "\n".join([*map(escape_controls, start), super().explain(trace)])
+        start = map(escape_controls, self.start_lines(trace))
+        return "\n".join([*start, super().explain(trace)])
+
+    def start_lines(self, trace: Trace) -> list[str]:
+        """Return the lines before the first step: the initial state, if there are several."""
+        if (count := len(trace.model.initial_states)) == 1:
+            return []
         initial = trace.vectors[0]
         names = [spec.name for spec in trace.model.layout.slots]
         # A hand-written transition system has no nodes, so all its slots are shown.
@@ -402,7 +426,7 @@ class NodePresenter(Presenter):
 
             with self.rerunning():
                 lines += [f"{INDENT}{choice}" for choice in initial_choices(trace)]
-        return "\n".join([*map(escape_controls, [*lines, *start]), super().explain(trace)])
+        return lines
 
 
 @cache

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from typing import NamedTuple
 
 from roamcheck.checker.core.traces.connection_events import (
     End,
@@ -11,12 +12,18 @@ from roamcheck.checker.core.traces.connection_events import (
 )
 from roamcheck.checker.core.traces.connection_names import ConnectionNames
 from roamcheck.checker.core.traces.links import ConnectionEnd, LinkSlots
-from roamcheck.checker.core.traces.trace import LinkLine, Presenter, TraceStep
+from roamcheck.checker.core.traces.trace import TraceStep
 from roamcheck.checker.core.wording.changes import SlotChange
 from roamcheck.model.interface import State
 
 # By handler. A program's dial arrives through `receive`.
 LINK_LABELS = {"opened": "connect", "link_up": "accept", "link_down": "close", "receive": "dial"}
+
+
+class LinkLine(NamedTuple):
+    nodes: tuple[str, str]
+    label: str
+    is_up: bool = False
 
 
 def live_names(names: ConnectionNames, step: TraceStep, state: State, a: str, b: str) -> set[int]:
@@ -43,11 +50,11 @@ def step_end(step: TraceStep) -> End | None:
     return None
 
 
-def connection_suffix(step: TraceStep, presenter: Presenter) -> str:
+def connection_suffix(step: TraceStep, is_late: bool) -> str:
     """Name the tcp connection on which a step delivers, if there is one."""
     if (end := step_end(step)) is None:
         return ""
-    ended = "ended " if presenter.is_late(step) else ""
+    ended = "ended " if is_late else ""
     return f" on {ended}{step.names_before.text(*end)}"
 
 

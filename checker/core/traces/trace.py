@@ -182,16 +182,7 @@ class TraceStep:
         return self.presenter.displayed_changes(self)
 
     def __str__(self) -> str:
-        if self.error is None:
-            return self.presenter.headline(self)
-        # The summary is "Type: message"; keep the type.
-        raises = f"raises {summarize(self.error).partition(':')[0]}"
-        # A headline needs the step's input. Without it, name the call or step that raised.
-        if self.consumed is not None:
-            return f"{self.presenter.headline(self)} and {raises}"
-        if headline := self.presenter.failed_headline(self):
-            return f"{headline} and {raises}"
-        return f"{self.error.call if isinstance(self.error, HandlerError) else self.step} {raises}"
+        return self.presenter.sentence(self)
 
     def __repr__(self) -> str:
         return f"<step {self.number}: {self}>"
@@ -604,12 +595,6 @@ class Fold(NamedTuple):
     text: str
 
 
-class LinkLine(NamedTuple):
-    nodes: tuple[str, str]
-    label: str
-    is_up: bool = False
-
-
 class Presenter(ABC):
     """Describes the states and steps of one family of models."""
 
@@ -678,17 +663,9 @@ class Presenter(ABC):
         """Return the tasks of programs after `position` steps; see `Trace.tasks`."""
         return ()
 
-    def task_changes(self, step: TraceStep) -> Sequence[SlotChange]:
-        """Return what a step does to the tasks of programs."""
-        return ()
-
     def node_tasks(self, trace: Trace, position: int, node: str) -> Sequence[str]:
         """Return the lines on a node's tasks that follow its state."""
         return ()
-
-    def add_task_rows(self, trace: Trace, position: int, tables: Mapping[str, list[Any]]) -> None:
-        """Add a row for each task to its node's table on a page."""
-        return
 
     def waiting_lines(self, trace: Trace) -> list[str]:
         """Return who waits for what in a hang."""
@@ -700,32 +677,12 @@ class Presenter(ABC):
 
         return opened_connections(step)
 
-    def connection_changes(self, step: TraceStep) -> Iterable[SlotChange]:
-        """Return the tcp connections that a step opens, ends or closes."""
-        return ()
-
-    def is_late(self, step: TraceStep) -> bool:
-        """Return whether to remark that a message arrives on a connection that has ended."""
-        return step.action == "deliver ended"
-
-    def link_line(self, step: TraceStep) -> LinkLine | None:
-        """Return a chart's line between two nodes, if the step connects or disconnects them."""
-        return None
-
-    def verbatim_brief(self, step: TraceStep, headline: str) -> str | None:
-        """Return the headline without its sender, if a page must not shorten the message in it."""
-        return None
-
     def following(self, previous: TraceStep | None, step: TraceStep) -> TraceStep:
         """Return `step`, with what its wording needs to know of the step before it."""
         return step
 
     def hidden_output(self, trace: Trace) -> str:
         """Return what the nodes print in a trace, if replaying it has not shown that."""
-        return ""
-
-    def timer_label(self, step: TraceStep) -> str:
-        """Return a few words for a timeout of an event loop, and "" for any other step."""
         return ""
 
     def events(self, step: Step, before: State) -> Sequence[Event]:
@@ -737,8 +694,17 @@ class Presenter(ABC):
         return None
 
     def failed_headline(self, step: TraceStep) -> str | None:
-        """Return the sentence for a step that raises, if it is better than the handler's call."""
-        return None
+        """Return the headline of a step that raises, or None if that needs its unknown input."""
+        return None if step.consumed is None else self.headline(step)
+
+    def sentence(self, step: TraceStep) -> str:
+        """Return the headline, and say if the step raises."""
+        if (error := step.error) is None:
+            return self.headline(step)
+        raises = f"raises {summarize(error).partition(':')[0]}"  # the summary is "Type: message"
+        if headline := self.failed_headline(step):
+            return f"{headline} and {raises}"
+        return f"{error.call if isinstance(error, HandlerError) else step.step} {raises}"
 
     def description(self, message: Any) -> str | None:
         """Return the user's own text for a message, if there is one."""

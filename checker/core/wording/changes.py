@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator
-from dataclasses import fields, is_dataclass
+from dataclasses import field, fields, is_dataclass
 from functools import cache
 from typing import Any
 
@@ -18,13 +18,9 @@ from roamcheck.nodes.runtime import Runtime
 from roamcheck.nodes.snapshot import Snapshot
 from roamcheck.nodes.values.identity import identity, index_of, is_same, node_identity
 
-from .display import display_change
 from .paths import diff_paths
 from .published import message_kind, message_text
 from .readable import readable
-
-PAUSE = "pauses while its loop is still busy"  # said of a program
-OVERLAP = f"{PAUSE} (an overlap)"  # unlike the pause of a loop that never becomes idle
 
 
 @record(frozen=True, slots=True)
@@ -33,10 +29,10 @@ class SlotChange:
 
     slot: str  # "b2", "b2→b3" or "(overlay)"
     description: str  # "T(s3) (1, 3) → (1, 2)"
-    shown: str = ""  # replaces the description, except in JSON
+    shown: str = field(default="", compare=False)  # replaces the description, except in JSON
 
     def __str__(self) -> str:
-        text = self.shown or display_change(self.description)
+        text = self.shown or self.description
         return text if self.slot.startswith("(") else f"{self.slot}: {text}"
 
 
@@ -45,16 +41,19 @@ def display_value(value: Any) -> str:
     return message_text(value) if message_kind(value) else stable_str(value)
 
 
-def diff_queue(old: Any, new: Any, show: Callable[[Any], str] = display_value) -> Iterator[str]:
-    """Yield the items removed from the head of a FIFO queue, then those appended to it."""
+def queue_update(old: Any, new: Any) -> tuple[Any, Any]:
+    """Return the items removed from the head of a FIFO queue, and those appended to it."""
     # The length of the longest end of `old` with which `new` begins.
     kept = next(
         k for k in range(min(len(old), len(new)), -1, -1) if is_same(old[len(old) - k :], new[:k])
     )
-    for message in old[: len(old) - kept]:
-        yield f"− {show(message)}"
-    for message in new[kept:]:
-        yield f"+ {show(message)}"
+    return old[: len(old) - kept], new[kept:]
+
+
+def diff_queue(old: Any, new: Any, show: Callable[[Any], str] = display_value) -> Iterator[str]:
+    removed, added = queue_update(old, new)
+    yield from (f"− {show(message)}" for message in removed)
+    yield from (f"+ {show(message)}" for message in added)
 
 
 def diff_multiset(old: Any, new: Any, show: Callable[[Any], str] = display_value) -> Iterator[str]:
@@ -70,21 +69,30 @@ def diff_multiset(old: Any, new: Any, show: Callable[[Any], str] = display_value
     yield from (f"+ {show(message)}" for message in added)
 
 
+def slot_differences(
+    slot: str, old: Value, new: Value, is_stored: bool = False
+) -> Iterator[SlotChange]:
+    """As `diff_values`, for a slot. A `NodeState` is a node with its links and crash flag."""
+    if not (isinstance(old, NodeState) and isinstance(new, NodeState)):
+        yield from (SlotChange(slot, text) for text in diff_values(old, new, is_stored))
+        return
+    if node_identity(old.node) != node_identity(new.node):
+        yield from slot_differences(slot, old.node, new.node, is_stored)
+    yield from wording_of(slot_runtime(new)).link_changes(slot, old, new)
+    if new.up and not old.up:
+        yield SlotChange(slot, "it is up again", "restarted")
+    elif old.up and not new.up:
+        yield SlotChange(slot, "it is down", "crashed")
+
+
 def diff_values(old: Value, new: Value, is_stored: bool = False) -> Iterator[str]:
     """Yield the differences between two values, recursing into the fields of dataclasses.
 
-    A `NodeState` is a node with its links and crash flag. A `Snapshot` is the frozen state of a
-    node object, which is compared by attribute path. `is_stored` asks for the wording of JSON,
-    which cannot change.
+    A `Snapshot` is compared by attribute path. `is_stored` asks for the wording of JSON, which
+    cannot change.
     """
     show = display_value if is_stored else readable
     match old, new:
-        case NodeState(), NodeState():
-            if node_identity(old.node) != node_identity(new.node):
-                yield from diff_values(old.node, new.node, is_stored)
-            yield from wording_of(slot_runtime(new)).link_changes(old, new)
-            if old.up != new.up:
-                yield "it is up again" if new.up else "it is down"
         case Snapshot(), Snapshot():
             yield from wording_of(new.kind.__runtime__).changes(old, new, is_stored)
         # The remaining budget is bookkeeping, so its changes are not shown.
@@ -97,14 +105,14 @@ def diff_values(old: Value, new: Value, is_stored: bool = False) -> Iterator[str
         case tuple(), tuple() if type(old) is type(new) is tuple and is_queue_update(old, new):
             yield from diff_queue(old, new, show)
         case _ if type(old) is type(new) and is_dataclass(old) and not isinstance(old, type):
-            for field in fields(old):
-                a, b = getattr(old, field.name), getattr(new, field.name)
+            for part in fields(old):
+                a, b = getattr(old, part.name), getattr(new, part.name)
                 if is_same(a, b):
                     continue
                 if type(a) is type(b) is tuple and len(a) == len(b):  # a record, not a queue
-                    yield f"{field.name} {show(a)} → {show(b)}"
+                    yield f"{part.name} {show(a)} → {show(b)}"
                 else:
-                    yield from (f"{field.name} {text}" for text in diff_values(a, b, is_stored))
+                    yield from (f"{part.name} {text}" for text in diff_values(a, b, is_stored))
         case _:
             yield f"{show(old)} → {show(new)}"
 
@@ -131,9 +139,11 @@ class NodeWording:
 
         return diff_objects(old, new)
 
-    def link_changes(self, old: NodeState, new: NodeState) -> Iterable[str]:
-        yield from (f"its link to {other} falls" for other in sorted(old.links - new.links))
-        yield from (f"a link to {other} opens" for other in sorted(new.links - old.links))
+    def link_changes(self, node: str, old: NodeState, new: NodeState) -> Iterable[SlotChange]:
+        for peer in sorted(old.links - new.links):
+            yield SlotChange(node, f"its link to {peer} falls", f"link to {peer} goes down")
+        for peer in sorted(new.links - old.links):
+            yield SlotChange(node, f"a link to {peer} opens", f"link to {peer} comes up")
 
     def clocks(self, node: NodeState) -> Iterable[tuple[Any, ...]]:
         """Return the countdowns of the timers whose deadlines are shown."""

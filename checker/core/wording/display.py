@@ -1,8 +1,7 @@
 """Translate stored strings into the terms that are shown to the user.
 
 Violation texts and the names of their values are saved in traces and compared on replay, so they
-cannot change. Neither can the descriptions of changes, which `replay --json` prints. Both are
-translated here, for display only.
+cannot change. They are translated here, for display only.
 """
 
 import re
@@ -35,17 +34,6 @@ _DISPLAY_TEXTS = {
     "one end of each link points over it, or one reversal is on its way": (
         "one end of each link points over it, or one reversal is in flight"
     ),
-}
-_DISPLAY_CHANGES = {
-    r"its link to (.*) falls": r"link to \1 goes down",
-    r"a link to (.*) opens": r"link to \1 comes up",
-    r"it is down": "crashed",
-    r"it is up again": "restarted",
-    r"(link \S+–\S+) falls": r"\1 goes down",
-    r"(\S+ and \S+) part": r"\1 are no longer neighbours",
-    r"(\S+→\S+: .*) is gone with the link": r"\1 is dropped with the link",
-    r"(\S+) leads what broke off with it": r"\1 leads the disconnected subtree",
-    r"still to turn: (.*)": r"next hops still to reverse: \1",
 }
 MAX_CYCLE_LENGTH = 64
 
@@ -82,11 +70,3 @@ def merge_ticks(cycle: str) -> str:
     return re.sub(
         r"\b(tick\([\d.e+-]+\))(?:, \1)+", lambda run: f"{run[0].count(run[1])} × {run[1]}", cycle
     )
-
-
-def display_change(description: str) -> str:
-    """Return the display form of the description of a `SlotChange`."""
-    for pattern, template in _DISPLAY_CHANGES.items():
-        if match := re.fullmatch(pattern, description):
-            return match.expand(template)
-    return description

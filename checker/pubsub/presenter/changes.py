@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
+from typing import Any
 
-from roamcheck.checker.core.wording.changes import SlotChange, diff_queue, display_value
+from roamcheck.checker.core.wording.changes import SlotChange, display_value, queue_update
 from roamcheck.model.interface import Model, State, Value
 from roamcheck.model.pubsub.budget import JOIN_OF, ScenarioBudget
 from roamcheck.model.pubsub.heartbeats import HeartbeatOverlay
 from roamcheck.model.pubsub.overlay import Overlay, link
+from roamcheck.nodes.records import record
 from roamcheck.spec.messages import Timestamp, format_hops
 from roamcheck.spec.own import show
 from roamcheck.spec.repaired.state import ArrowBroker
@@ -17,34 +19,70 @@ from roamcheck.spec.state import Broker, History, Publisher, Subscriber
 from .own_fields import own_changes, own_lines
 
 
+@record(frozen=True, slots=True, kw_only=True)
+class NodeChange(SlotChange):
+    """A change to a field that the papers give a broker or a client."""
+
+    phrase: str = ""  # in words that follow the node's name; "" if the description will do
+
+
+class DrawnChange(SlotChange):
+    """A change that a picture of the network shows: who is linked, attached or pointed to."""
+
+    __slots__ = ()
+
+
+class NeighbourChange(DrawnChange):
+    __slots__ = ()
+
+
+@record(frozen=True, slots=True, kw_only=True)
+class RouteChange(SlotChange):
+    """A broker reaches a subscriber by another next hop, which may be the subscriber itself."""
+
+    subscriber: str
+    old_hop: str
+    new_hop: str
+
+
+@record(frozen=True, slots=True, kw_only=True)
+class QueueChange(SlotChange):
+    message: Any
+    is_added: bool
+
+
 def diff_states(model: Model, before: State, after: State) -> tuple[SlotChange, ...]:
     """Return the differences between two states, slot by slot."""
     changes: list[SlotChange] = []
     for spec, old, new in zip(model.layout.slots, before, after, strict=True):
         if old != new:
-            changes += (SlotChange(spec.name, description) for description in diff_slot(old, new))
+            changes += diff_slot(spec.name, old, new)
             changes += own_changes(spec.name, old, new)
     return tuple(changes)
 
 
-def diff_slot(old: Value, new: Value) -> Iterator[str]:
+def diff_slot(slot: str, old: Value, new: Value) -> Iterator[SlotChange]:
     """Yield the differences between two values of one slot."""
     match old, new:
         case Broker(), Broker():
-            yield from _diff_broker(old, new)
+            yield from _diff_broker(slot, old, new)
         case Subscriber(), Subscriber():
-            yield from _diff_subscriber(old, new)
+            yield from _diff_subscriber(slot, old, new)
         case Publisher(), Publisher():
-            yield from _diff_publisher(old, new)
+            yield from (NodeChange(slot, text) for text in _diff_publisher(old, new))
         case Overlay(), Overlay():
-            yield from _diff_overlay(old, new)
+            yield from _diff_overlay(slot, old, new)
         case ScenarioBudget(), ScenarioBudget():
-            yield from _diff_budget(old, new)
+            yield from (SlotChange(slot, text) for text in _diff_budget(old, new))
         case tuple(), tuple():
             # A plain tuple is a queue of messages.
-            yield from diff_queue(old, new)
+            removed, added = queue_update(old, new)
+            for each in removed:
+                yield QueueChange(slot, f"− {display_value(each)}", message=each, is_added=False)
+            for each in added:
+                yield QueueChange(slot, f"+ {display_value(each)}", message=each, is_added=True)
         case _:
-            yield f"{display_value(old)} → {display_value(new)}"
+            yield SlotChange(slot, f"{display_value(old)} → {display_value(new)}")
 
 
 def format_timestamp(value: Timestamp) -> str:
@@ -52,41 +90,70 @@ def format_timestamp(value: Timestamp) -> str:
     return f"({value.t}, {format_hops(value.h)})"
 
 
-def _diff_broker(old: Broker, new: Broker) -> Iterator[str]:
+def _diff_broker(slot: str, old: Broker, new: Broker) -> Iterator[SlotChange]:
     """Yield a broker's changes in the papers' notation, such as N for its neighbours and C for its
     local subscribers.
 
     R is the routing table, whose entries are (filter, next hop, subscriber). T(s) is the timestamp
     of subscriber s, and Q(s) the events queued for it.
     """
-    yield from _diff_members("N", old.neighbours, new.neighbours)
-    yield from _diff_members("C", old.subscribers, new.subscribers)
-    yield from _diff_members("publishers", old.publishers, new.publishers)
-    removed = [entry for entry in old.routing if entry not in new.routing]
-    for entry in (entry for entry in new.routing if entry not in old.routing):
-        # A removed entry for the same filter and subscriber is shown as a change of next hop.
-        key = entry.filter, entry.subscriber
-        moved = next((other for other in removed if (other.filter, other.subscriber) == key), None)
-        if moved is None:
-            yield f"R + ({entry.filter}, {entry.next_hop}, {entry.subscriber})"
-        else:
-            removed.remove(moved)
-            yield f"R ({entry.filter}, {moved.next_hop} → {entry.next_hop}, {entry.subscriber})"
-    for entry in removed:
-        yield f"R − ({entry.filter}, {entry.next_hop}, {entry.subscriber})"
+    for text in _diff_members("N", old.neighbours, new.neighbours):
+        yield NeighbourChange(slot, text)
+    for text in _diff_members("C", old.subscribers, new.subscribers):
+        yield DrawnChange(slot, text)
+    for text in _diff_members("publishers", old.publishers, new.publishers):
+        yield DrawnChange(slot, text)
+    yield from _diff_routes(slot, old, new)
     # Only a broker of the repaired protocol keeps a separate next hop per subscriber.
     if isinstance(old, ArrowBroker) and isinstance(new, ArrowBroker):
-        yield from _diff_directions(old, new)
+        yield from (DrawnChange(slot, text) for text in _diff_directions(old, new))
     for s in sorted({s for s, _ in (*old.timestamps, *new.timestamps)}):
         if old.stamp(s) != new.stamp(s):
-            yield f"T({s}) {format_timestamp(old.stamp(s))} → {format_timestamp(new.stamp(s))}"
+            yield _timestamp_change(slot, s, old.stamp(s), new.stamp(s))
     for s in sorted({s for s, _ in (*old.queues, *new.queues)}):
         if old.queue(s) != new.queue(s):
-            yield f"Q({s}) {_format_list(old.queue(s))} → {_format_list(new.queue(s))}"
+            was, now = _format_list(old.queue(s)), _format_list(new.queue(s))
+            phrase = f"changes its queue for {s} from {was} to {now}"
+            yield NodeChange(slot, f"Q({s}) {was} → {now}", phrase=phrase)
     for s in sorted({history.subscriber for history in (*old.histories, *new.histories)}):
         if old.history(s) != new.history(s):
             # A history records the events sent to one subscriber, so that they can be replayed.
-            yield f"sent to {format_history(new.history(s))}"
+            yield NodeChange(slot, f"sent to {format_history(new.history(s))}")
+
+
+def _diff_routes(slot: str, old: Broker, new: Broker) -> Iterator[SlotChange]:
+    removed = [entry for entry in old.routing if entry not in new.routing]
+    for f, z, s in (entry for entry in new.routing if entry not in old.routing):
+        # A removed entry for the same filter and subscriber is shown as a change of next hop.
+        moved = next((each for each in removed if (each.filter, each.subscriber) == (f, s)), None)
+        if moved is None:
+            phrase = f"adds a route: {_route_name(f, s)} via {z}"
+            yield NodeChange(slot, f"R + ({f}, {z}, {s})", phrase=phrase)
+        else:
+            removed.remove(moved)
+            text = f"R ({f}, {moved.next_hop} → {z}, {s})"
+            if s:
+                yield RouteChange(slot, text, subscriber=s, old_hop=moved.next_hop, new_hop=z)
+            else:
+                phrase = f"now routes {f} via {z}, no longer via {moved.next_hop}"
+                yield NodeChange(slot, text, phrase=phrase)
+    for f, z, s in removed:
+        phrase = f"removes the route for {_route_name(f, s)}" + ("" if s else f" via {z}")
+        yield NodeChange(slot, f"R − ({f}, {z}, {s})", phrase=phrase)
+
+
+def _route_name(filter_name: str, subscriber: str) -> str:
+    """The routes of some protocols name no subscriber."""
+    return f"{filter_name} of {subscriber}" if subscriber else filter_name
+
+
+def _timestamp_change(slot: str, s: str, old: Timestamp, new: Timestamp) -> NodeChange:
+    if old.t == new.t:
+        phrase = f"changes the hop count of {s} from {format_hops(old.h)} to {format_hops(new.h)}"
+    else:
+        phrase = f"records timestamp {new.t} and {format_hops(new.h)} hops for {s}"
+    text = f"T({s}) {format_timestamp(old)} → {format_timestamp(new)}"
+    return NodeChange(slot, text, phrase=phrase)
 
 
 def format_history(history: History) -> str:
@@ -116,28 +183,36 @@ def _diff_members(name: str, old: tuple[str, ...], new: tuple[str, ...]) -> Iter
             yield f"{name} − {z}"
 
 
-def _diff_subscriber(old: Subscriber, new: Subscriber) -> Iterator[str]:
+def _diff_subscriber(slot: str, old: Subscriber, new: Subscriber) -> Iterator[NodeChange]:
     if (old.attached, old.broker) != (new.attached, new.broker):
-        yield f"attached to {new.broker}" if new.attached else f"detached from {new.broker}"
+        verb = "attached to" if new.attached else "detached from"
+        yield NodeChange(slot, f"{verb} {new.broker}")
     # `wants` holds the subscriber's filters, and `sent` its send counter (the papers' t).
-    yield from _diff_members("wants", old.wants, new.wants)
+    yield from (NodeChange(slot, text) for text in _diff_members("wants", old.wants, new.wants))
     # A variant's functions see what they have written, while the properties see the truth.
     for name, value in sorted(dict(new.overwritten).items()):
         if (name, value) not in old.overwritten:
-            yield f"its own `{name}` is now {show(value)}"
+            yield NodeChange(slot, f"its own `{name}` is now {show(value)}")
     if old.sent != new.sent:
-        yield f"t {old.sent} → {new.sent}"
+        phrase = f"advances its timestamp to {new.sent}"
+        yield NodeChange(slot, f"t {old.sent} → {new.sent}", phrase=phrase)
     # `owed` holds the events that must be delivered to the subscriber.
-    yield from _diff_members("owed", old.owed, new.owed)
+    for e in new.owed:
+        if e not in old.owed:
+            yield NodeChange(slot, f"owed + {e}", phrase=f"now expects {e}")
+    for e in old.owed:
+        if e not in new.owed:
+            yield NodeChange(slot, f"owed − {e}", phrase=f"no longer expects {e}")
     # `unwanted` holds the missed events whose replay it declined.
-    yield from _diff_members("unwanted", old.unwanted, new.unwanted)
+    for text in _diff_members("unwanted", old.unwanted, new.unwanted):
+        yield NodeChange(slot, text)
     # `received` and `published` only grow, so their tails are the new events.
     for e in new.received[len(old.received) :]:
-        yield f"received {e}"
+        yield NodeChange(slot, f"received {e}", phrase=f"receives {e}")
     if old.last_timestamp != new.last_timestamp:
-        yield f"last timestamp {old.last_timestamp} → {new.last_timestamp}"
+        yield NodeChange(slot, f"last timestamp {old.last_timestamp} → {new.last_timestamp}")
     for e in new.published[len(old.published) :]:
-        yield f"published {e}"
+        yield NodeChange(slot, f"published {e}")
 
 
 def _diff_publisher(old: Publisher, new: Publisher) -> Iterator[str]:
@@ -147,7 +222,7 @@ def _diff_publisher(old: Publisher, new: Publisher) -> Iterator[str]:
         yield f"published {e}"
 
 
-def _diff_overlay(old: Overlay, new: Overlay) -> Iterator[str]:
+def _diff_overlay(slot: str, old: Overlay, new: Overlay) -> Iterator[SlotChange]:
     """Yield the changes to the broker tree: links, lost heartbeats, next hops and leaders.
 
     `air` holds the heartbeats in flight on each channel. `tops` are brokers that lead a part that
@@ -155,24 +230,29 @@ def _diff_overlay(old: Overlay, new: Overlay) -> Iterator[str]:
     of each is done.
     """
     has_heartbeats = isinstance(new, HeartbeatOverlay)  # brokers then choose their links
-    for u, v in old.links:
-        if (u, v) not in new.links:
-            yield f"{u} and {v} part" if has_heartbeats else f"link {u}–{v} falls"
-    for u, v in new.links:
-        if (u, v) not in old.links:
-            yield f"{u} and {v} are neighbours" if has_heartbeats else f"link {u}–{v} comes up"
+    for u, v in (ends for ends in old.links if ends not in new.links):
+        if has_heartbeats:
+            yield SlotChange(slot, f"{u} and {v} part", f"{u} and {v} are no longer neighbours")
+        else:
+            yield SlotChange(slot, f"link {u}–{v} falls", f"link {u}–{v} goes down")
+    for u, v in (ends for ends in new.links if ends not in old.links):
+        text = f"{u} and {v} are neighbours" if has_heartbeats else f"link {u}–{v} comes up"
+        yield SlotChange(slot, text)
     if isinstance(old, HeartbeatOverlay) and isinstance(new, HeartbeatOverlay):
         for (u, v), beats in old.air:
-            if link(u, v) not in new.radio:
-                yield from (f"{u}→{v}: {beat} is gone with the link" for beat in beats)
+            for beat in beats if link(u, v) not in new.radio else ():
+                its = f"{u}→{v}: {beat} is"
+                yield SlotChange(slot, f"{its} gone with the link", f"{its} dropped with the link")
     for b, parent in new.parents:
         if old.parent(b) != parent:
-            yield f"{b} follows {parent or 'nobody'}"
+            yield SlotChange(slot, f"{b} follows {parent or 'nobody'}")
     for b in new.tops:
         if b not in old.tops:
-            yield f"{b} leads what broke off with it"
+            shown = f"{b} leads the disconnected subtree"
+            yield SlotChange(slot, f"{b} leads what broke off with it", shown)
     if old.turning != new.turning and new.turning:
-        yield "still to turn: " + "; ".join(", ".join(path[1:]) for path in new.turning)
+        paths = "; ".join(", ".join(path[1:]) for path in new.turning)
+        yield SlotChange(slot, f"still to turn: {paths}", f"next hops still to reverse: {paths}")
 
 
 def _diff_budget(old: ScenarioBudget, new: ScenarioBudget) -> Iterator[str]:

@@ -19,12 +19,6 @@ from roamcheck.spec.state import Broker, Subscriber
 NO_ROW = "–"
 
 
-class OwnChange(SlotChange):
-    """A change to such a field. It is never reworded, though a field may be called `N` or `t`."""
-
-    __slots__ = ()
-
-
 def own_names(node: object) -> list[str]:
     if not isinstance(node, Broker | Subscriber):
         return []
@@ -61,15 +55,15 @@ def sorted_sets(cls: type) -> frozenset[str]:
     return frozenset(name for name, hint in hints.items() if Use.SORTED_SET in get_args(hint))
 
 
-def own_changes(slot: str, old: object, new: object) -> Iterator[OwnChange]:
+def own_changes(slot: str, old: object, new: object) -> Iterator[SlotChange]:
     for name in own_names(new):
         before, after = getattr(old, name), getattr(new, name)
         if before != after:
             # If only the order has changed, no part has.
             parts = [*changed_parts(old, new, name)] or [f"{name} {show(before)} → {show(after)}"]
-            yield from (OwnChange(slot, part) for part in parts)
+            yield from (SlotChange(slot, part) for part in parts)
     if isinstance(old, Subscriber) and isinstance(new, Subscriber):
-        yield from (OwnChange(slot, text) for text in changed_beliefs(old, new))
+        yield from (SlotChange(slot, text) for text in changed_beliefs(old, new))
 
 
 def changed_beliefs(old: Subscriber, new: Subscriber) -> Iterator[str]:

@@ -4,16 +4,16 @@ from __future__ import annotations
 
 from bisect import bisect_right
 from collections import defaultdict
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass
-from typing import Any
+from typing import Any, NamedTuple
 
 from roamcheck.checker.core.presenter.export import itf_value
 from roamcheck.checker.core.traces.fates import DELIVERED, DROPPED, LOST
 from roamcheck.checker.core.traces.trace import Presenter, Trace, TraceStep
 from roamcheck.checker.core.traces.tracking import TrackedMessage, track_messages
 from roamcheck.checker.core.verdicts.failures import INDENT
-from roamcheck.checker.core.wording.changes import SlotChange
+from roamcheck.checker.core.wording.changes import SlotChange, display_value
 from roamcheck.checker.pubsub.config import ScenarioConfig
 from roamcheck.checker.pubsub.coverage.line_tags import Legend, Lines, printed_lines
 from roamcheck.checker.pubsub.coverage.line_tags import describe as describe_lines
@@ -32,8 +32,8 @@ from roamcheck.spec.protocols import KNOWN_PROTOCOLS
 from roamcheck.spec.readings import SINCE_TIMESTAMP
 from roamcheck.spec.state import Broker, Publisher, Subscriber
 
-from .changes import diff_states, format_slot
-from .own_fields import OwnChange, as_set, as_table, own_names
+from .changes import NeighbourChange, QueueChange, diff_states, format_slot
+from .own_fields import as_set, as_table, own_names
 from .scenario import MOVES
 
 RECURRING_STATE = {
@@ -55,7 +55,7 @@ class PubSubPresenter(Presenter):
         return step_input(step, before).head
 
     def headline(self, step: TraceStep) -> str:
-        return headline(step)
+        return headline(step).text
 
     def changes(self, step: TraceStep) -> tuple[SlotChange, ...]:
         return diff_states(step.model, step.before, step.after)
@@ -150,89 +150,99 @@ def step_text(step: TraceStep, tag: str) -> Iterator[str]:
 def _change_text(step: TraceStep, change: SlotChange) -> str | None:
     """Describe one change of a step, or return None if it is bookkeeping or said elsewhere."""
     slot = change.slot
-    description = change.description
-    if isinstance(change, OwnChange):
-        return str(change)
-    # Such a slot holds copies of delivered messages that their sender may yet think lost.
-    if slot.startswith("in doubt "):
+    # An "in doubt" slot holds copies of delivered messages that their sender may yet think lost.
+    # A "fallen" one flags a link failure that a node has yet to detect.
+    if slot.startswith(("in doubt ", "fallen ")):
         return None
-    # A channel's slot is named "sender→receiver". Its changes are "+ message" and "− message".
-    if "→" not in slot:  # not a channel
-        # Neighbour changes are omitted, because the overlay's link changes repeat them.
-        is_omitted = slot.startswith("fallen ") or description.startswith(("N + ", "N − "))
-        # A "fallen" slot only flags a link failure that a node has yet to detect.
-        return None if is_omitted else str(change)
-    message = description[2:]  # after "+ " or "− "
-    if description.startswith("+ "):
-        sender, receiver = slot.removeprefix("returned ").split("→")
-        # Such a slot holds the messages that a failed link will hand back to their sender.
-        if slot.startswith("returned "):
-            return f"{sender} will learn that it was not delivered to {receiver}: {message}"
-        return f"{sender} sends {message} to {receiver}"
-    if step.message is not None and description == f"− {describe(step.message)}":
-        return None  # the headline names the message that the step consumes
-    return f"{slot}: {message} is dropped with the link"
+    match change:
+        case NeighbourChange():  # the overlay's link changes repeat it
+            return None
+        # A channel's slot is named "sender→receiver".
+        case QueueChange(message=message, is_added=True) if "→" in slot:
+            sender, receiver = slot.removeprefix("returned ").split("→")
+            text = display_value(message)
+            # Such a slot holds the messages that a failed link will hand back to their sender.
+            if slot.startswith("returned "):
+                return f"{sender} will learn that it was not delivered to {receiver}: {text}"
+            return f"{sender} sends {text} to {receiver}"
+        case QueueChange(message=message) if "→" in slot:
+            if message == step.message:
+                return None  # the headline names it
+            return f"{slot}: {display_value(message)} is dropped with the link"
+    return str(change)
 
 
-def headline(step: TraceStep) -> str:
-    """Return a step as one sentence."""
+class Headline(NamedTuple):
+    """A step as one sentence."""
+
+    text: str
+    brief: str = ""  # for the side of a chart, which shows the rest; "" if `text` will do
+
+
+def headline(step: TraceStep, show: Callable[[Any], str] = describe) -> Headline:
+    """Word a step. `show` formats its message."""
     arguments = dict(step.step.arguments)
-    message = step.message
-    description = describe(message) if message is not None else ""
+    message = show(step.message) if step.message is not None else ""
     actor = arguments.get("subscriber") or arguments.get("publisher") or arguments.get("broker", "")
     source, target = arguments.get("from"), arguments.get("to")
-    match step.step.action:
-        case "deliver":
-            return f"{target} receives {description} from {source}"
+    if step.action in ("hear", "miss", "delay"):
+        message = str(heartbeat_of(step))
+    match step.action:
+        case "deliver" | "hear":
+            late = ", late" if "late" in arguments else ""
+            receipt = f"{target} receives {message}"
+            return Headline(f"{receipt} from {source}{late}", f"{receipt}{late}")
         case "return":
-            return f"{target} learns that {description} was not delivered to {source}"
-        case "acknowledge":
-            return f"{target} learns that {source} has received {description}"
-        case "doubt":
-            return f"{target} treats {description} as undelivered, although {source} has it"
-        case "lose":
-            return f"the radio loses {description} from {source} to {target}"
-        case "timeout":
-            return (
-                f"the timer of {source} for {target} fires: it retransmits unacknowledged messages"
+            return Headline(
+                f"{target} learns that {message} was not delivered to {source}",
+                f"{target} gets {message} back",
             )
-        case "repeat":
-            return (
-                f"the timer of {source} for {target} fires early: it retransmits"
-                " unacknowledged messages"
+        case "acknowledge":
+            return Headline(f"{target} learns that {source} has received {message}")
+        case "doubt":
+            return Headline(f"{target} treats {message} as undelivered, although {source} has it")
+        case "lose" | "miss":
+            loss = f"the radio loses {message}"
+            return Headline(f"{loss} from {source} to {target}", loss)
+        case "delay":
+            return Headline(
+                f"{message} from {source} to {target} is delayed", f"{message} is delayed"
+            )
+        case "timeout" | "repeat":
+            fires = "fires early" if step.action == "repeat" else "fires"
+            timer = f"the timer of {source} for {target}"
+            return Headline(
+                f"{timer} {fires}: it retransmits unacknowledged messages",
+                f"{source} retransmits to {target}",
             )
         case "notice":
-            return f"{actor} detects that its link to {target} is down"
+            return Headline(
+                f"{actor} detects that its link to {target} is down",
+                f"{actor} detects link to {target} down",
+            )
         case "period":
-            return "the next period begins"
+            return Headline("the next period begins")
         case "half":
-            return "half the period is over: a broker whose next hop is silent may choose another"
+            half = "half the period is over"
+            return Headline(f"{half}: a broker whose next hop is silent may choose another", half)
         case "beat":
-            return f"{actor}, the leader, begins a round"
+            return Headline(f"{actor}, the leader, begins a round")
         case "stand":
-            return f"{actor} has missed too many rounds and becomes a leader"
-        case "hear" | "miss" | "delay" as action:
-            beat = heartbeat_of(step)
-            if action == "hear":
-                late = ", late" if "late" in arguments else ""
-                return f"{target} receives {beat} from {source}{late}"
-            if action == "delay":
-                return f"{beat} from {source} to {target} is delayed"
-            return f"the radio loses {beat} from {source} to {target}"
+            return Headline(f"{actor} has missed too many rounds and becomes a leader")
         case "turn":
-            return f"the heartbeat of the new leader reaches {actor}, which reverses its next hop"
+            return Headline(
+                f"the heartbeat of the new leader reaches {actor}, which reverses its next hop",
+                f"{actor} reverses its next hop",
+            )
         case "attach":
             # A detached subscriber's `broker` is the one that it was last attached to.
-            was_there = any(
-                isinstance(value, Subscriber)
-                and (value.me, value.broker) == (actor, arguments["to"])
-                for value in step.before
-            )
-            if was_there:
-                return f"{actor} resumes at {target}"
-    if step.step.action in MOVES:
-        return MOVES[step.step.action].format_map(arguments | {"actor": actor})
-    return str(step.step)
+            subscribers = (value for value in step.before if isinstance(value, Subscriber))
+            if any((each.me, each.broker) == (actor, target) for each in subscribers):
+                return Headline(f"{actor} resumes at {target}")
+    if step.action not in MOVES:
+        return Headline(str(step.step))
+    text = MOVES[step.action].format_map(arguments | {"actor": actor})
+    return Headline(text, f"{actor} joins {target}" if step.action == "merge" else "")
 
 
 def heartbeat_of(step: TraceStep) -> Heartbeat:

@@ -20,6 +20,7 @@ from uuid import uuid4
 from roamcheck.checker.core.storage.scratch import scratch
 from roamcheck.checker.core.support.extras import install_hint
 from roamcheck.checker.core.support.interrupts import defer_interrupts
+from roamcheck.checker.core.support.time_limit import never_forced
 from roamcheck.nodes.errors import EngineSetupError, UsageError
 
 from .failures import summarize_error
@@ -215,6 +216,7 @@ def classic_session(
         yield session
 
 
+@never_forced()  # a session that is half started cannot be stopped
 def start_session(master: str, settings: dict[str, Any], gateway: Gateway | None) -> SparkSession:
     """Create the session on `gateway`, or else on spark-submit's JVM. Raises EngineSetupError."""
     from pyspark.sql import SparkSession

@@ -13,7 +13,6 @@ from __future__ import annotations
 import gc
 import logging
 import os
-import signal
 import sys
 import threading
 import time
@@ -23,6 +22,7 @@ from time import process_time
 from traceback import walk_stack
 from types import FrameType
 
+from roamcheck.checker.core.support.interrupts import raise_in, wake_handler
 from roamcheck.nodes.errors import Interruption, ModelError, UsageError
 from roamcheck.nodes.guards.barrier import MODEL_PACKAGES, contained
 from roamcheck.nodes.progress import PROGRESS
@@ -41,8 +41,6 @@ SAMPLES_AFTER_PROGRESS = 5  # left out after a program has begun a step
 MAX_FRAMES_NAMED = 4
 # Time spent at a breakpoint or in an import does not count.
 EXEMPT_PACKAGES = frozenset({"bdb", "pydevd", "_pydevd_bundle", "debugpy", "importlib"})
-# Ends a blocking call in the main thread. SIGALRM is taken by pytest-timeout and `interrupts`.
-WAKE_SIGNAL: int | None = getattr(signal, "SIGURG", None)
 
 
 class CallTimeout(Interruption):
@@ -246,29 +244,4 @@ def describe(frames: list[FrameType], timeout: float) -> str:
 
 def interrupt(thread: int, message: str) -> None:
     """Raise CallTimeout in another thread."""
-    import ctypes  # slow to load, and rarely needed
-
-    error = type("CallTimeout", (CallTimeout,), {"message": message})  # the C API takes a class
-    ctypes.pythonapi.PyThreadState_SetAsyncExc(ctypes.c_ulong(thread), ctypes.py_object(error))
-    # A blocking call delays the exception. In the main thread, a signal ends that call.
-    is_main = thread == threading.main_thread().ident
-    if is_main and WAKE_SIGNAL is not None and signal.getsignal(WAKE_SIGNAL) is wake:
-        signal.pthread_kill(thread, WAKE_SIGNAL)
-
-
-def wake(number: int, frame: FrameType | None) -> None:
-    """Do nothing: entering any Python function delivers the pending exception."""
-
-
-@contextmanager
-def wake_handler() -> Iterator[None]:
-    """Handle the wake signal, unless the platform lacks it or the program uses it."""
-    is_main = threading.current_thread() is threading.main_thread()
-    if not is_main or WAKE_SIGNAL is None or signal.getsignal(WAKE_SIGNAL) is not signal.SIG_DFL:
-        yield
-        return
-    signal.signal(WAKE_SIGNAL, wake)
-    try:
-        yield
-    finally:
-        signal.signal(WAKE_SIGNAL, signal.SIG_DFL)
+    raise_in(thread, type("CallTimeout", (CallTimeout,), {"message": message}))

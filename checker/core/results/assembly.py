@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator, Mapping
 from dataclasses import replace
 
+from roamcheck.checker.core.support.time_limit import never_forced
 from roamcheck.checker.core.system.system import ModelBuilder
 from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
 from roamcheck.checker.core.verdicts.findings import path_to_failure
@@ -55,6 +56,7 @@ def shortest_traces(model: Model, exploration: Exploration) -> Iterator[str]:
             yield prop.name
 
 
+@never_forced()  # it replays the violations
 def make_result(
     builder: ModelBuilder,
     engine: str,

@@ -8,6 +8,7 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
+from roamcheck.checker.core.support.time_limit import never_forced
 from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION, UserCodeError
 from roamcheck.checker.core.verdicts.findings import Finding, Findings
 from roamcheck.checker.core.verdicts.verdict import (
@@ -24,6 +25,7 @@ if TYPE_CHECKING:
     from roamcheck.checker.core.traces.trace import TraceSource
 
 
+@never_forced()
 def with_findings(
     exploration: Exploration, findings: Findings, system: TraceSource, model: Model
 ) -> Exploration:

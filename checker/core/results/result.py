@@ -492,14 +492,17 @@ class Result:
             else [*self.stats.summary(), *self.audit_lines()]
         )
         return "\n".join(
-            [f"{name} {phrase}, {expectation}{reason}", *self.system.heading(), *evidence]
+            [f"{name} {phrase}, {expectation}{reason}", *self.system_heading(), *evidence]
         )
 
     # ---- display ---------------------------------------------------------------------------------
 
+    def system_heading(self) -> list[str]:
+        return self.system.heading()
+
     def summary(self) -> str:
         """Return the answer in one line: the outcome, the verdicts and the extent of the search."""
-        title = self.system.heading()[0]
+        title = self.system_heading()[0]
         if not self.is_applicable:
             return f"{title}: NOT APPLICABLE"
         counts = Counter(self[name].tally for name in self.properties or [NO_EXCEPTION])
@@ -510,11 +513,14 @@ class Result:
         ]
         verdicts = ", ".join(tallies) or "no property applies"
         outcome = display_outcome(self.exit_code, self.passes_strict)
-        return f"{title}: {outcome} ({verdicts}); {self.stats.coverage()}"
+        summary = f"{title}: {outcome} ({verdicts}); {self.stats.coverage()}"
+        if self.stats.time_limit is not None:
+            summary += f"; out of time at {self.stats.time_limit:g} s"
+        return summary
 
     def heading(self) -> list[str]:
         """Return the summary line, followed by what the verdicts assume."""
-        return [self.summary(), *self.system.heading()[1:]]
+        return [self.summary(), *self.system_heading()[1:]]
 
     def rows(self) -> list[tuple[str, ...]]:
         """Return a table row for each property, or for `no_exception` if there is none."""

@@ -15,6 +15,7 @@ from time import monotonic
 
 from roamcheck.checker.core.liveness.graph import PRUNED, Adjacency, ListGraph
 from roamcheck.checker.core.liveness.properties import LIVENESS, LivenessResult, check_liveness
+from roamcheck.checker.core.support.interrupts import check_time_limit
 from roamcheck.checker.core.support.system_memory import (
     OUT_OF_MEMORY,
     RESERVED_BYTES,
@@ -173,6 +174,7 @@ class ReferenceSearch:
         self, i: int, seconds: float, observe: Callable[[Progress], None] | None
     ) -> None:
         """Report the counts before state i is expanded. Raises MemoryError if memory runs low."""
+        check_time_limit()
         # Stop before the system kills the process. Short searches skip the test.
         limit = self.context.max_memory
         if seconds > PROGRESS_INTERVAL and (free() if limit else available()) < RESERVED_BYTES:

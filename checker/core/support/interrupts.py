@@ -4,21 +4,44 @@ Python raises KeyboardInterrupt at an arbitrary instruction. Inside a finalizer 
 garbage collector callback (Hypothesis has one), the exception is printed and lost. So the signal
 handler only sets a flag, which long loops poll with `check_interrupt`. Batch systems soon kill a
 process that ignores SIGTERM, so after `GRACE_SECONDS` the exception is raised regardless.
+
+The same polls serve `--seconds`; see `time_limit.py`.
 """
 
 from __future__ import annotations
 
 import signal
 import threading
-from collections.abc import Iterator
+from abc import ABC, abstractmethod
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager
+from functools import cache
 from types import FrameType
 
 STOP_SIGNALS = tuple(
     getattr(signal, name) for name in ("SIGINT", "SIGTERM", "SIGHUP") if hasattr(signal, name)
 )
 GRACE_SECONDS = 8
+# Ends a blocking call in the main thread. SIGALRM is taken by pytest-timeout and the grace period.
+WAKE_SIGNAL: int | None = getattr(signal, "SIGURG", None)
 _pending = threading.Event()
+
+
+class PolledLimit(ABC):
+    """What a poll needs of a `TimeLimit`."""
+
+    has_seen_signal = False  # a real Ctrl-C, which goes before the limit
+
+    @abstractmethod
+    def poll(self) -> bool:
+        """Note that the work is responsive, and return whether it must stop."""
+
+
+class ThreadState(threading.local):
+    time_limit: PolledLimit | None = None  # of the work that this thread is doing
+
+
+THREAD = ThreadState()
 
 
 def install_signal_handlers() -> None:
@@ -38,15 +61,15 @@ def defer_interrupts() -> Iterator[None]:
     # Only the main thread can set handlers. In a nested block, they are already replaced.
     if threading.current_thread() is not threading.main_thread() or not deferred:
         yield
-        check_interrupt()
+        _check_signal()
         return
     for number in deferred:
         signal.signal(number, _record_interrupt)
     try:
         yield
-        check_interrupt()
+        _check_signal()
     except Exception:
-        check_interrupt()  # the caller might handle the error, and carry on
+        _check_signal()  # the caller might handle the error, and carry on
         raise
     finally:
         _set_alarm(0)
@@ -56,11 +79,27 @@ def defer_interrupts() -> Iterator[None]:
 
 
 def is_interrupt_pending() -> bool:
-    return _pending.is_set()
+    return _pending.is_set() or _is_time_up()
 
 
 def check_interrupt() -> None:
-    """Raise KeyboardInterrupt if an interrupt is pending."""
+    """Raise KeyboardInterrupt if an interrupt is pending, or the time is up."""
+    _check_signal()
+    check_time_limit()
+
+
+def check_time_limit() -> None:
+    """Raise KeyboardInterrupt if the time is up. For loops that do not defer Ctrl-C."""
+    if _is_time_up():
+        raise KeyboardInterrupt
+
+
+def _is_time_up() -> bool:
+    limit = THREAD.time_limit
+    return limit is not None and limit.poll()
+
+
+def _check_signal() -> None:
     if _pending.is_set():
         _set_alarm(0)
         raise KeyboardInterrupt
@@ -68,7 +107,9 @@ def check_interrupt() -> None:
 
 def _record_interrupt(signum: int, frame: FrameType | None) -> None:
     """Signal handler: record a first interrupt and start its grace period; raise on a second."""
-    check_interrupt()
+    if THREAD.time_limit is not None:
+        THREAD.time_limit.has_seen_signal = True
+    _check_signal()
     _pending.set()
     _set_alarm(GRACE_SECONDS)
 
@@ -79,3 +120,38 @@ def _set_alarm(seconds: int) -> None:
         if seconds:
             signal.signal(signal.SIGALRM, _record_interrupt)
         signal.alarm(seconds)
+
+
+@cache
+def exception_setter() -> Callable[[int, type[BaseException]], object]:
+    import ctypes  # slow to load, and rarely needed
+
+    set_exception = ctypes.pythonapi.PyThreadState_SetAsyncExc
+    return lambda thread, error: set_exception(ctypes.c_ulong(thread), ctypes.py_object(error))
+
+
+def raise_in(thread: int, error: type[BaseException]) -> None:
+    """Raise `error` in another thread, at whichever instruction that has reached."""
+    exception_setter()(thread, error)
+    # A blocking call delays the exception. In the main thread, a signal ends that call.
+    is_main = thread == threading.main_thread().ident
+    if is_main and WAKE_SIGNAL is not None and signal.getsignal(WAKE_SIGNAL) is wake:
+        signal.pthread_kill(thread, WAKE_SIGNAL)
+
+
+def wake(number: int, frame: FrameType | None) -> None:
+    """Do nothing: entering any Python function delivers the pending exception."""
+
+
+@contextmanager
+def wake_handler() -> Iterator[None]:
+    """Handle the wake signal, unless the platform lacks it or the program uses it."""
+    is_main = threading.current_thread() is threading.main_thread()
+    if not is_main or WAKE_SIGNAL is None or signal.getsignal(WAKE_SIGNAL) is not signal.SIG_DFL:
+        yield
+        return
+    signal.signal(WAKE_SIGNAL, wake)
+    try:
+        yield
+    finally:
+        signal.signal(WAKE_SIGNAL, signal.SIG_DFL)

@@ -41,7 +41,6 @@ STATE_OPTIONS = (
     "checkpoint",
     "resume",
     "reduce",
-    "workers",
     "fingerprint_bits",
     "audit",
 )
@@ -53,6 +52,7 @@ class EngineKeywords(TypedDict, total=False):
 
     max_states: int | None
     max_depth: int | None
+    seconds: float | None
     first: bool
     reduce: bool
     workers: int
@@ -77,7 +77,8 @@ class EngineOptions:
     max_depth: int | None = None
     first: bool = False  # stop at the first violation
     reduce: bool = True  # allow partial-order reduction
-    workers: int = 1  # threads
+    workers: int = 1  # threads, or processes for `deviations`
+    takes_all_cores: bool = False  # if `deviations` take long, and there is only one worker
     fingerprint_bits: int = 64  # or 128
     max_memory: int | None = None  # bytes; beyond it, states spill to files
     checkpoint: str | os.PathLike[str] | None = None  # a folder, written after each BFS level
@@ -90,6 +91,7 @@ class EngineOptions:
     strict: bool = False  # a `holds` that is vacuous, or subject to a known hole, is unknown
     audit: int | None = None  # steps on live objects after a `holds`; None: by the model's size
     deviations: int | None = None  # explore only the executions with up to so many
+    seconds: float | None = None  # of wall time, after which the verdict is partial
 
     def validate(self, engine: str) -> None:
         """Raise UsageError for an invalid value, or an option that `engine` does not have."""
@@ -101,6 +103,7 @@ class EngineOptions:
             require_integer(name, getattr(self, name), 0)
         for name in ("first", "reduce", "resume", "debug", "strict"):
             require_choice(name, getattr(self, name), (True, False))
+        require_seconds(self.seconds)
         if self.deviations is not None:
             self.refuse_state_options(engine)
         if self.resume and self.checkpoint is None:
@@ -109,6 +112,8 @@ class EngineOptions:
             if engine not in engines and getattr(self, name) != getattr(EngineOptions(), name):
                 listed = " and --engine ".join(engines)
                 raise UsageError(f"--{name.replace('_', '-')} is an option of --engine {listed}")
+        if self.deviations is not None:
+            return
         needs_kernels = ["--engine spark"] if engine == "spark" else self.kernel_flags()
         if needs_kernels and not native.is_built():
             raise UsageError(f"{needs_kernels[0]} is unavailable: {native.why_missing()}")
@@ -159,10 +164,7 @@ class SamplingOptions:
         require_choice("first", self.first, (True, False))
         if not isinstance(self.seed, int):
             raise UsageError(f"seed must be an integer, got {self.seed!r}")
-        if self.seconds is not None and not (
-            isinstance(self.seconds, int | float) and self.seconds > 0
-        ):
-            raise UsageError(f"seconds must be a positive number, got {self.seconds!r}")
+        require_seconds(self.seconds)
         for flag, is_set in (("no-targets", not self.targets), ("database", self.database)):
             if is_set and self.strategy != "hypothesis":
                 raise UsageError(f"--{flag} is an option of --strategy hypothesis")
@@ -181,6 +183,12 @@ def require_integer(name: str, value: object, minimum: int) -> None:
     """Raise UsageError unless `value` is None or an integer of at least `minimum`."""
     if value is not None and (type(value) is not int or value < minimum):
         raise UsageError(f"{name} must be an integer of at least {minimum}, got {value!r}")
+
+
+def require_seconds(value: object) -> None:
+    is_positive = isinstance(value, int | float) and value is not True and value > 0
+    if value is not None and not is_positive:
+        raise UsageError(f"seconds must be a positive number, got {value!r}")
 
 
 def require_known(function: str, keywords: Iterable[str], known: Collection[str]) -> None:

@@ -44,6 +44,7 @@ class Stats:
     diagnosis: Diagnosis | None = field(default=None, repr=False)  # if a limit stopped a network
     deviations: int | None = None  # the limit of a check by deviations, which counts no states
     levels: Levels | None = None  # of such a check, or of the part that deviations had in another
+    time_limit: float | None = None  # in seconds, if it has stopped the search
 
     @classmethod
     def from_exploration(cls, exploration: Exploration, bounds: str) -> Stats:
@@ -158,6 +159,8 @@ class Stats:
             "states": self.states,
             "seconds": round(self.seconds, 3),
         }
+        if self.time_limit is not None:
+            common["time_limit"] = self.time_limit
         if self.levels is not None:
             common["deviations"] = {"limit": self.deviations, **self.levels.to_json()}
         if self.sampling is not None:

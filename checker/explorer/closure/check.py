@@ -3,14 +3,17 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
-from dataclasses import fields
+from dataclasses import fields, replace
+from functools import partial
 from math import factorial
 from time import monotonic
 
 from roamcheck import native
+from roamcheck.checker.core.results.out_of_time import in_time
 from roamcheck.checker.core.results.result import PropertyResult
 from roamcheck.checker.core.support.interrupts import defer_interrupts
 from roamcheck.checker.core.support.options import EngineOptions
+from roamcheck.checker.core.support.time_limit import TimeLimit
 from roamcheck.checker.core.verdicts.unreached import Caveat
 from roamcheck.checker.core.verdicts.verdict import (
     Holds,
@@ -44,8 +47,16 @@ def check_scopes(
     options: EngineOptions,
     progress: Callable[[Scope, Progress], object] = lambda scope, progress: None,
     on_finding: Callable[[SeedFinding], None] = lambda finding: None,
+    limit: TimeLimit | None = None,
 ) -> ClosureResult:
-    """Search the scopes in order. After Ctrl-C, the result holds what was found so far."""
+    """Search the scopes in order. After Ctrl-C, the result holds what was found so far.
+
+    `limit` is as in `check_system`. Raises TimeLimitReached.
+    """
+    if options.seconds is not None:
+        unlimited = replace(options, seconds=None)
+        search = partial(check_scopes, system, unlimited, progress, on_finding)
+        return in_time(limit or TimeLimit(options.seconds), search)
     validate(options)
     from .search import Closure  # which needs the extension
 

@@ -1,0 +1,81 @@
+"""Turn the result of a search that the time limit has interrupted into a partial verdict."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from dataclasses import replace
+from time import monotonic
+from typing import Any, TypeVar
+
+from roamcheck.checker.core.support.time_limit import TimeLimit, TimeLimitReached
+from roamcheck.checker.core.system.system import DESCRIPTION_KEYS, System
+from roamcheck.checker.core.verdicts.stats import Stats
+from roamcheck.checker.core.verdicts.verdict import Holds, Unknown, Unreachable
+
+from .result import PropertyName, PropertyResult, Result
+
+R = TypeVar("R", bound=Result)
+
+
+class NothingDecided(Result):
+    """The time was up before the search had a result, perhaps while the model was being built.
+
+    To state the model's assumptions would begin that work again, so this only names it.
+    """
+
+    @property
+    def is_applicable(self) -> bool:
+        return True
+
+    def __getitem__(self, key: PropertyName) -> PropertyResult:
+        return PropertyResult(Unknown(self.doubt or ""))
+
+    def system_heading(self) -> list[str]:
+        return [self.system.name]
+
+    def system_json(self) -> dict[str, Any]:
+        system = self.system
+        return {**dict.fromkeys(DESCRIPTION_KEYS), "file": system.file, **system.settings()}
+
+
+def result_in_time(
+    limit: TimeLimit, system: System, engine: str, search: Callable[[], Result]
+) -> Result:
+    """As `in_time`, with a result even if the search has none. Then nothing is decided."""
+    began = monotonic()
+    try:
+        return in_time(limit, search)
+    except TimeLimitReached:
+        why = f"{limit} was reached before the search had a result"
+        properties = {name: PropertyResult(Unknown(why)) for name in system.selected}
+        stats = Stats(complete=False, seconds=monotonic() - began)
+        return partial_verdict(NothingDecided(system, engine, properties, stats, doubt=why), limit)
+
+
+def in_time(limit: TimeLimit, search: Callable[[], R]) -> R:
+    """Return the result of `search`, or what it has found in time. Raises TimeLimitReached."""
+    result = limit.run(search)
+    return partial_verdict(result, limit) if limit.has_stopped else result
+
+
+def partial_verdict(result: R, limit: TimeLimit) -> R:
+    """Keep the traces, and withdraw every claim about all states.
+
+    Even a complete search has not earned its claims, since the audit or a second search that might
+    have refuted them was cut short.
+    """
+    why = f"{limit} was reached before this was confirmed"
+    properties = dict(result.properties)
+    for name, prop in result.properties.items():
+        if isinstance(prop.verdict, Holds | Unreachable):
+            properties[name] = prop.doubted(why)
+        elif limit.was_swallowed and prop.trace is not None:
+            properties[name] = prop.doubted(f"the model caught the interrupt at {limit}")
+    stats = replace(
+        result.stats,
+        interrupted=False,
+        stopped=f"it reached {limit} (--seconds)",
+        time_limit=limit.seconds,
+    )
+    doubt = result.doubt or (why if stats.complete else None)
+    return replace(result, properties=properties, stats=stats, doubt=doubt)

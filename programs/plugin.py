@@ -2,11 +2,6 @@
 
 The core calls the methods of a `Runtime`, and so never asks which kind of node it has. Most helpers
 are imported on demand, since each command needs only some.
-
-To *freeze* a node is to turn its objects into a comparable state. A program cannot be rebuilt from
-that, so each *copy* is made by repeating its inputs. `COPIES` keeps the copies and their tasks
-alive, and decides when they are garbage-collected. `Learned` has the settings that a model turned
-out to need, and with which it is compiled again.
 """
 
 from __future__ import annotations

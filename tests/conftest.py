@@ -41,7 +41,7 @@ def no_early_reports(monkeypatch):
 @pytest.fixture
 def only_random_runs(monkeypatch):
     """Keep the deviations in a `search` of programs from finding a bug before its random runs."""
-    begin = "roamcheck.programs.searches.alternation.AlternatingSampling.begin"
+    begin = "roamcheck.programs.searches.sampling.ProgramSampling.begin"
     monkeypatch.setattr(begin, lambda *_: None)
 
 

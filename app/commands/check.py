@@ -41,6 +41,7 @@ from roamcheck.checker.core.support.options import (
     OVERLAP_BOUNDS,
     EngineOptions,
 )
+from roamcheck.checker.core.support.time_limit import TimeLimit, TimeLimitReached
 from roamcheck.checker.core.verdicts.exit_code import worst
 from roamcheck.checker.core.verdicts.verdict import ExitCode
 from roamcheck.model.worlds import WORLDS
@@ -69,7 +70,7 @@ SINGLE_MODEL_OPTIONS = (
 HELP_SECTIONS = {  # what every model needs comes first
     "Model": "--set --property --world --losses --strict",
     "Search limits": (
-        "--first --deviations --max-states --max-depth --max-memory --checkpoint --resume"
+        "--first --seconds --deviations --max-states --max-depth --max-memory --checkpoint --resume"
     ),
     "Output": "--tell --open --pages --traces --json --counts --help",
     "Engine": "--engine --workers --no-reduction --fingerprint-bits --audit --debug",
@@ -109,8 +110,8 @@ HELP_SECTIONS = {  # what every model needs comes first
     type=click.IntRange(1, 64),
     metavar="N",
     default=1,
-    show_default=True,
-    help="Threads of the tabled engine; the result does not depend on it.",
+    help="Threads of the tabled engine (default: 1), or processes for --deviations (default: all"
+    " cores, if it takes long). The result does not depend on it.",
 )
 @click.option(
     "--no-reduction",
@@ -152,6 +153,12 @@ HELP_SECTIONS = {  # what every model needs comes first
     type=click.IntRange(min=0),
     metavar="N",
     help="Stop at depth N; a partial search proves nothing.",
+)
+@click.option(
+    "--seconds",
+    type=click.FloatRange(min=0, min_open=True),
+    metavar="S",
+    help="Stop after S seconds for each MODEL; a partial search proves nothing.",
 )
 @click.option("--first", is_flag=True, help="Stop at the first violation.")
 @click.option(
@@ -292,6 +299,8 @@ def validate_options(targets: Sequence[str], options: CheckOptions) -> None:
         # This protocol only maintains the tree of brokers, so the bounds on clients are unused.
         if options["protocol"] == OVERLAY:
             warn_unused(CLIENT_SIZES, f"with --protocol {OVERLAY}, which has only brokers")
+        if (options["workers"] or 1) > 1:  # a worker's scenario cannot be cut short
+            reject_options(["seconds"], "cannot be combined with both --enumerate and --workers")
         if options["engine"] != "tabled":
             raise click.UsageError("--enumerate supports only --engine tabled")
     elif targets:
@@ -310,6 +319,8 @@ def validate_options(targets: Sequence[str], options: CheckOptions) -> None:
         warn_unused(
             ["traces", "pages"], "with --mutant"
         )  # a run with an injected bug saves no traces
+    if options["seconds"] is not None:
+        reject_options(["cost"], "cannot be combined with --seconds; use --max-states")
     if options["checkpoint"] is not None and len(targets) > 1:
         raise click.UsageError("--checkpoint needs a single MODEL; check them one at a time")
     if options["deviations"] is not None:
@@ -329,10 +340,12 @@ def to_engine_options(options: CheckOptions) -> EngineOptions:
     engine_options = EngineOptions(
         max_states=options["max_states"],
         max_depth=options["max_depth"],
+        seconds=options["seconds"],
         first=options["first"],
         # `--counts` reports on every transition, and a reduction would skip some.
         reduce=not options["no_reduction"] and not options["counts"],
         workers=workers,
+        takes_all_cores=not given_options(["workers"]),
         fingerprint_bits=bits,
         max_memory=options["max_memory"],
         checkpoint=options["checkpoint"],
@@ -375,7 +388,14 @@ def check_target(
     has_both = options["world"] == BOTH_WORLDS
     announce = partial(reporter.announce, name_world=has_both)
     for world in WORLDS if has_both else (options["world"],):
-        system = load_target(target, {**options, "world": world}, params)
+        limit = TimeLimit(engine_options.seconds)
+        try:
+            system = limit.run(partial(load_target, target, {**options, "world": world}, params))
+        except TimeLimitReached as reached:
+            if not results:
+                raise
+            report.warn(f"warning: {target}: in the {world} world, {reached}")
+            break
         with reporter.model_output(), report.progress(system.name) as progress:
             results.append(
                 check_system(
@@ -385,6 +405,7 @@ def check_target(
                     progress,
                     counts_guards=options["counts"],
                     on_violation=None if results else announce,  # the first world decides
+                    limit=limit,
                 )
             )
         warn_if_stopped(target, results[-1], engine_options)
@@ -442,7 +463,8 @@ def next_command(
                 words.append("--first")
             return NextCommand("to check only the likely executions", words)
     stats = result.stats
-    is_stopped = not stats.complete and (stats.interrupted or stats.diagnosis is not None)
+    is_cut_short = stats.interrupted or (stats.time_limit is not None and stats.states > 0)
+    is_stopped = not stats.complete and (is_cut_short or stats.diagnosis is not None)
     engine = result.system.runtime.deeper_engine
     if not is_stopped or not engine or stats.deviations is not None:
         return None

@@ -35,6 +35,7 @@ from .results.result import Result
 from .search.context import Cache, SearchContext
 from .support.options import EngineOptions
 from .support.output import output_shown
+from .support.time_limit import TimeLimit, never_forced
 from .system.system import ExcludeFailure, ModelBuilder, OtherMeaning, System, Uses
 from .verdicts.exit_code import ExitCode
 from .verdicts.failures import NO_EXCEPTION
@@ -67,6 +68,7 @@ def check_system(
     choose_merging: bool = True,
     counts_guards: bool = False,
     on_violation: ViolationListener | None = None,
+    limit: TimeLimit | None = None,
 ) -> Result:
     """Explore the system's state space and return a verdict for each selected property.
 
@@ -75,12 +77,28 @@ def check_system(
 
     With `choose_merging=False`, dict orders of class nodes are merged only if the system already
     does so, as one that replays a trace may. `counts_guards` fills `Result.uncovered_guards`.
-    `on_violation` learns of violations while a long search goes on.
+    `on_violation` learns of violations while a long search goes on. `limit` is that of
+    `options.seconds`, if it has been running since before the system was loaded.
     """
     options = options or EngineOptions()
     options.validate(engine.name)
+    if options.seconds is not None:
+        from .results.out_of_time import result_in_time
+
+        unlimited = partial(
+            check_system,
+            system,
+            engine,
+            replace(options, seconds=None),
+            progress,
+            diagnoses=diagnoses,
+            choose_merging=choose_merging,
+            counts_guards=counts_guards,
+            on_violation=on_violation,
+        )
+        return result_in_time(limit or TimeLimit(options.seconds), system, engine.name, unlimited)
     progress = as_callback(progress)
-    kind = check_class(system.runtime, options)
+    kind = procedure_class(system.runtime, options)
     # An opaque node is restored from its history, which stays in the process that searched it.
     if not engine.is_local:
         system.refuse_opaque_nodes(f"--engine {engine.name}", "use the default engine")
@@ -103,14 +121,14 @@ def check_system(
     if options.max_states is None and options.max_memory is None:
         options = replace(options, max_states=system.default_max_states)
     diagnoses &= options.deviations is None  # it explains the number of states
-    check = kind(builder, engine, options, progress)
+    check = Check(builder, engine, options, progress, kind)
     check.on_violation = on_violation
     if on_violation is not None and not options.first:
         check.announcer = Announcer(builder, check.findings, on_violation, engine.name)
     if diagnoses:
-        check.progress = check.diagnosing(progress)
+        check.progress = check.procedure.diagnosing(progress)
     with output_shown() if options.debug else nullcontext():
-        result = check.run()
+        result = check.procedure.run()
     if diagnoses and not result.stats.complete:
         result = diagnostician(builder, options).explained(result)
     for meaning in builder.review().other_meanings():
@@ -127,9 +145,11 @@ def compared(
         return result
     options = replace(options, checkpoint=None, resume=False, audit=0)
     verb = "might"
-    kind = Check if options.deviations is None else check_class(meaning.system.runtime, options)
+    kind = Procedure
+    if options.deviations is not None:
+        kind = procedure_class(meaning.system.runtime, options)
     try:
-        second = kind(meaning.system.builder(), engine, options, progress=None).run()
+        second = Check(meaning.system.builder(), engine, options, None, kind).procedure.run()
     except KeyboardInterrupt as cause:
         return stopped_by(result, cause)
     except (MemoryError, RoamcheckError):  # of a model that the user may never have meant
@@ -146,6 +166,33 @@ def compared(
     return replace(result, warnings=(*result.warnings, warning))
 
 
+class Procedure:
+    """How a check proceeds. A runtime's own may add other searches to that of the states."""
+
+    def __init__(self, check: Check) -> None:
+        self.check = check
+
+    def run(self) -> Result:
+        return self.check.run()
+
+    def explore(
+        self, model: Model, progress: Observer | None, context: SearchContext
+    ) -> Exploration:
+        """Search one build of the model, for `Check.run`."""
+        check = self.check
+        return dispatch.explore(
+            check.builder, model, check.engine, check.options, progress, context
+        )
+
+    def diagnosing(self, progress: Observer | None) -> Observer | None:
+        """Return a progress callback that also says why the search takes long, if it does."""
+        return watching(self.check.builder, self.check.options, progress)
+
+    def other_violations(self) -> Result | None:
+        """Return what the other searches have found, for a check that is aborted."""
+        return None
+
+
 @record()
 class Check:
     """One exhaustive check. The builder calls `attempt` again after each restart of the search."""
@@ -154,6 +201,7 @@ class Check:
     engine: Engine
     options: EngineOptions
     progress: Observer | None
+    kind: type[Procedure] = Procedure
     began: float = 0.0
     earlier: Result | None = None  # what the attempts that ended in an exception have found
     findings: Findings = field(default_factory=Findings)  # the paths of all searches
@@ -162,6 +210,7 @@ class Check:
     refinement: Refinement | None = None  # of the time scale, if the network is timed
 
     def __post_init__(self) -> None:
+        self.procedure = self.kind(self)
         system = self.builder.system
         if isinstance(system, BuildableNetwork) and system.network.latency is not None:
             from .refinement import Refinement
@@ -171,10 +220,6 @@ class Check:
     def completed(self, result: Result) -> Result:
         """Return the result with what searches on coarser time scales have decided."""
         return result if self.refinement is None else self.refinement.completed(result)
-
-    def diagnosing(self, progress: Observer | None) -> Observer | None:
-        """Return a progress callback that also says why the search takes long, if it does."""
-        return watching(self.builder, self.options, progress)
 
     def run(self) -> Result:
         """Return the result. Whatever ends a later attempt, the traces found so far are kept."""
@@ -195,9 +240,12 @@ class Check:
                     raise
                 return stopped_by(result, cause)
 
+    @never_forced()
     def result_so_far(self, cause: BaseException) -> Result | None:
         """Return the traces found before `cause` aborted the check, or None to report only it."""
         kept = None if casts_doubt(cause) else self.confirm_findings()
+        if kept is None and not casts_doubt(cause):
+            kept = self.procedure.other_violations()
         if kept is None:
             return self.earlier
         if self.earlier is not None:
@@ -241,7 +289,7 @@ class Check:
         context = self.builder.context._replace(findings=self.findings, for_audit=Cache())
         progress = self.progress if watch is None else watch.observe
         with nullcontext() if refinement is None else refinement.retrying_exactly():
-            exploration = self.explore(model, progress, context)
+            exploration = self.procedure.explore(model, progress, context)
             self.findings.record_failure(model, exploration.failed)
             latest = self.result_of(model, exploration)
             if refinement is not None:
@@ -277,11 +325,6 @@ class Check:
             self.progress = with_note(self.progress, PAST_FAILURE)
         self.earlier = result
         raise ExcludeFailure(error)
-
-    def explore(
-        self, model: Model, progress: Observer | None, context: SearchContext
-    ) -> Exploration:
-        return dispatch.explore(self.builder, model, self.engine, self.options, progress, context)
 
     def on_finding(self, watch: WideningWatch | None, model: Model, is_urgent: bool) -> None:
         if self.announcer is not None:
@@ -358,7 +401,7 @@ class Check:
         )
 
 
-def check_class(runtime: Runtime, options: EngineOptions) -> type[Check]:
-    """Return the class that searches a network on this `Runtime`."""
+def procedure_class(runtime: Runtime, options: EngineOptions) -> type[Procedure]:
+    """Return how to check a network on this `Runtime`."""
     hooks = CheckerHooks.of(runtime)
     return hooks.check() if options.deviations is None else hooks.check_by_deviations()

@@ -9,7 +9,7 @@ from roamcheck.nodes.runtime import Hooks
 
 if TYPE_CHECKING:
     from .audit.network_lockstep import NetworkLockstep
-    from .check import Check
+    from .check import Procedure
     from .diagnosis.growth import RuntimeDiagnosis
     from .networks.system import NetworkSystem, RuntimeFacts
     from .presenter.presenter import NodePresenter
@@ -21,13 +21,13 @@ OTHER_NODES = "the run was recorded with another kind of nodes"
 
 
 class CheckerHooks(Hooks):
-    def check(self) -> type[Check]:
+    def check(self) -> type[Procedure]:
         """Return the class that runs an exhaustive search."""
-        from .check import Check
+        from .check import Procedure
 
-        return Check
+        return Procedure
 
-    def check_by_deviations(self) -> type[Check]:
+    def check_by_deviations(self) -> type[Procedure]:
         """Return the class that runs `check --deviations`. Raises UsageError if there is none."""
         raise UsageError("--deviations needs a network with a Program; leave the option out")
 

@@ -16,6 +16,7 @@ from roamcheck.checker.core.loading.libraries import require_libraries
 from roamcheck.checker.core.networks.system import NetworkSystem
 from roamcheck.checker.core.results.result import Result
 from roamcheck.checker.core.storage.resume import SOURCES
+from roamcheck.checker.core.support.forks import CAN_FORK, ForkedFunction, ProcessDiedError
 from roamcheck.checker.core.support.options import SamplingOptions
 from roamcheck.checker.core.system.system import System
 from roamcheck.checker.explorer.sampling.live_runs import sampling_of
@@ -24,7 +25,6 @@ from roamcheck.checker.spark.shipping import ShippedTarget, ship
 from roamcheck.nodes.errors import ModelError
 
 from .grid import Point
-from .isolation import CAN_FORK, ForkedFunction, ProcessDiedError
 from .jobs import Job, JobList, signature
 from .kept_models import KeepingBuilder
 from .rows import JobChecker, JobLimits

@@ -12,17 +12,17 @@ the objects of its node, which are frozen, and the watched globals, which cost h
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from dataclasses import replace
 from math import inf
 from typing import TYPE_CHECKING
 
+from roamcheck.checker.core.check import Check
 from roamcheck.checker.core.diagnosis.run import log_note
-from roamcheck.checker.core.dispatch import Observer
 from roamcheck.checker.core.networks.builder import NetworkBuilder
 from roamcheck.checker.core.results.assembly import has_claim, stopped_by
 from roamcheck.checker.core.results.kept import aborted_search
 from roamcheck.checker.core.results.result import Result
-from roamcheck.checker.core.search.context import SearchContext
 from roamcheck.checker.core.verdicts.unreached import Caveat
 from roamcheck.checker.core.verdicts.verdict import Exploration
 from roamcheck.model.classes.table import LocalState
@@ -34,9 +34,6 @@ from roamcheck.programs.model.facts import ProgramFacts
 from roamcheck.programs.model.nodes import ProgramNodes, precision_in
 from roamcheck.programs.runtime.time.readings import ABSOLUTE
 
-from .crash_traces import with_crash_trace
-from .overlaps_last import OverlapsLast
-
 if TYPE_CHECKING:
     from .deviations.driver import Driver
 
@@ -46,31 +43,37 @@ MAX_STEPS = 100_000  # the first level of a cluster could otherwise hold the sea
 STEPS_WITHOUT_DATES = 4_000
 
 
-class CheckWithInterlude(OverlapsLast):
-    awaits_levels = False
-    work = 0
-    driver: Driver | None = None  # once the levels have run
-    plain_progress: Observer | None = None  # the caller's, which diagnoses nothing
+class Interlude:
+    """Runs levels 0 and 1 for an exhaustive check."""
 
-    def diagnosing(self, progress: Observer | None) -> Observer:
-        """Only a check that explains itself has the interlude. A sweep has seeds for that."""
-        self.awaits_levels = self.options.max_depth is None  # executions would go beyond it
-        self.plain_progress = progress
-        return super().diagnosing(progress)
+    def __init__(self, check: Check) -> None:
+        assert isinstance(check.builder, NetworkBuilder)
+        self.check = check
+        self.builder = check.builder
+        self.options = check.options
+        self.progress = check.progress  # the caller's, which diagnoses nothing
+        self.awaits_levels = False
+        self.work = 0
+        self.driver: Driver | None = None  # once the levels have run
 
-    def run(self) -> Result:
-        result = super().run()
-        if self.may_miss_delays(result):
-            result = self.after_first_level(result)
-        if self.builder.class_nodes is not None:
-            result = with_crash_trace(result, self.builder, self.first_failure)
-        if self.driver is None:
-            return result
-        return self.driver.with_crash_trace(self.driver.added_to(result))
-
-    def first_failure(self, builder: NetworkBuilder) -> Result:
-        options = replace(self.options, first=True, audit=0)
-        return OverlapsLast(builder, self.engine, options, self.plain_progress).run()
+    def around(self, model: Model, explore: Callable[[], Exploration]) -> Exploration:
+        """Return `explore()`, which is suspended for the levels once it has done enough work."""
+        findings = self.check.findings
+        if self.awaits_levels and self.work >= WORK_BEFORE_LEVELS:
+            self.run_levels()
+        driver = self.driver
+        if driver and (driver.is_interrupted or (self.options.first and driver.has_violation)):
+            return replace(aborted_search(findings, model), interrupted=driver.is_interrupted)
+        nodes = self.builder.class_nodes
+        assert isinstance(nodes, ProgramNodes)
+        table = nodes.table
+        table.before_step = self.count_work if self.awaits_levels else None
+        try:
+            exploration = explore()
+        finally:
+            table.before_step = None
+        findings.record(model, {}, exploration.counts)
+        return exploration
 
     def may_miss_delays(self, result: Result) -> bool:
         """Return whether something holds, although a program reads a clock that no delay moves."""
@@ -90,7 +93,7 @@ class CheckWithInterlude(OverlapsLast):
         clocks = self.builder.system.learned.runtime_settings
         readers = precision_in(self.builder).clock_readers
         has_dates = any(clocks.get((name, "level"), 0) >= ABSOLUTE for name in readers)
-        driver.search.steps_left = inf if has_dates else STEPS_WITHOUT_DATES
+        driver.steps_left = inf if has_dates else STEPS_WITHOUT_DATES
         try:
             if not driver.is_over:
                 driver.take_turn(skipped=result.traces)
@@ -112,53 +115,27 @@ class CheckWithInterlude(OverlapsLast):
     def new_driver(self) -> Driver:
         from .deviations.driver import Driver  # a small check needs none of this
 
-        return Driver.of_check(self, 1, self.plain_progress)
-
-    def confirm_findings(self) -> Result | None:
-        """An aborted check has a result even if only the levels have found something."""
-        kept = super().confirm_findings()
-        if kept is not None or self.driver is None or not self.driver.has_violation:
-            return kept
-        return self.driver.latest
-
-    def explore(
-        self, model: Model, progress: Observer | None, context: SearchContext
-    ) -> Exploration:
-        if self.awaits_levels and self.work >= WORK_BEFORE_LEVELS:
-            self.run_levels()
-        driver = self.driver
-        if driver and (driver.is_interrupted or (self.options.first and driver.has_violation)):
-            return replace(aborted_search(self.findings, model), interrupted=driver.is_interrupted)
-        nodes = self.builder.class_nodes
-        assert isinstance(nodes, ProgramNodes)
-        table = nodes.table
-        table.before_step = self.count_work if self.awaits_levels else None
-        try:
-            exploration = super().explore(model, progress, context)
-        finally:
-            table.before_step = None
-        self.findings.record(model, {}, exploration.counts)
-        return exploration
+        return Driver.of_check(self.check, 1, self.progress)
 
     def count_work(self, state: LocalState) -> None:
         self.work += len(state.form) + len(state.definition.guards.shared.scan.watches) // 2
         if self.work >= WORK_BEFORE_LEVELS:
-            # To ask for no more steps suspends the search, and has `explore` called again.
+            # To ask for no more steps suspends the search, and has `around` called again.
             raise BranchLimitExceeded(NOTHING_LEARNED)
 
     def run_levels(self) -> None:
         self.builder.verify()  # what changes from here on is not the search's doing
         self.awaits_levels = False
         driver = self.new_driver()
-        driver.search.steps_left = MAX_STEPS
+        driver.steps_left = MAX_STEPS
         try:
             driver.take_turn()
         except RoamcheckError as error:  # the search decides whether the model is to be refused
             log_note(f"the executions with up to 1 deviation could not be explored: {error}")
             return
         self.driver = driver
-        if self.announcer is not None:
-            self.announcer.confirmed |= driver.decided
+        if self.check.announcer is not None:
+            self.check.announcer.confirmed |= driver.decided
         if not driver.has_violation and not driver.is_interrupted:
             doubtful = [name for name, prop in driver.found.items() if prop.undecided]
             outcome = f"{', '.join(doubtful)} may fail" if doubtful else "nothing fails"

@@ -6,10 +6,6 @@ only once they have been. It never contributes a `holds`.
 
 It may be endless, while a shallow bug needs an overlap. So it takes turns with the full search, and
 each turn is longer than the last. The handlers' results are memoized, so a turn repeats little.
-
-An *overlap* is an input that reaches a program while its loop is still busy. *Calm* here means
-without overlaps. An *action*, such as a delivery, has one step for each outcome, and `fire` returns
-the state after a step. A *builder* compiles the model, and does so again when a step asks for that.
 """
 
 from __future__ import annotations
@@ -17,27 +13,21 @@ from __future__ import annotations
 from collections.abc import Iterator
 from copy import copy
 from dataclasses import replace
-from math import inf, isqrt
-from time import monotonic
+from math import isqrt
 from typing import Any
 
 from roamcheck.checker.core import dispatch
 from roamcheck.checker.core.check import Check
-from roamcheck.checker.core.diagnosis.deadline import Deadline
-from roamcheck.checker.core.diagnosis.run import diagnostician, log_note
 from roamcheck.checker.core.dispatch import Observer
 from roamcheck.checker.core.networks.builder import NetworkBuilder, place_of
-from roamcheck.checker.core.networks.system import NetworkSystem
 from roamcheck.checker.core.results.assembly import failure_of
 from roamcheck.checker.core.results.kept import aborted_search, confirm
 from roamcheck.checker.core.search.context import SearchContext
-from roamcheck.checker.core.verdicts.diagnosis import Diagnosis
 from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
 from roamcheck.checker.core.verdicts.findings import Finding
 from roamcheck.checker.core.verdicts.verdict import (
     Counterexample,
     Exploration,
-    Progress,
     Violated,
     is_outcome_decided,
 )
@@ -47,10 +37,6 @@ from roamcheck.programs.diagnosis.growth import overlapping_nodes
 from roamcheck.programs.restoring import ProgramTable
 from roamcheck.programs.wording.steps import paused_programs
 
-SECONDS_BEFORE_NOTE = 2
-# The work to find something that grows. Services of three programs have needed 1,300 calls.
-NOTE_CALLS = 2_000
-NOTE_CPU_SECONDS = 4  # in case the calls are slow
 FIRST_TURN = 256  # states without overlaps
 GROWTH = 4  # from one turn to the next
 # A step takes time in proportion to its depth, so a turn's depth grows with the root of its states.
@@ -59,85 +45,48 @@ EVEN_DEPTH = 48  # after a turn of this depth, the full search gets as many stat
 NOTE = "found in a search without overlaps; a trace with one may be shorter"
 
 
-class OverlapsLast(Check):
-    """The check of a network with programs. Its attributes let a rebuilt model go on."""
+class OverlapsLast:
+    """Searches the states of a check. Its attributes let a rebuilt model go on."""
 
-    builder: NetworkBuilder
-    turn: int | None = FIRST_TURN  # in states; None once only the full search is left
-    calm: NetworkBuilder | None = None  # of the model without overlaps
-    calm_for: object = None  # the compiler of the full model, whose states `calm` has
-    searched: tuple[Model, Exploration] | None = None  # by `calm`, in this turn
-
-    def diagnosing(self, progress: Observer | None) -> Observer:
-        """Return a progress callback that looks, within seconds, for why the search may not end.
-
-        Programs are often endless, and are searched slowly. If it finds something, its note
-        replaces the usual one, which would come much later.
-        """
-        began = monotonic()
-        due = began + SECONDS_BEFORE_NOTE
-        has_sought_growth = False
-        following = super().diagnosing(progress)
-        builder = self.builder
-        wording = diagnostician(builder, self.options)
-
-        def find_note() -> str | None:
-            """Look for growth once. Histories that multiply the states may show only later."""
-            from roamcheck.checker.core.diagnosis.explain import quick_cycle
-            from roamcheck.programs.diagnosis.growth import history_advice
-
-            nonlocal has_sought_growth
-            assert isinstance(builder.system, NetworkSystem)
-            assert builder.class_nodes is not None
-            if not has_sought_growth:
-                has_sought_growth = True
-                deadline = Deadline(NOTE_CPU_SECONDS, NOTE_CALLS)
-                if cycle := quick_cycle(builder.system, deadline, counts_queues=True):
-                    # Add any misspelt name in `dormant_timers`, which may be why it grows.
-                    return wording.note_text(Diagnosis(cycle), *builder.class_nodes.idle_settings())
-            advice = [*history_advice(builder.class_nodes.table)]
-            return wording.after_outlook(advice) if advice else None
-
-        def callback(reached: Progress) -> None:
-            """Pass the progress on to `following`. After `due`, also look for a note."""
-            nonlocal due, following
-            if (now := monotonic()) > due:
-                due = now + (now - began)  # each look reads all local states, so they get rarer
-                if note := find_note():
-                    log_note(note)
-                    due = inf
-                    following = progress  # which bypasses the base class's callback and its note
-            if following is not None:
-                following(reached)
-
-        return callback
+    def __init__(self, check: Check) -> None:
+        assert isinstance(check.builder, NetworkBuilder)
+        self.builder = check.builder
+        self.engine = check.engine
+        self.options = check.options
+        self.findings = check.findings
+        self.turn: int | None = FIRST_TURN  # in states; None once only the full search is left
+        self.simple: NetworkBuilder | None = None  # of the model without overlaps
+        self.simple_for: object = None  # the compiler of the full model, whose states `simple` has
+        self.searched: tuple[Model, Exploration] | None = None  # by `simple`, in this turn
 
     def explore(
         self, model: Model, progress: Observer | None, context: SearchContext
     ) -> Exploration:
-        """Search `model`. With `--first` and overlaps, alternate a calm search and the full one.
+        """Search `model`. With `--first`, alternate a search without overlaps and the full one.
 
-        The turns end with a result that decides the check. If instead the calm search can get no
+        The turns end with a result that decides the check. If instead the first can get no
         further, or its paths do not replay, the full search runs alone up to the user's limits.
         """
         has_started = len(model.steps) > 1  # else the only step repeats the exception of a start
         if not (self.options.first and has_started and overlapping_nodes(model)):
-            return super().explore(model, progress, context)
+            return dispatch.explore(
+                self.builder, model, self.engine, self.options, progress, context
+            )
         while self.turn is not None:
-            calm_model, calm = self.search_calmly(self.turn, progress)
-            # A result in which all is unknown, since a calm search proves nothing. Violations reach
+            simple_model, simple = self.search_without_overlaps(self.turn, progress)
+            # A result in which all is unknown, since that search proves nothing. Violations reach
             # the report through `findings`, where `record_paths` puts them.
-            outcome = replace(aborted_search(self.findings, model), counts=calm.counts)
-            if calm.interrupted or calm.stopped is not None:
-                return replace(outcome, interrupted=calm.interrupted, stopped=calm.stopped)
-            if found := violations(calm_model, calm):
-                if self.record_paths(found, calm_model, model):
+            outcome = replace(aborted_search(self.findings, model), counts=simple.counts)
+            if simple.interrupted or simple.stopped is not None:
+                return replace(outcome, interrupted=simple.interrupted, stopped=simple.stopped)
+            if found := violations(simple_model, simple):
+                if self.record_paths(found, simple_model, model):
                     return replace(outcome, notes=(NOTE,))
                 break
-            if not self.was_cut_short(calm, self.turn):
+            if not self.was_cut_short(simple, self.turn):
                 break
             # Deep states cost more, so the full search gets more states after a deeper turn.
-            share = 1 + calm.counts.states * calm.counts.depth // EVEN_DEPTH
+            share = 1 + simple.counts.states * simple.counts.depth // EVEN_DEPTH
             limit = min(share, self.options.max_states or share)
             options = replace(self.options, max_states=limit)
             full = dispatch.explore(self.builder, model, self.engine, options, progress, context)
@@ -147,38 +96,40 @@ class OverlapsLast(Check):
                 return full
             self.turn *= GROWTH
             self.searched = None
-        self.turn = self.calm = self.searched = None
-        return super().explore(model, progress, context)
+        self.turn = self.simple = self.searched = None
+        return dispatch.explore(self.builder, model, self.engine, self.options, progress, context)
 
-    def search_calmly(self, turn: int, progress: Observer | None) -> tuple[Model, Exploration]:
+    def search_without_overlaps(
+        self, turn: int, progress: Observer | None
+    ) -> tuple[Model, Exploration]:
         """Return the model without overlaps, and its search in this turn. Raises RebuildModel.
 
         `turn` is its budget of states. The result is kept, so that a rebuild which only adds steps
         to the full model does not repeat it. A new compiler means other states, and voids it.
         """
-        if self.calm is None or self.calm_for is not self.builder.compiler:
-            self.calm = copy(self.builder)  # it shares the local states and the guards
-            self.calm.model = self.searched = None
-            self.calm_for = self.builder.compiler
+        if self.simple is None or self.simple_for is not self.builder.compiler:
+            self.simple = copy(self.builder)  # it shares the local states and the guards
+            self.simple.model = self.searched = None
+            self.simple_for = self.builder.compiler
         if self.searched is None:
-            calm = self.calm
+            simple = self.simple
             # The system includes what the rebuilds have learned so far.
-            calm.system = self.builder.system
-            model, _ = calm.build()
+            simple.system = self.builder.system
+            model, _ = simple.build()
             # A loop may pause for an overlap even while its program starts.
             starts = [each for each in model.initial_states if not paused_programs(model, each)]
             model = replace(model, initial_states=tuple(starts))
-            assert calm.lowering is not None
-            merger = calm.lowering.merger
+            assert simple.lowering is not None
+            merger = simple.lowering.merger
             assert isinstance(merger.table, ProgramTable)
             # This build gets all outcomes of handlers through its merger. Omit those that pause.
             merger.run_handler = merger.table.react_without_overlaps
             states, depth = self.limits(turn)
             options = replace(self.options, max_states=states, max_depth=depth)
-            search = dispatch.explore(calm, model, self.engine, options, progress, calm.context)
+            search = dispatch.explore(simple, model, self.engine, options, progress, simple.context)
             failure_of(model, search)  # raises all but a handler's exception
             # Finish the deferred checks for impure code, before any path is trusted.
-            calm.verify()
+            simple.verify()
             self.searched = model, search
         return self.searched
 
@@ -192,29 +143,29 @@ class OverlapsLast(Check):
             depth = min(depth, self.options.max_depth)
         return min(turn, self.options.max_states or turn), depth
 
-    def was_cut_short(self, calm: Exploration, turn: int) -> bool:
+    def was_cut_short(self, simple: Exploration, turn: int) -> bool:
         """Return whether the next turn would get further.
 
-        It would if the search `calm` has met a limit that then rises. The user's limits do not.
+        It would if the search `simple` has met a limit that then rises. The user's limits do not.
         """
         states, depth = self.limits(turn)
         more_states, more_depth = self.limits(turn * GROWTH)
-        if calm.complete:
+        if simple.complete:
             return False
-        if calm.counts.states >= states:
+        if simple.counts.states >= states:
             return more_states > states
-        return calm.counts.depth >= depth and more_depth > depth
+        return simple.counts.depth >= depth and more_depth > depth
 
-    def record_paths(self, paths: dict[str, Counterexample], calm: Model, model: Model) -> bool:
+    def record_paths(self, paths: dict[str, Counterexample], simple: Model, model: Model) -> bool:
         """Record those that are also counterexamples in `model`. Return whether there are any.
 
-        `paths` are those of `calm`, by property. `followed` renumbers their steps, and `confirm`
+        `paths` are those of `simple`, by property. `followed` renumbers their steps, and `confirm`
         replays the result. None is known to be shortest, since an overlap may allow a shorter one.
         """
         confirmed = {
             name: moved
             for name, path in paths.items()
-            if (moved := followed(path, calm, model)) is not None
+            if (moved := followed(path, simple, model)) is not None
             if confirm(Finding(name, moved, model, is_shortest=False), self.builder.system, model)
         }
         self.findings.record(model, confirmed)
@@ -233,19 +184,19 @@ def violations(model: Model, search: Exploration) -> dict[str, Counterexample]:
     return paths if is_outcome_decided(model, paths) else {}
 
 
-def followed(path: Counterexample, calm: Model, model: Model) -> Counterexample | None:
+def followed(path: Counterexample, simple: Model, model: Model) -> Counterexample | None:
     """Return the path through the same states of `model`, which numbers the outcomes otherwise.
 
-    `theirs` is the state in `calm`, and `ours` that in `model`. For each step, the outcome that
+    `theirs` is the state in `simple`, and `ours` that in `model`. For each step, the outcome that
     keeps them equal is chosen. Returns None if there is none.
     """
-    ours = theirs = calm.initial_states[path.initial]
+    ours = theirs = simple.initial_states[path.initial]
     if ours not in model.initial_states:
         return None
     initial = model.initial_states.index(ours)
     steps = []
-    for step in map(calm.steps.__getitem__, path.steps):
-        theirs = outcome_of(calm, step, theirs)
+    for step in map(simple.steps.__getitem__, path.steps):
+        theirs = outcome_of(simple, step, theirs)
         for index in same_action(model, step):
             if (after := outcome_of(model, model.steps[index], ours)) == theirs:
                 break

@@ -10,7 +10,7 @@ import pytest
 
 from roamcheck import Network, Program, check
 from roamcheck.checker.core.search import reference
-from roamcheck.programs.searches import overlaps_last
+from roamcheck.programs.diagnosis import early_note
 
 pytestmark = pytest.mark.integration
 SLOW = pytest.mark.slow
@@ -111,8 +111,8 @@ def test_the_holder_of_an_unreadable_object_is_named_with_its_cure(kind, holder,
 def test_a_running_search_names_the_holder_early(monkeypatch, caplog):
     # The first look comes before there is any evidence.
     calls = itertools.count()
-    monkeypatch.setattr(overlaps_last, "monotonic", lambda: next(calls))
-    monkeypatch.setattr(overlaps_last, "SECONDS_BEFORE_NOTE", 1)
+    monkeypatch.setattr(early_note, "monotonic", lambda: next(calls))
+    monkeypatch.setattr(early_note, "SECONDS_BEFORE_NOTE", 1)
     monkeypatch.setattr(reference, "PROGRESS_INTERVAL", 0)
     assert sensors(WithParser, max_states=100).complete
     assert 'ignore = ("parser",)' in caplog.text

@@ -11,7 +11,7 @@ import pytest
 
 from roamcheck import check, load, replay
 from roamcheck.checker.core.results.result import DISPLAYED
-from roamcheck.programs.searches.interlude import CheckWithInterlude
+from roamcheck.programs.searches.interlude import Interlude
 from support.one_program import OneProgram
 
 MODELS = Path(__file__).parent / "models"
@@ -32,7 +32,7 @@ pytestmark = pytest.mark.integration
 @pytest.fixture(autouse=True)
 def without_delays(monkeypatch):
     """These tests are of the search of states. Level 1 would add runs in which timers are late."""
-    monkeypatch.setattr(CheckWithInterlude, "may_miss_delays", lambda *_: False)
+    monkeypatch.setattr(Interlude, "may_miss_delays", lambda *_: False)
 
 
 def checked(name, max_states=600, **parameters):

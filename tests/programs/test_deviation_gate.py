@@ -52,7 +52,7 @@ def test_an_execution_is_counted_beyond_its_witness():
 
 @pytest.mark.parametrize("beats", [True, False])
 def test_a_long_check_says_once_what_is_left(beats, monkeypatch, caplog):
-    monkeypatch.setattr(gate, "CPU_SECONDS_BEFORE_NOTE", 0)
+    monkeypatch.setattr(gate, "SECONDS_BEFORE_NOTE", 0)
     check(network(Server(beats=beats), always=[at_most_two]), deviations=1)
     [note] = caplog.messages
     assert "level 1 has run 0 of" in note

@@ -13,7 +13,7 @@ from roamcheck.checker.core.diagnosis import diagnostician
 from roamcheck.checker.core.diagnosis.deadline import Deadline
 from roamcheck.checker.core.diagnosis.explain import quick_cycle
 from roamcheck.checker.core.search import reference
-from roamcheck.programs.searches import overlaps_last
+from roamcheck.programs.diagnosis import early_note
 
 pytestmark = pytest.mark.integration
 
@@ -153,7 +153,7 @@ class Misspelt(ThroughHelper):
     ],
 )
 def test_only_an_endless_search_gets_an_early_note(program, texts, monkeypatch, caplog):
-    monkeypatch.setattr(overlaps_last, "SECONDS_BEFORE_NOTE", -1)
+    monkeypatch.setattr(early_note, "SECONDS_BEFORE_NOTE", -1)
     monkeypatch.setattr(reference, "PROGRESS_INTERVAL", 0)
     monkeypatch.setattr(diagnostician.Diagnostician, "explained", lambda self, result: result)
     check(Network({"a": program()}), max_states=10)

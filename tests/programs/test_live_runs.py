@@ -12,8 +12,9 @@ import pytest
 from roamcheck import ModelError, Network, Program, search
 from roamcheck.checker.core.support.options import STRATEGIES
 from roamcheck.checker.explorer.sampling import live_runs
-from roamcheck.programs.live.confirmation.findings import ProgramFindings
+from roamcheck.programs.live.confirmation.confirmer import Confirmer
 from roamcheck.programs.live.confirmation.following import StepFollower
+from roamcheck.programs.searches.random_leads import RandomLeads
 from support.commands import press_ctrl_c
 
 from .models import sampled
@@ -51,12 +52,13 @@ def repeats(monkeypatch):
 def test_every_sampled_state_is_one_of_the_guarded_model(name, monkeypatch, repeats):
     followed = []
 
-    def follow(findings, run, seed):
-        follower = StepFollower(findings.lockstep, findings.sampler.graph, (), compares_all=True)
+    def follow(random_leads, run):
+        lockstep = Confirmer(random_leads.live, random_leads.leads).lockstep
+        follower = StepFollower(lockstep, random_leads.ledger.graph, (), compares_all=True)
         followed.append(len(follower.follow(run).steps))
-        return False
+        return []
 
-    monkeypatch.setattr(ProgramFindings, "judge", follow)
+    monkeypatch.setattr(RandomLeads, "leads_of", follow)
     examples = 3 if name in QUICK else 6
     result = sample(NETWORKS[name](), examples=examples, steps=40, strategy="swarm")
     assert result.stats.live_examples == len(followed) == examples

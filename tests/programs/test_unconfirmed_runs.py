@@ -9,7 +9,7 @@ from roamcheck import Network, Program, replay, search
 from roamcheck.checker.core.networks.builder import NetworkBuilder
 from roamcheck.nodes.errors import ModelError
 from roamcheck.nodes.learned import Learned, RebuildWith
-from roamcheck.programs.live.confirmation.findings import ProgramFindings
+from roamcheck.programs.live.confirmation.confirmer import Confirmer
 from roamcheck.programs.live.replays import LiveShrinker
 from support.commands import press_ctrl_c
 from support.commands import roamcheck as command
@@ -52,7 +52,7 @@ def stopped(folder, arguments, error=KeyboardInterrupt):
         raise error
 
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(ProgramFindings, "confirm", confirm)
+        patch.setattr(Confirmer, "confirm", confirm)
         return command(*arguments, cwd=folder)
 
 
@@ -139,7 +139,7 @@ def test_a_failure_outlives_a_finer_tick(monkeypatch):
         raise RebuildWith(Learned(durations=frozenset({250_000})))
 
     unhindered = sampled(drawing(latency=0.5))["lucky"]
-    monkeypatch.setattr(ProgramFindings, "confirm", confirm)
+    monkeypatch.setattr(Confirmer, "confirm", confirm)
     found = sampled(drawing(latency=0.5))["lucky"]
     assert found.discovery.example == unhindered.discovery.example
     assert found.trace.length > unhindered.trace.length
@@ -165,7 +165,7 @@ def test_the_api_returns_a_random_run_that_replays(monkeypatch, tmp_path):
         monkeypatch.undo()
         raise KeyboardInterrupt
 
-    monkeypatch.setattr(ProgramFindings, "confirm", confirm)
+    monkeypatch.setattr(Confirmer, "confirm", confirm)
     run = sampled(drawing(latency=0.5))["lucky"].unconfirmed_run
     assert "random_state" in run
     (tmp_path / "run.jsonl").write_text(run)

@@ -57,7 +57,7 @@ def test_first_finds_a_bug_that_needs_an_overlap(rounds):
     [(2, {}), (-1, {"max_states": 12}), pytest.param(-1, {"max_depth": 3}, marks=pytest.mark.slow)],
 )
 def test_first_without_a_violation_is_a_plain_check(monkeypatch, rounds, limits):
-    monkeypatch.setattr(overlaps_last.OverlapsLast, "turn", 4)
+    monkeypatch.setattr(overlaps_last, "FIRST_TURN", 4)
     system = jobs(rounds=rounds, client=False)
     first, plain = (
         check(system, properties="atomic", first=first, audit=0, **limits).to_json()

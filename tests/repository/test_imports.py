@@ -80,7 +80,7 @@ FEATURES = {
     "sweeps": {"cluster", "explorer", "loader", "probability", "pubsub", "spark"},
 }
 MAY_PRINT = {"app/report.py", "app/output.py", "app/cli.py", "app/_parent/__main__.py"}
-MAY_PRINT |= {"checker/sweeps/isolation.py"}  # only flushes what the jobs have printed
+MAY_PRINT |= {"checker/core/support/forks.py"}  # only flushes what has been printed
 MAY_PRINT |= {"checker/core/support/output.py"}  # only diverts what handlers print
 MAX_FILE_LINES = 1000
 MACHINE_PATH = re.compile(r"(?<![\w.~}-])/(?:work|root|home|Users|tmp)/[\w.-]")

@@ -44,7 +44,7 @@ def observe(call, until=None):
             # An interception cannot be seen in a forked process.
             with (
                 patch(until, intercept) if until else nullcontext(),
-                patch("roamcheck.checker.sweeps.isolation.CAN_FORK", not until),
+                patch("roamcheck.checker.core.support.forks.CAN_FORK", not until),
                 patch("roamcheck.checker.sweeps.networks.CAN_FORK", not until),
             ):
                 result = call()

@@ -25,7 +25,7 @@ from roamcheck.checker.core.verdicts.verdict import (
     Verdict,
     Violated,
 )
-from roamcheck.model.interface import Measure, Model, PropertyKind
+from roamcheck.model.interface import Measure, Model, Property, PropertyKind
 from roamcheck.nodes.violation import Violation
 
 from .lazy_graph import HandlerRaised, LazyGraph, StateNode
@@ -216,8 +216,8 @@ class NeedsGraph(StopSampling):
     """Ends the runs on live objects. The rest of the budget goes to runs on the graph."""
 
 
-class Sampler:
-    """Executes runs for a strategy, enforces the budget and collects counterexamples.
+class RunLedger:
+    """What the runs on one build of a model have cost, and what they have found.
 
     A property is no longer checked after its first violation.
     """
@@ -226,26 +226,18 @@ class Sampler:
         self,
         model: Model,
         *,
-        measures: tuple[Measure, ...] = (),
-        examples: int = 2_000,
-        max_steps: int = 200,
         seconds: float | None = None,
         observe: Callable[[SamplingProgress], None] | None = None,
         findings: Findings = NO_FINDINGS,
         graph: LazyGraph | None = None,
         stop_at: frozenset[str] = frozenset(),
     ) -> None:
-        """Allow `examples` runs of at most `max_steps` steps each, within `seconds` in total.
+        """Allow `seconds` in total. A counterexample to a property in `stop_at` ends the search.
 
-        `measures` are numeric functions of the state that a strategy may maximize. `observe`
-        receives progress reports, and `findings` the counterexamples as they are found. A
-        counterexample to a property in `stop_at` ends the search.
+        `observe` receives progress reports, and `findings` the counterexamples as they are found.
         """
         self.model = model
-        self.graph = graph or LazyGraph(model, measures)
-        self.measures = measures
-        self.examples = examples
-        self.max_steps = max_steps
+        self.graph = graph or LazyGraph(model, ())
         self.seconds = seconds
         self.observe = observe
         self.findings = findings
@@ -258,15 +250,17 @@ class Sampler:
         self.counterexamples: dict[str, SampledCounterexample] = {}  # by property name
         # The runs so far, their total number of steps, and the length of the longest.
         self.run_count = self.steps = self.max_depth = 0
-        self.later_outcomes: dict[int, int] = {}  # see `Run.advance`
         self.live_runs = 0  # those of the runs that were on live objects
-        self.graph_from = examples  # the runs before the graph took over from live objects
         self.disagreements: dict[str, str] = {}  # by property, a failure that was not confirmed
         self.suspicions: dict[str, Suspected] = {}  # by property
         self.error: BaseException | None = None  # what stopped the search; the caller raises it
         self.start_time = monotonic()
         self._next_report = self.start_time + PROGRESS_INTERVAL
         self._has_news = True  # an earlier attempt may have left some
+
+    @property
+    def max_runs(self) -> int | None:
+        return None
 
     @property
     def elapsed(self) -> float:
@@ -277,39 +271,21 @@ class Sampler:
     def seconds_left(self) -> float:
         return inf if self.seconds is None else self.seconds - self.elapsed
 
-    def sample(self, seed: int, weigh: Weigh) -> bool:
-        """Execute, count and record one run, and return whether it has found anything.
+    def indices(self, name: str) -> set[int]:
+        """Return the numbers of a property in `pending`; none once it has a trace.
 
-        Raises StopSampling.
+        `no_exception` may have two: for a step that raises, and for a task's unretrieved error.
         """
-        return bool(self.add(self.walk, seed, weigh).violations)
+        return {index for index in self.pending if self.names[index] == name}
 
-    def add(self, execute: Callable[..., Run], *arguments: object) -> Run:
-        """Count and record the run that `execute` returns. Raises StopSampling."""
-        self.require_budget()
-        self.pause()
-        run = self.catching(execute, *arguments)
-        self.count(len(run.steps))
-        self.record(run)
-        return run
-
-    def walk(self, seed: int, weigh: Weigh) -> Run:
-        """Execute a run until it fails, ends or reaches the step limit."""
-        rng = Random(seed)
-        run = Run(self.graph, self.pending, rng.randrange(len(self.model.initial_states)))
-        for end, weights in weigh(rng):
-            while len(run.steps) < end:
-                if len(run.steps) >= self.max_steps or run.is_over:
-                    return run
-                if not run.advance(weights, rng, self.later_outcomes):
-                    return run
-        return run
+    def pending_properties(self) -> list[Property]:
+        return [prop for index, prop in enumerate(self.model.properties) if index in self.pending]
 
     def require_budget(self) -> None:
         """Raise StopSampling unless another run is allowed, and could find anything."""
         # Stop once every declared property has a trace, unless all are reachability goals.
         remaining = self.pending - {EXCEPTION} if self.can_finish else self.pending
-        if self.run_count >= self.examples or not remaining:
+        if not remaining or (self.max_runs is not None and self.run_count >= self.max_runs):
             raise StopSampling
         if not self.stop_at.isdisjoint(self.counterexamples):
             raise StopSampling
@@ -344,7 +320,7 @@ class Sampler:
             self.observe(
                 SamplingProgress(
                     examples=self.run_count,
-                    max_examples=self.examples,
+                    max_examples=self.max_runs,
                     steps=self.steps,
                     states=len(self.graph.nodes),
                     traces=len(self.counterexamples),
@@ -387,6 +363,73 @@ class Sampler:
                 self.findings.record(self.model, {name: path}, counts)
                 self._has_news = True
         self.pending -= run.violations.keys()
+
+
+class Sampler(RunLedger):
+    """Executes runs on the graph for a strategy, within a budget of runs."""
+
+    def __init__(
+        self,
+        model: Model,
+        *,
+        measures: tuple[Measure, ...] = (),
+        examples: int = 2_000,
+        max_steps: int = 200,
+        seconds: float | None = None,
+        observe: Callable[[SamplingProgress], None] | None = None,
+        findings: Findings = NO_FINDINGS,
+        graph: LazyGraph | None = None,
+        stop_at: frozenset[str] = frozenset(),
+    ) -> None:
+        """Allow `examples` runs of at most `max_steps` steps each.
+
+        `measures` are numeric functions of the state that a strategy may maximize.
+        """
+        super().__init__(
+            model,
+            seconds=seconds,
+            observe=observe,
+            findings=findings,
+            graph=graph or LazyGraph(model, measures),
+            stop_at=stop_at,
+        )
+        self.measures = measures
+        self.examples = examples
+        self.max_steps = max_steps
+        self.later_outcomes: dict[int, int] = {}  # see `Run.advance`
+        self.graph_from = examples  # the runs before the graph took over from live objects
+
+    @property
+    def max_runs(self) -> int:
+        return self.examples
+
+    def sample(self, seed: int, weigh: Weigh) -> bool:
+        """Execute, count and record one run, and return whether it has found anything.
+
+        Raises StopSampling.
+        """
+        return bool(self.add(self.walk, seed, weigh).violations)
+
+    def add(self, execute: Callable[..., Run], *arguments: object) -> Run:
+        """Count and record the run that `execute` returns. Raises StopSampling."""
+        self.require_budget()
+        self.pause()
+        run = self.catching(execute, *arguments)
+        self.count(len(run.steps))
+        self.record(run)
+        return run
+
+    def walk(self, seed: int, weigh: Weigh) -> Run:
+        """Execute a run until it fails, ends or reaches the step limit."""
+        rng = Random(seed)
+        run = Run(self.graph, self.pending, rng.randrange(len(self.model.initial_states)))
+        for end, weights in weigh(rng):
+            while len(run.steps) < end:
+                if len(run.steps) >= self.max_steps or run.is_over:
+                    return run
+                if not run.advance(weights, rng, self.later_outcomes):
+                    return run
+        return run
 
     def verdict(self, property_index: int, strategy: str) -> Verdict:
         """Return a property's verdict, which is never `Holds`. `strategy` is quoted in its text."""

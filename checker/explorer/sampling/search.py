@@ -46,7 +46,7 @@ from roamcheck.nodes.guards.barrier import as_callback
 from . import random_walks
 from .lazy_graph import LazyGraph
 from .live_runs import Ending, LiveRuns, Memory, live_runs, sampling_of
-from .sampler import NeedsGraph, Sampler, SamplingProgress, StopSampling
+from .sampler import NeedsGraph, RunLedger, Sampler, SamplingProgress, StopSampling
 from .shrinking import shrink
 
 
@@ -223,14 +223,14 @@ def search_model(
     return with_discoveries(result, sampler)
 
 
-def with_discoveries(result: Result, sampler: Sampler) -> Result:
+def with_discoveries(result: Result, ledger: RunLedger) -> Result:
     """Add the run that found each trace, its length then, and the failures that did not replay."""
     discoveries = {
         name: replace(result[name], discovery=Discovery(hit.example, hit.found_length))
-        for name, hit in sampler.counterexamples.items()
+        for name, hit in ledger.counterexamples.items()
         if name in result.traces
     }
-    unconfirmed = [f"{name}: {why}" for name, why in sampler.disagreements.items()]
+    unconfirmed = [f"{name}: {why}" for name, why in ledger.disagreements.items()]
     return replace(
         result,
         properties={**result.properties, **discoveries},

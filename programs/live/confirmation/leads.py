@@ -9,17 +9,31 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 from time import monotonic
+from typing import NamedTuple
 
 from roamcheck.checker.core.results.rebuilt import refined
 from roamcheck.checker.core.support.interrupts import check_interrupt
 from roamcheck.checker.core.traces.elapsed import tick_seconds
 from roamcheck.checker.core.verdicts.deviation import Deviation
+from roamcheck.checker.explorer.sampling.sampler import RunLedger
 from roamcheck.model.interface import Model, Step
 from roamcheck.programs.live.calm import Calm
 from roamcheck.programs.live.replays import Origin, Turn
 
 
-@dataclass
+class Effort(NamedTuple):
+    """What a search has spent so far."""
+
+    runs: int
+    steps: int
+    longest: int  # of the runs, in steps
+
+    @classmethod
+    def of(cls, ledger: RunLedger) -> Effort:
+        return cls(ledger.run_count, ledger.steps, ledger.max_depth)
+
+
+@dataclass(eq=False)
 class Lead:
     """A failure of the property `name`, which outlives a rebuild of the model."""
 
@@ -30,7 +44,7 @@ class Lead:
     layout: object  # of the model in which it was found
     sampled_length: int  # of the run, without its calm phase
     found_length: int  # before shrinking
-    counts: tuple[int, int, int]  # the runs, their steps and the longest, when it was found
+    effort: Effort  # when it was found
     calm: Calm | None = None  # for a suspicion, the phase that follows the turns
     deviations: tuple[Deviation, ...] | None = None  # None for a random run
     needs_shrinking: bool = False
@@ -53,7 +67,7 @@ class Lead:
 class Leads:
     """What the attempts of one search have found. To confirm a lead often rebuilds the model."""
 
-    by_seed: dict[int, list[Lead]] = field(default_factory=dict)
+    by_run: list[list[Lead]] = field(default_factory=list)
     interrupted_at: float | None = None
     needs_all_outcomes: bool = False  # of each confirmed step, and not only that of the live run
 

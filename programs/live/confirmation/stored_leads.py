@@ -26,7 +26,7 @@ from roamcheck.programs.live.calm import Calm
 from roamcheck.programs.live.replays import Origin, RandomStart, Turn
 from roamcheck.programs.live.scripts import ScriptedStart
 
-from .leads import Lead
+from .leads import Effort, Lead
 
 DAMAGED = "the unconfirmed run is damaged; restore its file, or search again"
 
@@ -79,7 +79,7 @@ def decode_lead(recording: NetworkRecording) -> Lead:
         layout=None,
         sampled_length=len(steps),
         found_length=len(steps),
-        counts=(1, len(steps), len(steps)),
+        effort=Effort(1, len(steps), len(steps)),
         calm=calm,
         deviations=recording.header.deviations,
     )

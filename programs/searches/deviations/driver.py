@@ -48,6 +48,7 @@ from roamcheck.programs.live.planned.execution import End
 from roamcheck.programs.searches.crash_traces import with_crash_trace
 
 from .epilogue import Epilogues
+from .housekeeping import housekeeping_notes
 from .levels import DeviationSearch
 from .outcomes import PlanOutcome, outcome_of
 from .runner import PlanRunner, failing, lead_of
@@ -112,6 +113,7 @@ class Driver:
         self.latest: Result | None = None
         self.steps = 0
         self.longest = 0
+        self.housekeeping: tuple[str, ...] = ()  # the lines of a note on the natural run
         self.seconds = 0.0
         self.is_interrupted = False
         self.obstacle: str | None = None  # why no further execution can be run
@@ -317,6 +319,8 @@ class Driver:
             self.leads.by_run.append([lead_of(execution, name, ledger) for name in names])
             self.confirm_leads(runner)
         else:
+            if not execution.plan.moves:
+                self.housekeeping = (*housekeeping_notes(execution),)
             search.accept(outcome)
         if runner.scrutiny is not None:
             runner.scrutiny.examine(execution.run, is_sampled)

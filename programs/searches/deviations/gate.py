@@ -8,14 +8,15 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from dataclasses import replace
-from functools import cached_property
 from math import inf
-from time import process_time
+from time import monotonic
 
-from roamcheck.checker.core.check import Check
+from roamcheck.checker.core.check import Check, Procedure
 from roamcheck.checker.core.diagnosis.run import log_note
 from roamcheck.checker.core.results.assembly import make_result
 from roamcheck.checker.core.results.result import Result
+from roamcheck.checker.core.support.forks import usable_cores
+from roamcheck.checker.core.support.options import EngineOptions
 from roamcheck.checker.core.support.text import plural
 from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
 from roamcheck.checker.core.verdicts.findings import NO_COUNTS
@@ -31,101 +32,107 @@ from roamcheck.checker.core.verdicts.verdict import (
     Verdict,
 )
 from roamcheck.checker.explorer.sampling.live_runs import Ending
-from roamcheck.checker.explorer.sampling.sampler import Sampler
+from roamcheck.checker.explorer.sampling.sampler import RunLedger
 from roamcheck.checker.explorer.sampling.search import with_discoveries
 from roamcheck.model.interface import Model, Property, PropertyKind, StepKind
-from roamcheck.nodes.learned import NOTHING_LEARNED, RebuildWith
+from roamcheck.nodes.overriding import override
 from roamcheck.programs.live.planned.execution import End
-from roamcheck.programs.searches.random_runs import ProgramRuns
 from roamcheck.programs.timing import LONG_DELAYS
 
 from .driver import ENGINE, Driver, found_verdicts
-from .epilogue import SearchWithEpilogues
-from .scrutiny import Evidence, ScrutinizedRuns
+from .workers import ForkedWorkers, PlanWorkers
 
-CPU_SECONDS_BEFORE_NOTE = 30
+SECONDS_BEFORE_NOTE = 30
+SECONDS_BEFORE_WORKERS = 3
 TOO_FAR = (
     "to get there, shorten that time in the model or slow down the faster loops; to leave it out,"
     " set clock_limit"
 )
 
 
-class DeviationCheck(Check):
+class DeviationProcedure(Procedure):
+    @override
     def run(self) -> Result:
-        assert self.options.deviations is not None
-        gate = Gate.of_check(self, self.options.deviations, self.progress)
-        return gate.with_crash_trace(gate.take_turn())
+        options = self.check.options
+        assert options.deviations is not None
+        return check_levels(self.check, options.deviations, local_workers(options))
 
 
-class Gate(Driver):
-    """Runs all levels in one turn, and gives every property a verdict."""
+def local_workers(options: EngineOptions) -> PlanWorkers | None:
+    if options.workers > 1:
+        return ForkedWorkers(options.workers)
+    if options.takes_all_cores and (cores := usable_cores()) > 1:
+        return ForkedWorkers(cores, patience=SECONDS_BEFORE_WORKERS)
+    return None
 
-    search_class = SearchWithEpilogues
-    search: SearchWithEpilogues
 
-    @cached_property
-    def evidence(self) -> Evidence:
-        return Evidence()
+def check_levels(check: Check, limit: int, workers: PlanWorkers | None) -> Result:
+    """Run all levels in one turn, and give every property a verdict."""
+    driver = Driver.of_check(check, limit, check.progress, is_thorough=True, workers=workers)
+    gate = Gate(driver)
+    return driver.with_crash_trace(driver.take_turn(gate.goes_on, conclude=gate.result_of))
 
-    @cached_property
-    def note_due(self) -> float:
-        return process_time() + CPU_SECONDS_BEFORE_NOTE
+
+class Gate:
+    """Judges what a thorough driver has seen."""
+
+    def __init__(self, driver: Driver) -> None:
+        assert driver.evidence is not None
+        assert driver.epilogues is not None
+        self.driver = driver
+        self.evidence = driver.evidence
+        self.epilogues = driver.epilogues
+        self.has_advised = False
+        self.note_due = monotonic() + SECONDS_BEFORE_NOTE
 
     @property
     def is_complete(self) -> bool:
-        is_disturbed = self.is_interrupted or self.obstacle is not None
-        return self.search.completed_level == self.search.limit and not is_disturbed
+        driver = self.driver
+        is_disturbed = driver.is_interrupted or driver.obstacle is not None
+        return driver.search.completed_level == driver.limit and not is_disturbed
 
-    def make_runs(self, sampler: Sampler) -> ProgramRuns:
-        return ScrutinizedRuns(self.builder, sampler, self.leads, self.evidence)
-
-    def advance(self, runs: ProgramRuns) -> None:
-        assert isinstance(runs, ScrutinizedRuns)
-        if process_time() >= self.note_due and self.executions:
+    def goes_on(self) -> bool:
+        # It is of most use before the higher levels have taken their time.
+        if self.driver.housekeeping and not self.has_advised:
+            self.has_advised = True
+            log_note("\n".join(self.driver.housekeeping))
+        if monotonic() >= self.note_due and self.driver.executions:
             self.note_due = inf
             log_note(self.workload())
-        earlier = self.search.latest
-        super().advance(runs)
-        latest = self.search.latest
-        if latest is None or latest is earlier:
-            return
-        runs.scrutinize(latest.run, self.executions)
-        if runs.executor.trusts_properties and self.evidence.properties_write:
-            self.search = self.search_class(self.search.limit)
-            self.leads.by_seed.clear()
-            raise RebuildWith(NOTHING_LEARNED)
+        return True
 
     def workload(self) -> str:
         """Say how much is left and what shortens it. A CI log has no spinner to tell."""
-        note = (
-            f"level {self.search.level} has run {self.position()}, of up to {self.longest:,} steps"
-        )
-        if places := sorted({site[0] for site in self.search.root.habits.endless}):
+        driver = self.driver
+        note = f"level {driver.search.level} has run {driver.position()}"
+        note += f", of up to {driver.longest:,} steps"
+        if places := sorted({site[0] for site in driver.search.root.habits.endless}):
             note += (
                 f". Endless timers from {', '.join(places)} lengthen them, unless clock_limit or"
                 " dormant_timers stops those"
             )
         return note
 
-    def result_of(self, sampler: Sampler, ending: Ending) -> Result:
-        model = sampler.model
+    def result_of(self, ledger: RunLedger, ending: Ending) -> Result:
+        driver = self.driver
+        model = ledger.model
         if self.is_complete and not self.evidence.has_states:
-            self.obstacle = NO_INITIAL_STATE.why
+            driver.obstacle = NO_INITIAL_STATE.why
         verdicts = {prop.name: self.verdict(prop) for prop in model.properties}
-        if NO_EXCEPTION in self.search.doubts:
-            verdicts[NO_EXCEPTION] = Unknown(self.search.doubts[NO_EXCEPTION])
-        verdicts |= found_verdicts(sampler, ending)
+        if NO_EXCEPTION in driver.search.doubts:
+            verdicts[NO_EXCEPTION] = Unknown(driver.search.doubts[NO_EXCEPTION])
+        verdicts |= found_verdicts(ledger, ending)
         stats = Stats(
-            transitions=self.steps,
-            depth=self.longest,
+            transitions=driver.steps,
+            depth=driver.longest,
             complete=self.is_complete,
-            interrupted=self.is_interrupted,
-            stopped=self.obstacle,
-            seconds=sampler.elapsed,
-            bounds=" and ".join([f"deviations={self.search.limit}", *sorted(self.search.bounds)]),
-            deviations=self.search.limit,
-            levels=self.levels(),
-            notes=(*longer_delays(self.search.limit),),
+            interrupted=driver.is_interrupted,
+            stopped=driver.obstacle,
+            seconds=ledger.elapsed,
+            bounds=" and ".join([f"deviations={driver.limit}", *sorted(driver.search.bounds)]),
+            deviations=driver.limit,
+            levels=driver.levels(),
+            notes=(*longer_delays(driver.limit), *driver.housekeeping),
         )
         # With this, a `holds` gets the same warnings as after a search of states.
         exploration = Exploration(
@@ -137,34 +144,37 @@ class Gate(Driver):
             steps_by_action={},
             unfired=tuple(self.missed_moves(model)),
         )
-        self.builder.verify()  # the deferred guards may add warnings
-        result = make_result(self.builder, ENGINE, model, verdicts, stats, exploration=exploration)
-        if (unseen := self.search.warning) is not None:
+        driver.builder.verify()  # the deferred guards may add warnings
+        result = make_result(
+            driver.builder, ENGINE, model, verdicts, stats, exploration=exploration
+        )
+        if (unseen := self.epilogues.warning) is not None:
             result = replace(result, warnings=(*result.warnings, Caveat(f"{unseen}; {TOO_FAR}")))
-        return with_discoveries(result, sampler)
+        return with_discoveries(result, ledger)
 
     def missed_moves(self, model: Model) -> Iterator[int]:
         """Yield the listed moves that no execution has taken. An optional one is a deviation."""
         for index, step in enumerate(model.steps):
-            is_taken = (step.action, step.arguments) in self.evidence.steps
+            is_taken = (step.action, step.arguments) in self.evidence.moves
             if step.kind is StepKind.ENVIRONMENT and not is_taken:
                 yield index
 
     def verdict(self, prop: Property) -> Verdict:
         """Return the verdict on a property of which no execution has given a trace."""
-        search = self.search
+        driver = self.driver
+        search = driver.search
         kind = prop.kind
         if kind is PropertyKind.REACHABILITY:  # more deviations may reach it
-            return Unknown(f"not reached in {self.levels()}")
-        if (why := self.obstacle or search.doubts.get(prop.name)) is not None:
+            return Unknown(f"not reached in {driver.levels()}")
+        if (why := driver.obstacle or search.doubts.get(prop.name)) is not None:
             return Unknown(why)
         if not self.is_complete:
-            return HoldsWithin(str(self.levels()))
+            return HoldsWithin(str(driver.levels()))
         is_declared = prop.name != NO_EXCEPTION
         has_end = search.endings[End.REST] or search.endings[End.CALM]
         if kind is PropertyKind.QUIESCENT and is_declared and not has_end:
             return Unknown("not checked: no execution comes to rest or becomes calm")
-        if kind in LIVENESS_KINDS and search.endings[End.CUT_OFF] == self.executions:
+        if kind in LIVENESS_KINDS and search.endings[End.CUT_OFF] == driver.executions:
             return Unknown("every execution leaves the bounds")
         endless = search.endings[End.CALM] + search.endings[End.STEP_BOUND]
         if kind is PropertyKind.TERMINATION and endless:

@@ -13,26 +13,24 @@ from __future__ import annotations
 from collections.abc import Hashable, Sequence
 from dataclasses import dataclass, field
 from dis import get_instructions
+from functools import partial
 from typing import Any
 
 from roamcheck.checker.core.live.executor import Unrepeatable
 from roamcheck.checker.core.live.live_nodes import LiveState
 from roamcheck.checker.core.networks.builder import NetworkBuilder
-from roamcheck.checker.explorer.sampling.live_runs import Memory
-from roamcheck.checker.explorer.sampling.sampler import EXCEPTION, NeedsGraph, Sampler
+from roamcheck.checker.explorer.sampling.sampler import NeedsGraph, RunLedger
 from roamcheck.model.compiler.user_code import property_functions
-from roamcheck.model.interface import Property, State
+from roamcheck.model.interface import Property, State, StepKind
 from roamcheck.nodes.analysis.bytecode import nested_code
 from roamcheck.nodes.analysis.set_usage import MUTATORS
 from roamcheck.nodes.objects.freezing import Form
 from roamcheck.programs.globals.guards import OwningGuards
-from roamcheck.programs.live.confirmation.findings import SPOT_CHECK_STEPS
-from roamcheck.programs.live.confirmation.following import Diverges, StepFollower
-from roamcheck.programs.live.confirmation.leads import Leads
+from roamcheck.programs.live.confirmation.confirmer import SPOT_CHECK_STEPS, Confirmer
 from roamcheck.programs.live.executor import SamplingExecutor
+from roamcheck.programs.live.model import LiveModel
 from roamcheck.programs.live.observer import ProgramObserver
 from roamcheck.programs.live.replays import LiveRun
-from roamcheck.programs.searches.random_runs import ProgramRuns
 
 COMPARED = frozenset(4**n for n in range(16))  # the numbers of the executions in the sample
 COMPARED_STEPS = 300  # of each; a longer one mostly repeats the rounds of its timers
@@ -45,7 +43,7 @@ class Evidence:
 
     has_states: bool = False
     triggered: set[str] = field(default_factory=set)  # each `leads_to` whose premise has held
-    steps: set[Hashable] = field(default_factory=set)  # that were taken, by action and arguments
+    moves: set[Hashable] = field(default_factory=set)  # that were taken, by action and arguments
     events: set[tuple[str, str]] = field(default_factory=set)  # as a compiler's `events_seen`
     properties_write: bool = False  # if so, a node is built anew once a property has seen it
 
@@ -69,61 +67,67 @@ class ThoroughObserver(ProgramObserver):
                     self.evidence.triggered.add(name)
 
 
-class ScrutinizedRuns(ProgramRuns):
-    def __init__(
-        self, builder: NetworkBuilder, sampler: Sampler, leads: Leads, evidence: Evidence
-    ) -> None:
+def scrutinized_model(builder: NetworkBuilder, ledger: RunLedger, evidence: Evidence) -> LiveModel:
+    live = LiveModel(
+        builder,
+        ledger,
+        partial(ThoroughObserver, evidence=evidence),
+        trusts_properties=not evidence.properties_write,
+    )
+    executor = live.executor
+    guards = executor.objects.classes.guards
+    assert isinstance(guards, OwningGuards)
+    guards.live_watch.sees_all_code = True
+    # The warnings ask the guarded model's compiler what has happened.
+    compiler = builder.compiler
+    assert compiler is not None
+    evidence.events |= compiler.events_seen
+    executor.layout.events_seen = compiler.events_seen = evidence.events
+    executor.layout.deferred_timers = compiler.deferred_timers
+    return live
+
+
+class Scrutiny:
+    def __init__(self, confirmer: Confirmer, evidence: Evidence) -> None:
+        self.confirmer = confirmer
+        self.live = confirmer.live
+        self.executor = confirmer.executor
         self.evidence = evidence
-        super().__init__(builder, sampler, Memory(), leads)
-        self.compares_all = any(map(may_write, property_functions(builder.system.network)))
+        self.compares_all = any(
+            map(may_write, property_functions(self.live.builder.system.network))
+        )
         self.has_followed = False
 
-    def make_executor(self) -> SamplingExecutor:
-        executor = super().make_executor()
-        executor.trusts_properties = not self.evidence.properties_write
-        guards = executor.objects.classes.guards
-        assert isinstance(guards, OwningGuards)
-        guards.live_watch.sees_all_code = True
-        # The warnings ask the guarded model's compiler what has happened.
-        compiler = self.builder.compiler
-        assert compiler is not None
-        self.evidence.events |= compiler.events_seen
-        executor.layout.events_seen = compiler.events_seen = self.evidence.events
-        executor.layout.deferred_timers = compiler.deferred_timers
-        return executor
+    @property
+    def is_outdated(self) -> bool:
+        """Whether the executions so far have let the properties change their nodes."""
+        return self.executor.trusts_properties and self.evidence.properties_write
 
-    def make_observer(self) -> ProgramObserver:
-        observer = ThoroughObserver(self.executor, self.pending_properties(), self.evidence)
-        observer.seeks_errors = EXCEPTION in self.sampler.pending
-        return observer
-
-    def scrutinize(self, run: LiveRun, number: int) -> None:
+    def examine(self, run: LiveRun, is_sampled: bool) -> None:
         """Add an execution to the evidence. Raises ModelError, or NeedsGraph if in doubt."""
         evidence = self.evidence
-        steps = (self.model.steps[index] for index, _ in run.taken)
-        evidence.steps.update((step.action, step.arguments) for step in steps)
+        steps = (self.executor.model.steps[index] for index, _ in run.taken)
+        moves = (step for step in steps if step.kind is StepKind.ENVIRONMENT)
+        evidence.moves.update((step.action, step.arguments) for step in moves)
         if not evidence.has_states:
-            evidence.has_states = self.findings.guarded(self.executor.is_within_bounds, run.start)
+            evidence.has_states = self.live.guarded(self.executor.is_within_bounds, run.start)
         if not self.has_followed:
             self.has_followed = True
             self.follow(run, SPOT_CHECK_STEPS)
-        is_sampled = self.compares_all or number in COMPARED
-        if is_sampled and not self.findings.guarded(self.is_repeatable, run):
+        if (is_sampled or self.compares_all) and not self.live.guarded(self.is_repeatable, run):
             self.follow(run, COMPARED_STEPS)  # the guards can usually name the cause
             raise NeedsGraph
 
     def follow(self, run: LiveRun, steps: int) -> None:
         """Take a run's first steps on the guarded model, which guards the properties too."""
-        sampler = self.sampler
-        try:
-            StepFollower(self.findings.lockstep, sampler.graph, sampler.pending).follow(run, steps)
-        except Diverges:
-            raise NeedsGraph from None
+        self.confirmer.spot_check(run, steps, self.live.ledger.pending)
 
     def is_repeatable(self, run: LiveRun) -> bool:
         """Return whether equal inputs give equal nodes. Note it if the properties change them."""
         try:
-            again = LiveRun.replay(self.observer, run.origin, run.turns[:COMPARED_STEPS], name="")
+            again = LiveRun.replay(
+                self.live.observer, run.origin, run.turns[:COMPARED_STEPS], name=""
+            )
             slots: Any = again.state[: len(self.executor.names)]
             nodes = [slot.node for slot in slots if isinstance(slot.node, LiveState)]
             observed = [*map(last_form, nodes)]

@@ -136,7 +136,7 @@ def test_it_finds_what_an_exhaustive_search_finds(case):
 @pytest.mark.parametrize("case", CASES)
 def test_every_live_run_is_a_run_of_the_model(case, monkeypatch):
     monkeypatch.setattr(live_runs, "SPOT_CHECKS", range(100))
-    monkeypatch.setattr(live_runs.LiveRuns, "is_wasteful", lambda self: False)
+    monkeypatch.setattr(live_runs.PlainRuns, "is_wasteful", lambda self: False)
     stats = search(CASES[case], strategy="swarm", examples=15, compare=0).stats
     assert stats.live_examples == stats.examples
 
@@ -270,7 +270,7 @@ def sampled_runs(model, monkeypatch):
 
     with monkeypatch.context() as patch:
         patch.setattr(live_runs.LiveRuns, "walk", record)
-        patch.setattr(live_runs.LiveRuns, "is_wasteful", lambda self: False)
+        patch.setattr(live_runs.PlainRuns, "is_wasteful", lambda self: False)
         search(model, strategy="swarm", examples=25, compare=0)
     return runs
 

@@ -10,14 +10,14 @@ from roamcheck.checker.core.networks.system import NetworkSystem
 from roamcheck.checker.core.results.replay import Execution, build_trace
 from roamcheck.checker.core.traces.stored.network_reader import NetworkRecording
 from roamcheck.checker.core.traces.trace import Trace
-from roamcheck.checker.explorer.sampling.live_runs import Memory
-from roamcheck.checker.explorer.sampling.sampler import Sampler
+from roamcheck.checker.explorer.sampling.sampler import RunLedger
 from roamcheck.model.interface import Model
 from roamcheck.nodes.errors import HandlerError, ReplayMismatch
-from roamcheck.programs.live.confirmation.leads import Leads
-from roamcheck.programs.live.confirmation.stored_leads import decode_lead
+from roamcheck.programs.live.model import LiveModel
 
-from .random_runs import ProgramRuns
+from .confirmer import Confirmer
+from .leads import Leads
+from .stored_leads import decode_lead
 
 CONFIRMED = "the search left this run unconfirmed; this replay has confirmed it"
 
@@ -29,21 +29,21 @@ def confirmed_trace(system: NetworkSystem, recording: NetworkRecording) -> Trace
     engine = recording.header.engine
 
     def attempt(model: Model) -> Trace:
-        sampler = Sampler(model)
-        runs = ProgramRuns(builder, sampler, Memory(), leads)
+        ledger = RunLedger(model)
+        live = LiveModel(builder, ledger)
         lead = decode_lead(recording)
-        if not runs.findings.indices(lead.name):
+        if not ledger.indices(lead.name):
             raise ReplayMismatch(f"the model has no property {lead.name!r}")
-        lead.move_to(runs.model)
+        lead.move_to(live.executor.model)
         try:
-            obstacle = runs.findings.confirm(lead, runs.observer)
+            obstacle = Confirmer(live, leads).confirm(lead)
         except (HandlerError, Unrepeatable):
             raise ReplayMismatch("the nodes do not start as they did in the search") from None
-        if found := sampler.counterexamples.get(lead.name):
+        if found := ledger.counterexamples.get(lead.name):
             path = found.counterexample
             trace = build_trace(builder.system, model, path, lead.name, engine=engine)
             return replace(trace, warnings=(CONFIRMED,))
-        if suspicion := sampler.suspicions.get(lead.name):
+        if suspicion := ledger.suspicions.get(lead.name):
             run = Execution(suspicion.steps, suspicion.initial)
             trace = build_trace(builder.system, model, run, engine=engine)
             note = f"{lead.name} is only suspected; in the search, {suspicion.why}"

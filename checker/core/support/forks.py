@@ -1,0 +1,175 @@
+"""Call a function in a forked process, and tell how that process has died if it does."""
+
+from __future__ import annotations
+
+import os
+import signal
+import sys
+import warnings
+from collections.abc import Callable
+from contextlib import closing, suppress
+from multiprocessing.connection import Connection, Pipe
+from pathlib import Path
+from typing import Generic, NoReturn, TypeVar
+
+from .interrupts import STOP_SIGNALS, check_interrupt
+
+Request = TypeVar("Request")
+Reply = TypeVar("Reply")
+
+CAN_FORK = hasattr(os, "fork")  # Windows cannot
+POLL_SECONDS = 0.1
+PR_SET_PDEATHSIG = 1  # from <linux/prctl.h>
+
+
+class ProcessDiedError(Exception):
+    """The message says how, as in "was killed by SIGSEGV"."""
+
+
+class ForkedFunction(Generic[Request, Reply]):
+    """Calls a function in a child process, which starts on demand and serves later calls too.
+
+    The child inherits the function, so only arguments, results and exceptions are pickled.
+    """
+
+    def __init__(
+        self, function: Callable[[Request], Reply], idle_seconds: float | None = None
+    ) -> None:
+        """The child ends once it has had no call for `idle_seconds`."""
+        self.function = function
+        self.idle_seconds = idle_seconds
+        self.pid: int | None = None
+
+    def __call__(self, request: Request) -> Reply:
+        """Return or raise what the function does. Also raises ProcessDiedError."""
+        if not CAN_FORK:
+            return self.function(request)
+        if self.pid is not None and self.connection.poll():  # it has ended while it was idle
+            self.close()
+        try:
+            self.send(request)
+            return self.receive()
+        except BaseException:
+            self.close()
+            raise
+
+    def send(self, request: Request) -> None:
+        """Begin a call. If the child is dead, `receive` says so."""
+        if self.pid is None:
+            self.start()
+        with suppress(OSError):
+            self.connection.send(request)
+
+    def receive(self) -> Reply:
+        """Wait for the call to end. Return or raise what the function has, or ProcessDiedError."""
+        reply, error = self.answer()
+        if error is None:
+            return reply
+        self.close()
+        raise ProcessDiedError("ran out of memory") if isinstance(error, MemoryError) else error
+
+    def start(self) -> None:
+        self.connection, other_end = Pipe()
+        parent = os.getpid()
+        flush_output()  # or both processes would print it
+        # Python warns about any other thread. The child uses none of Arrow's or Spark's.
+        with closing(other_end), warnings.catch_warnings():
+            warnings.simplefilter("ignore", DeprecationWarning)
+            self.pid = os.fork()
+            if self.pid == 0:
+                self.serve(other_end, parent)
+
+    def serve(self, connection: Connection, parent: int) -> NoReturn:
+        """Answer requests in the child, which must never return into its parent's code."""
+        code = 1
+        try:
+            self.connection.close()
+            depend_on(parent)
+            while connection.poll(self.idle_seconds):
+                request = connection.recv()
+                answer: tuple[Reply | None, BaseException | None]
+                try:
+                    answer = self.function(request), None
+                except (Exception, KeyboardInterrupt) as error:
+                    answer = None, error
+                flush_output()
+                connection.send(answer)
+            code = 0
+        except SystemExit as error:
+            code = error.code if isinstance(error.code, int) else int(error.code is not None)
+        finally:
+            os._exit(code & 0xFF)
+
+    def answer(self) -> tuple[Reply, BaseException | None]:
+        with suppress(EOFError, OSError):
+            # A process that the job has started may keep the pipe open after the child's death.
+            while not self.connection.poll(POLL_SECONDS) and not self.has_ended():
+                check_interrupt()
+            if self.connection.poll():
+                reply, error = self.connection.recv()
+                return reply, error
+        status = self.close()
+        check_interrupt()  # the signal may have gone to both processes
+        raise ProcessDiedError(describe_death(status))
+
+    def has_ended(self) -> bool:
+        """Return whether the child has ended, and leave its status for `close`."""
+        assert self.pid is not None
+        if not hasattr(os, "waitid"):  # macOS before Python 3.13
+            return False
+        return os.waitid(os.P_PID, self.pid, os.WEXITED | os.WNOHANG | os.WNOWAIT) is not None
+
+    def close(self) -> int | None:
+        """End the child, and return its wait status if that is known."""
+        if (pid := self.pid) is None:
+            return None
+        self.pid = None
+        # The child is already gone if this program ignores SIGCHLD.
+        with closing(self.connection), suppress(ProcessLookupError, ChildProcessError):
+            os.kill(pid, signal.SIGKILL)
+            return os.waitpid(pid, 0)[1]
+        return None
+
+
+def depend_on(parent: int) -> None:
+    """Drop the parent's signal handlers, and make this process end with it."""
+    for number in STOP_SIGNALS:
+        if callable(signal.getsignal(number)):
+            signal.signal(number, signal.SIG_DFL)
+    # Elsewhere, an orphan ends after its job, when it finds the pipe closed.
+    if sys.platform == "linux":
+        import ctypes
+
+        ctypes.CDLL(None).prctl(PR_SET_PDEATHSIG, signal.SIGKILL)
+        with suppress(OSError):  # when memory runs out, lose a job rather than Spark or the driver
+            Path("/proc/self/oom_score_adj").write_text("1000", encoding="ascii")
+    if os.getppid() != parent:  # it has died already
+        raise SystemExit
+
+
+def flush_output() -> None:
+    for stream in (sys.stdout, sys.stderr):
+        with suppress(AttributeError, OSError, ValueError):  # missing, broken or closed
+            stream.flush()
+
+
+def describe_death(status: int | None) -> str:
+    """Return how a process ended, from its wait status."""
+    if status is None:
+        return "ended"
+    code = os.waitstatus_to_exitcode(status)
+    if code >= 0:
+        return f"exited with code {code}"
+    if -code == signal.SIGKILL:
+        return "was killed by SIGKILL, probably for lack of memory"
+    names = {number.value: number.name for number in signal.Signals}
+    return f"was killed by {names.get(-code, f'signal {-code}')}"
+
+
+def usable_cores() -> int:
+    """Return how many processes can run at once. A container may see more cores than it gets."""
+    cores = len(os.sched_getaffinity(0)) if sys.platform == "linux" else os.cpu_count() or 1
+    with suppress(OSError, ValueError):  # the quota is "max" if there is none
+        quota, period = map(int, Path("/sys/fs/cgroup/cpu.max").read_text(encoding="ascii").split())
+        return min(cores, -(-quota // period))
+    return cores if CAN_FORK else 1

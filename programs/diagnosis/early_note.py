@@ -1,0 +1,68 @@
+"""Say within seconds why a search of programs may not end."""
+
+from __future__ import annotations
+
+from math import inf
+from time import monotonic
+
+from roamcheck.checker.core.check import Check
+from roamcheck.checker.core.diagnosis.deadline import Deadline
+from roamcheck.checker.core.diagnosis.run import diagnostician, log_note, watching
+from roamcheck.checker.core.dispatch import Observer
+from roamcheck.checker.core.networks.builder import NetworkBuilder
+from roamcheck.checker.core.networks.system import NetworkSystem
+from roamcheck.checker.core.verdicts.diagnosis import Diagnosis
+from roamcheck.checker.core.verdicts.verdict import (
+    Progress,
+)
+
+SECONDS_BEFORE_NOTE = 2
+# The work to find something that grows. Services of three programs have needed 1,300 calls.
+NOTE_CALLS = 2_000
+NOTE_CPU_SECONDS = 4  # in case the calls are slow
+
+
+def explaining(check: Check, progress: Observer | None) -> Observer:
+    """Return a progress callback that looks, within seconds, for why the search may not end.
+
+    Programs are often endless, and are searched slowly. If it finds something, its note
+    replaces the usual one, which would come much later.
+    """
+    began = monotonic()
+    due = began + SECONDS_BEFORE_NOTE
+    has_sought_growth = False
+    following = watching(check.builder, check.options, progress)
+    builder = check.builder
+    assert isinstance(builder, NetworkBuilder)
+    wording = diagnostician(builder, check.options)
+
+    def find_note() -> str | None:
+        """Look for growth once. Histories that multiply the states may show only later."""
+        from roamcheck.checker.core.diagnosis.explain import quick_cycle
+        from roamcheck.programs.diagnosis.growth import history_advice
+
+        nonlocal has_sought_growth
+        assert isinstance(builder.system, NetworkSystem)
+        assert builder.class_nodes is not None
+        if not has_sought_growth:
+            has_sought_growth = True
+            deadline = Deadline(NOTE_CPU_SECONDS, NOTE_CALLS)
+            if cycle := quick_cycle(builder.system, deadline, counts_queues=True):
+                # Add any misspelt name in `dormant_timers`, which may be why it grows.
+                return wording.note_text(Diagnosis(cycle), *builder.class_nodes.idle_settings())
+        advice = [*history_advice(builder.class_nodes.table)]
+        return wording.after_outlook(advice) if advice else None
+
+    def callback(reached: Progress) -> None:
+        """Pass the progress on to `following`. After `due`, also look for a note."""
+        nonlocal due, following
+        if (now := monotonic()) > due:
+            due = now + (now - began)  # each look reads all local states, so they get rarer
+            if note := find_note():
+                log_note(note)
+                due = inf
+                following = progress  # which bypasses the usual note
+        if following is not None:
+            following(reached)
+
+    return callback

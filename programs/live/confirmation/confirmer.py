@@ -1,0 +1,313 @@
+"""Confirm the leads of any search: `Confirmer.confirm` takes a lead's steps on the guarded model.
+
+Nothing is a violation until it has. That may take long, so the lead is first announced, and saved
+as unconfirmed.
+
+Any step may ask for a rebuild of the model, after which the search makes a new *attempt*. Only
+`Leads` survives that.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Sequence
+from dataclasses import replace
+from functools import cached_property, partial
+from time import monotonic
+
+from roamcheck.checker.core.audit.network_lockstep import NetworkLockstep
+from roamcheck.checker.core.live.observer import STATE_KINDS
+from roamcheck.checker.core.support.text import plural
+from roamcheck.checker.core.traces.elapsed import is_tick
+from roamcheck.checker.core.traces.lassos import has_unmet_premise
+from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
+from roamcheck.checker.core.verdicts.verdict import Suspected, Unconfirmed, Unknown
+from roamcheck.checker.explorer.sampling.following import make_lockstep
+from roamcheck.checker.explorer.sampling.live_runs import Ending
+from roamcheck.checker.explorer.sampling.sampler import EXCEPTION, NeedsGraph, Run
+from roamcheck.model.interface import PropertyKind
+from roamcheck.nodes.errors import RebuildModel
+from roamcheck.nodes.learned import NOTHING_LEARNED, RebuildWith
+from roamcheck.programs.live.calm import (
+    CalmPhase,
+)
+from roamcheck.programs.live.model import LiveModel
+from roamcheck.programs.live.replays import LiveRun
+
+from .chosen_outcomes import ChosenOutcomes
+from .following import Diverges, StepFollower
+from .leads import Effort, Lead, Leads
+from .stored_leads import encode_lead
+
+CYCLE_STEPS = 150  # of a calm phase, in which the guarded model looks for a cycle
+SHOWN_CALM_STEPS = 20  # in the trace of a suspicion, if the property is false by then
+SPOT_CHECK_STEPS = 20
+# After Ctrl-C, a lead is still confirmed if that takes no more than either of these.
+GRACE_SECONDS = 2
+GRACE_STEPS = 30
+
+
+class Confirmer:
+    """Serves one attempt, and records what it confirms in the ledger."""
+
+    def __init__(
+        self, live: LiveModel, leads: Leads, shrink: Callable[[Lead], None] | None = None
+    ) -> None:
+        """`leads` may be from earlier attempts. `shrink` gets each lead that needs shrinking."""
+        self.live = live
+        self.builder = live.builder
+        self.ledger = live.ledger
+        self.executor = live.executor
+        self.properties = live.properties
+        self.leads = leads
+        self.shrink = shrink
+        self.examined: set[Lead] = set()  # in this attempt
+        self.unconfirmed: dict[str, Unknown] = {}  # by property, a lead that has no trace
+
+    def unexamined(self) -> list[list[Lead]]:
+        """Return the leads of each run that this attempt has yet to deal with."""
+        return [leads for leads in self.leads.by_run if leads[0] not in self.examined]
+
+    def examine(self, found: Sequence[Lead]) -> None:
+        """Shrink and confirm what one run has found.
+
+        Each lead is first kept as unconfirmed, so that nothing which stops the search can lose it.
+        """
+        self.examined.update(found)
+        leads = [lead for lead in found if self.ledger.indices(lead.name)]
+        for lead in leads:
+            if self.executor.tick is not None and not any(map(is_tick, lead.steps)):
+                self.live.guarded(self.add_waits, lead)
+            lead.move_to(self.executor.model)
+            self.keep(lead)
+        try:
+            for lead in leads:
+                if self.shrink and lead.needs_shrinking and not self.leads.is_interrupted:
+                    self.shrink(lead)
+                    self.keep(lead)
+                obstacle = self.confirm(lead)
+                self.unconfirmed.pop(lead.name, None)
+                if obstacle is not None:
+                    self.unconfirmed[lead.name] = self.verdict_of(lead, obstacle)
+        except RebuildModel:
+            self.leads.poll_interrupt()  # the next attempt would not know of it
+            raise
+        self.live.renew_observer()
+
+    def finish(self) -> Ending:
+        """Confirm the leads of runs that this attempt was stopped before it could repeat."""
+        ledger = self.ledger
+        self.live.renew_observer()
+        for leads in self.unexamined():
+            # A rebuild has reset the counts. Raise them, so that they include the lead's run.
+            counts = Effort.of(ledger)
+            ledger.run_count, ledger.steps, ledger.max_depth = max(counts, leads[0].effort)
+            ledger.live_runs += ledger.run_count - counts.runs
+            try:
+                self.examine(leads)
+            except KeyboardInterrupt:
+                # Go on: the other leads must at least be mentioned, and may be short.
+                self.leads.note_interrupt()
+        return Ending(self.leads.is_interrupted, unconfirmed=self.unconfirmed)
+
+    @cached_property
+    def lockstep(self) -> NetworkLockstep:
+        """What matches the steps and states of live objects with those of the guarded model."""
+        return make_lockstep(self.builder, self.executor, self.ledger.graph)
+
+    @property
+    def chosen(self) -> ChosenOutcomes:
+        """What lets the guarded model compute only the outcome of a step that the live run took."""
+        # The lowering turns node objects into values of the model; its merger calls their handlers.
+        assert self.builder.lowering is not None
+        return ChosenOutcomes.of(self.builder.lowering.merger)
+
+    def require_all_outcomes(self) -> None:
+        """Rebuild the model if `chosen` has left outcomes out, and leave none out from then on."""
+        if self.chosen.has_omitted:
+            self.leads.needs_all_outcomes = True
+            # The same model is wanted, only without the incomplete results that it has memoized.
+            raise RebuildWith(NOTHING_LEARNED)
+
+    def spot_check(
+        self, run: LiveRun, steps: int = SPOT_CHECK_STEPS, properties: Collection[int] = ()
+    ) -> None:
+        """Let the guards see the beginning of a run. Raises NeedsGraph if they give another.
+
+        The steps are repeated on the guarded model, which evaluates only these `properties`. If
+        it cannot follow them, live runs are unreliable here.
+        """
+        try:
+            StepFollower(self.lockstep, self.ledger.graph, properties).follow(run, steps)
+        except Diverges:
+            raise NeedsGraph from None
+
+    def add_waits(self, lead: Lead) -> None:
+        """Carry a lead over to the common clock, for which a property has asked since."""
+        moved = replace(lead)  # a rebuild may interrupt this
+        moved.move_to(self.executor.model)
+        run = LiveRun.begin(self.live.observer, lead.origin)
+        for turn in moved.turns:
+            run.take_when_due(turn)
+        lead.turns = run.turns
+        lead.steps = moved.steps
+        lead.found_length = max(lead.found_length, len(run.turns))
+
+    def keep(self, lead: Lead) -> None:
+        """Announce a lead's run, and make it the verdict in case the search is interrupted."""
+        self.unconfirmed[lead.name] = self.verdict_of(
+            lead, "the search was interrupted before that was confirmed"
+        )
+        announce = self.ledger.findings.on_unconfirmed
+        if announce is not None and not self.is_goal(lead.name):
+            announce([self.verdict_of(lead, "that is not confirmed yet")])
+
+    def is_goal(self, name: str) -> bool:
+        return name in self.properties and self.properties[name].kind is PropertyKind.REACHABILITY
+
+    def verdict_of(self, lead: Lead, obstacle: str) -> Unconfirmed:
+        """Return an `unknown` verdict that says what was seen, and carries the run.
+
+        `obstacle` says why there is no trace.
+        """
+        finding = "fails" if lead.calm is None else "does not settle"
+        if self.is_goal(lead.name):
+            finding = "reaches it"
+        steps = plural(len(lead.turns), "step")
+        system = self.builder.system
+        return Unconfirmed(
+            f"run {lead.effort.runs} {finding} on live objects after {steps}, but {obstacle}",
+            name=lead.name,
+            stem=system.trace_files.stem or system.name,
+            text=encode_lead(lead, system, self.ledger.model),
+        )
+
+    def on_confirmed_step(self, total: int, number: int) -> None:
+        """Show progress. After Ctrl-C, give up a long confirmation once its grace is over.
+
+        It is called before step `number` of the `total` that the guarded model must take.
+        """
+        self.ledger.show_progress(f"confirming step {number:,} of {total:,}")
+        self.leads.poll_interrupt()
+        since = self.leads.interrupted_at
+        if since is not None and total > GRACE_STEPS and monotonic() > since + GRACE_SECONDS:
+            raise KeyboardInterrupt
+
+    def confirm(self, lead: Lead) -> str | None:
+        """Record a lead as a trace or an error, or else return what prevents that.
+
+        The lead is replayed on live objects, and that run is followed on the guarded model. A
+        violation there gives a trace. A suspicion stands if the property is false there too. A
+        failure that the model lacks, for no known reason, is a disagreement, which `reject`
+        reports.
+        """
+        ledger = self.ledger
+        name = lead.name
+        indices = self.ledger.indices(name)
+        if not indices:
+            return None
+        # `length` leaves out the calm phase, which only a suspicion (`lead.calm`) has.
+        live, length = self.live.guarded(self.replayed, lead)
+        fails = name in live.failures or lead.calm is not None
+        if not fails and lead.layout is not ledger.model.layout:
+            return None  # it relied on an assumption that a rebuild has dropped
+        # Any step may also raise on the way.
+        sought = indices | (ledger.pending & {EXCEPTION})
+        on_step = partial(self.on_confirmed_step, len(live.taken))
+        chosen = None if self.leads.needs_all_outcomes else self.chosen
+        follower = StepFollower(self.lockstep, ledger.graph, sought, on_step=on_step, chosen=chosen)
+        try:
+            run = follower.follow(live, checked_from=length)
+        except Diverges as diverges:
+            return self.reject(name, live, str(diverges))
+        if name != NO_EXCEPTION and EXCEPTION in run.violations:  # in another outcome of a step
+            ledger.record(run)
+            # The exception has its trace now, so a second try does not stop at it.
+            return self.confirm(lead)
+        # `loop` is where the cycle of a liveness violation begins.
+        if any(loop is not None for _, loop in run.violations.values()):
+            self.require_all_outcomes()  # fairness depends on them
+        if run.violations:
+            ledger.record(run, lead.found_length, lead.deviations)
+            # It may have two numbers, and one trace answers both.
+            if name == NO_EXCEPTION:
+                ledger.pending -= indices
+        elif lead.calm is not None and (end := self.false_at(run, name, length)) is not None:
+            ledger.suspicions[name] = Suspected(
+                str(lead.calm),
+                initial=run.initial,
+                steps=tuple(run.steps[:end]),
+                calm_start=length,
+                calm_steps=lead.calm.steps,
+                calm_seconds=round(lead.calm.seconds, 6),
+                deviations=lead.deviations,
+            )
+        elif follower.has_raised:
+            return "an exception in another outcome of a step keeps it from being confirmed"
+        elif ledger.graph.pruned(run.node) and not self.fails_at_once(live, name):
+            pass  # the run has not come to rest: a step that a bound holds back is enabled
+        else:
+            again = "in the guarded model" if fails else "a second time"
+            return self.reject(name, live, f"the same steps do not fail {again}")
+        return None
+
+    def fails_at_once(self, live: LiveRun, name: str) -> bool:
+        """Return whether a failure stands, whatever steps may follow.
+
+        An exception or an invariant does. Other failures rely on the run having come to rest.
+        """
+        prop = self.properties.get(name)
+        return live.raising_step is not None or (prop is not None and prop.kind in STATE_KINDS)
+
+    def replayed(self, lead: Lead) -> tuple[LiveRun, int]:
+        """Return the run of a lead, and its length before the calm phase."""
+        live = LiveRun.replay(self.live.observer, lead.origin, lead.turns, lead.name)
+        length = len(live.taken)
+        # For a suspicion, add calm steps in which the guarded model may find a cycle.
+        if lead.calm is not None:
+            CalmPhase(live).extend(CYCLE_STEPS)
+        return live, length
+
+    def false_at(self, run: Run, name: str, calm_start: int) -> int | None:
+        """Return the length for the trace of a suspicion, which ends where the property fails.
+
+        It shows SHOWN_CALM_STEPS of the calm phase if it can, else fewer, else more.
+
+        The phase begins after `calm_start` steps, and `run.nodes` are the states. A `leads_to`
+        fails where a trigger still lacks its response, and termination fails anywhere. Returns None
+        if the property is true throughout the phase.
+        """
+        prop = self.properties[name]
+        shown = min(calm_start + SHOWN_CALM_STEPS, len(run.steps))
+        ends: list[int] = [*range(shown, calm_start - 1, -1), *range(shown + 1, len(run.nodes))]
+        for end in ends:
+            if prop.kind is PropertyKind.LEADS_TO:
+                if has_unmet_premise(run.graph, prop, run.nodes[: end + 1], end):
+                    return end
+            elif prop.kind is PropertyKind.TERMINATION or run.graph.failing(prop, run.nodes[end]):
+                return end
+        return None
+
+    def reject(self, name: str, run: LiveRun, reason: str) -> str:
+        """Record and return why a failure does not replay. Raises ModelError if the guards know.
+
+        The run is followed again with every node compared, to add the first difference to `reason`.
+        The text goes into the ledger's `disagreements`, and the property is no longer sought.
+        """
+        # An omitted outcome may be the whole cause. If there is any, try again with all.
+        self.require_all_outcomes()
+        ledger = self.ledger
+        try:
+            StepFollower(self.lockstep, ledger.graph, (), compares_all=True).follow(run)
+            cause = "no node differs, so the property or a program reads something outside"
+        except Diverges as diverges:
+            cause = str(diverges)
+        # The guards put off some checks, such as for changed globals, until now.
+        self.builder.verify()
+        causes = [*dict.fromkeys([reason, cause])]
+        # The user has exempted these from the guards, so one run may affect the next through them.
+        if harmless := self.builder.system.network.harmless:
+            causes.append(f"all runs share what harmless= names: {', '.join(harmless)}")
+        obstacle = f"does not replay: {'; '.join(causes)}"
+        ledger.disagreements[name] = f"run {ledger.run_count} fails on live objects, but {obstacle}"
+        ledger.pending -= self.ledger.indices(name)
+        return obstacle

@@ -1,0 +1,66 @@
+"""What a search keeps of an execution. It is plain data, so another process can supply it."""
+
+from __future__ import annotations
+
+from collections.abc import Hashable
+from typing import NamedTuple
+
+from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
+from roamcheck.model.compiler.predicates.properties import function_label
+from roamcheck.programs.live.model import LiveModel
+from roamcheck.programs.live.planned.execution import End, Execution
+from roamcheck.programs.live.planned.plans import Plan
+
+# Why a property cannot pass, although no execution has violated it.
+DOUBTS = {
+    End.LOST: "an execution did not repeat the steps before its deviation, so some were left out",
+    End.EXCEPTION: "an exception ended some executions early",
+}
+UNJUDGED = "an execution had to end before this was met"
+STARVED = (
+    "an execution reached the bound on steps before the timer of {node} from {site} fired; slow"
+    " down the faster loops, or list them in dormant_timers"
+)
+NEVER_QUIESCENT = "it fails at the end of an execution whose timers keep it from coming to rest"
+
+
+class PlanOutcome(NamedTuple):
+    plan: Plan  # with the habits that its execution has shown
+    end: End
+    steps: int
+    branches: list[Plan]
+    doubts: dict[str, str]  # by property
+    bounds: list[str]  # of the model, that have cut the execution off
+    news: frozenset[Hashable] = frozenset()  # what a worker has added to its `knowledge`
+
+
+def outcome_of(execution: Execution, live: LiveModel) -> PlanOutcome:
+    return PlanOutcome(
+        plan=execution.plan,
+        end=execution.end,
+        steps=len(execution.run.taken),
+        branches=execution.branches,
+        doubts=doubts_of(execution, [NO_EXCEPTION, *live.properties]),
+        bounds=exceeded_bounds(live) if execution.end is End.CUT_OFF else [],
+    )
+
+
+def doubts_of(execution: Execution, properties: list[str]) -> dict[str, str]:
+    """Return why each of some properties cannot pass, although it has not failed."""
+    doubts = dict.fromkeys(execution.goals.unjudged, UNJUDGED)
+    if execution.end in DOUBTS:
+        doubts = dict.fromkeys(properties, DOUBTS[execution.end])
+    elif (timer := execution.starved) is not None:
+        doubts = dict.fromkeys(properties, STARVED.format(node=timer.node, site=timer.site[0]))
+    # A bound may exclude deviations, but without the natural run nothing has been shown.
+    elif execution.end is End.CUT_OFF and not execution.plan.moves:
+        unmet = execution.goals.unmet_since(len(execution.run.taken))
+        doubts |= {prop.name: UNJUDGED for prop in unmet}
+    return doubts | dict.fromkeys(execution.failing_when_calm, NEVER_QUIESCENT)
+
+
+def exceeded_bounds(live: LiveModel) -> list[str]:
+    names = [name for name, places in live.executor.bounds.exceeded.items() if places]
+    if (constraint := live.builder.system.network.constraint) is not None:
+        names.append(f"constraint={function_label(constraint)}")
+    return names

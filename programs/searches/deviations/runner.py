@@ -1,0 +1,107 @@
+"""Execute plans on one build of the model, in the main process or in a worker."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection
+from functools import partial
+
+from roamcheck.checker.core.networks.builder import NetworkBuilder
+from roamcheck.checker.explorer.sampling.sampler import RunLedger
+from roamcheck.programs.live.confirmation.confirmer import Confirmer
+from roamcheck.programs.live.confirmation.leads import Effort, Lead, Leads
+from roamcheck.programs.live.model import LiveModel
+from roamcheck.programs.live.planned.execution import Execution
+from roamcheck.programs.live.planned.plans import Plan
+from roamcheck.programs.model.nodes import precision_in
+
+from .epilogue import Epilogues
+from .scrutiny import Evidence, Scrutiny, scrutinized_model
+
+
+class PlanRunner:
+    def __init__(
+        self,
+        builder: NetworkBuilder,
+        ledger: RunLedger,
+        leads: Leads,
+        *,
+        limit: int,
+        evidence: Evidence | None,
+        epilogues: Epilogues | None,
+    ) -> None:
+        """A search that may claim a `holds` gives the `evidence` and `epilogues` that it needs."""
+        self.ledger = ledger
+        self.limit = limit
+        self.epilogues = epilogues
+        if evidence is None:
+            self.live = LiveModel(builder, ledger)
+        else:
+            self.live = scrutinized_model(builder, ledger, evidence)
+        self.confirmer = Confirmer(self.live, leads)
+        self.scrutiny = None if evidence is None else Scrutiny(self.confirmer, evidence)
+
+    def execute(
+        self,
+        plan: Plan,
+        level: int,
+        ignored: Collection[str] = (),
+        on_step: Callable[[int], None] = lambda _: None,
+    ) -> Execution:
+        """Run a plan during the search of `level`, and go on after the `ignored` failures."""
+        live = self.live
+        decided = {*self.ledger.suspicions, *ignored}
+        begin = partial(
+            Execution,
+            live.observer,
+            limit=self.limit,
+            liveness=[prop for prop in live.liveness() if prop.name not in decided],
+            ignored=ignored,
+            on_step=on_step,
+        )
+
+        def attempt(go_on: Callable[[Execution], None]) -> Execution:
+            """Repeat the plan for as long as that corrects its habits."""
+            nonlocal plan
+            while True:
+                execution = live.guarded(run, begin, plan, go_on)
+                if execution.habits == plan.habits:
+                    return execution
+                plan = plan._replace(habits=execution.habits)
+
+        # A plan of a lower level only yields its branches again.
+        if self.epilogues is None or plan.level < level:
+            return attempt(lambda _: None)
+        return self.epilogues.follow(attempt, precision_in(live.builder))
+
+
+def run(
+    begin: Callable[[Plan], Execution], plan: Plan, go_on: Callable[[Execution], None]
+) -> Execution:
+    execution = begin(plan)
+    if execution.habits == plan.habits:
+        go_on(execution)
+    return execution
+
+
+def failing(execution: Execution) -> list[str]:
+    """Return the properties for which an execution has a lead."""
+    return [*execution.run.failures, *execution.goals.suspected]
+
+
+def lead_of(execution: Execution, name: str, ledger: RunLedger) -> Lead:
+    """Return a failure or suspicion as it is. To shrink it would add deviations."""
+    run = execution.run
+    calm = execution.goals.suspected.get(name)
+    turns = run.turns if calm is None else run.turns[: execution.goals.unmet[name].start]
+    return Lead(
+        name,
+        origin=run.origin,
+        turns=turns,
+        steps=execution.executor.model.steps,
+        layout=ledger.model.layout,
+        sampled_length=len(turns),
+        found_length=len(turns),
+        effort=Effort.of(ledger),
+        calm=calm,
+        deviations=tuple(execution.log.entries),
+    )

@@ -1,0 +1,250 @@
+"""Let other processes execute plans, so that the result does not depend on how many there are.
+
+A worker only *speculates*. The main process still takes the plans one by one, in its own order,
+and uses a worker's outcome if the execution has left no mark on the verdict. Otherwise it runs that
+plan itself. So failures, warnings and assumptions all arise in one process, and need no merging.
+
+An execution leaves a mark if it fails, raises, changes the `PlanTerms`, or adds to the `knowledge`.
+Most do none of that: they run code that an earlier one has run, in another order.
+"""
+
+from __future__ import annotations
+
+import gc
+from abc import ABC, abstractmethod
+from collections.abc import Callable, Hashable, Iterator, Mapping
+from functools import cache
+from itertools import islice
+from multiprocessing.connection import wait
+from time import monotonic
+from types import CodeType
+from typing import Any, NamedTuple
+
+from roamcheck.checker.core.support.forks import POLL_SECONDS, ForkedFunction, ProcessDiedError
+from roamcheck.nodes.analysis.origins import short_path
+from roamcheck.nodes.errors import RoamcheckError
+from roamcheck.nodes.overriding import override
+from roamcheck.programs.live.planned.execution import End
+from roamcheck.programs.live.planned.plans import Plan
+from roamcheck.programs.model.nodes import ProgramNodes
+
+from .levels import DeviationSearch
+from .outcomes import PlanOutcome, outcome_of
+from .runner import PlanRunner, failing
+
+portable_path = cache(short_path)
+
+
+class WorkerDied(RoamcheckError):
+    """The executions of some plans are missing, so nothing may pass."""
+
+
+class PlanTerms(NamedTuple):
+    """What an outcome depends on, besides the plan, the level and the user's code."""
+
+    limit: int
+    sought: frozenset[str]  # the properties that have no trace
+    suspected: frozenset[str]
+    settings: frozenset[Hashable]  # of the model, as far as they change what a step does
+    trusts_properties: bool
+    longest_jump: float | None  # None if executions get no epilogue
+
+
+def terms_of(runner: PlanRunner) -> PlanTerms:
+    ledger = runner.ledger
+    executor = runner.live.executor
+    epilogues = runner.epilogues
+    return PlanTerms(
+        limit=runner.limit,
+        sought=frozenset(ledger.names[index] for index in ledger.pending),
+        suspected=frozenset(ledger.suspicions),
+        settings=frozenset(executor.layout.learned.runtime_settings.items()),
+        trusts_properties=executor.trusts_properties,
+        longest_jump=epilogues.longest_jump if epilogues and not epilogues.warning else None,
+    )
+
+
+def knowledge(runner: PlanRunner) -> frozenset[Hashable]:
+    """Name all that executions have left behind for the verdict, alike in every process."""
+    builder = runner.live.builder
+    nodes = builder.class_nodes
+    assert isinstance(nodes, ProgramNodes)
+    layout = runner.live.executor.layout
+    guards = nodes.guards
+    # Each attribute of the records is taken, so that a new one cannot be forgotten here.
+    records = {
+        **vars(nodes.precision),
+        **(vars(runner.scrutiny.evidence) if runner.scrutiny else {}),
+        "owned": [*guards.shared.owned],
+        "observed": [*guards.observed_warnings(), *nodes.findings.warnings],
+        "deferred": layout.deferred_timers,
+        "dropped": layout.dials_dropped_here,
+    }
+    facts = (fact for name, value in records.items() for fact in facts_in((name,), value))
+    return frozenset([*facts, *map(code_name, guards.executed.values())])
+
+
+def code_name(code: CodeType) -> tuple[str, int, str]:
+    return portable_path(code.co_filename), code.co_firstlineno, code.co_qualname
+
+
+def facts_in(path: tuple[Hashable, ...], value: Any) -> Iterator[Hashable]:
+    """Yield the members of a growing collection, or a text or flag once it is set."""
+    if isinstance(value, Mapping):
+        for key, member in value.items():
+            yield *path, key
+            if isinstance(member, set):  # any other value is the first of its kind, in words
+                yield from facts_in((*path, key), member)
+    elif isinstance(value, set | list):
+        yield from ((*path, member) for member in value)
+    elif isinstance(value, str | bool) and value:
+        yield path
+
+
+class Speculator:
+    """Executes plans in a worker."""
+
+    def __init__(self, runner: PlanRunner) -> None:
+        self.runner = runner
+        self.terms = terms_of(runner)
+        self.known = knowledge(runner)
+
+    def outcome(self, plan: Plan, level: int) -> PlanOutcome | None:
+        """Return None if the main process must run this plan. The worker is then of no more use."""
+        runner = self.runner
+        try:
+            execution = runner.execute(plan, level)
+            if failing(execution) or execution.end is End.LOST:
+                return None
+            if runner.scrutiny is not None:
+                runner.scrutiny.examine(execution.run, is_sampled=False)
+            runner.live.builder.verify()
+            outcome = outcome_of(execution, runner.live)
+        except MemoryError:
+            raise
+        except BaseException:  # such as a refusal or a rebuild; the main process will meet it too
+            return None
+        if terms_of(runner) != self.terms:
+            return None
+        # An execution does not notice what an earlier one has added, so all of that counts again.
+        return outcome._replace(news=knowledge(runner) - self.known)
+
+
+class PlanWorkers(ABC):
+    """Processes that run ahead of a search."""
+
+    @abstractmethod
+    def outcome(
+        self, runner: PlanRunner, search: DeviationSearch, heed: Callable[[], None]
+    ) -> PlanOutcome | None:
+        """Return the outcome of the next plan under the runner's terms, or None if there is none.
+
+        `heed` is called while this waits, and raises to end that. Raises WorkerDied.
+        """
+
+    @abstractmethod
+    def close(self) -> None:
+        """End the processes. A later call of `outcome` starts new ones."""
+
+
+class ForkedWorker:
+    """A copy of the main process, as that was when this got its first plan."""
+
+    def __init__(self, runner: PlanRunner) -> None:
+        self.runner = runner
+        self.speculator: Speculator | None = None
+        self.process = ForkedFunction(self.answer)
+        self.plan: Plan | None = None  # that it is running
+        self.is_stale = False  # a new copy would know more
+
+    def begin(self, plan: Plan, level: int) -> None:
+        self.plan = plan
+        self.process.send((plan, level))
+
+    def answer(self, request: tuple[Plan, int]) -> PlanOutcome | None:
+        if self.speculator is None:
+            gc.freeze()  # or else the first collection copies the whole heap
+            # The standard library reseeds `random` and renews its locks after a fork.
+            self.runner.live.executor.objects.classes.guards.rebase()
+            self.speculator = Speculator(self.runner)
+        return self.speculator.outcome(*request)
+
+
+class ForkedWorkers(PlanWorkers):
+    """Up to `count` workers, once the search has lasted `patience` seconds."""
+
+    def __init__(self, count: int, patience: float = 0) -> None:
+        self.count = count
+        self.start_time = monotonic() + patience
+        self.workers: list[ForkedWorker] = []
+        self.outcomes: dict[Plan, PlanOutcome | None] = {}  # that the search has yet to ask for
+        self.version: object = None  # what those are valid for
+        self.known: frozenset[Hashable] = frozenset()  # when the workers were last renewed
+
+    @override
+    def outcome(
+        self, runner: PlanRunner, search: DeviationSearch, heed: Callable[[], None]
+    ) -> PlanOutcome | None:
+        if monotonic() < self.start_time:
+            return None
+        version = runner, terms_of(runner), search
+        if version != self.version:
+            self.close()
+            self.version = version
+        if (known := knowledge(runner)) != self.known:
+            self.known = known
+            for worker in self.workers:
+                worker.is_stale = True
+        plan = search.stack[-1]
+        self.collect(timeout=0)
+        self.hand_out(runner, search)
+        while plan not in self.outcomes:
+            heed()
+            self.collect(POLL_SECONDS)
+            self.hand_out(runner, search)
+        return self.outcomes.pop(plan)
+
+    def hand_out(self, runner: PlanRunner, search: DeviationSearch) -> None:
+        """Give each idle worker the next plan that has no outcome."""
+        for worker in [each for each in self.workers if each.is_stale and each.plan is None]:
+            worker.process.close()
+            self.workers.remove(worker)
+        running = {worker.plan for worker in self.workers} - {None}
+        idle = [worker for worker in self.workers if worker.plan is None]
+        open_plans = self.expected(search.stack, search.level)
+        unclaimed = (plan for plan in open_plans if plan not in running)
+        for plan in islice(unclaimed, self.count - len(running)):
+            if not idle:
+                idle.append(ForkedWorker(runner))
+                self.workers += idle
+            idle.pop().begin(plan, search.level)
+            running.add(plan)
+
+    def expected(self, stack: list[Plan], level: int) -> Iterator[Plan]:
+        """Yield the plans without an outcome, about in the order in which the search needs them."""
+        for plan in reversed(stack):
+            if plan not in self.outcomes:
+                yield plan
+            elif (outcome := self.outcomes[plan]) is not None:
+                branches = [each for each in reversed(outcome.branches) if each.level <= level]
+                yield from self.expected(branches, level)
+
+    def collect(self, timeout: float) -> None:
+        busy = {each.process.connection: each for each in self.workers if each.plan is not None}
+        ready = wait([*busy], timeout) if busy else []
+        for connection, worker in busy.items():
+            if connection in ready or worker.process.has_ended():
+                assert worker.plan is not None
+                try:
+                    outcome = worker.process.receive()
+                except ProcessDiedError as error:
+                    raise WorkerDied(f"a worker process {error}; try fewer --workers") from None
+                self.outcomes[worker.plan] = outcome
+                worker.plan = None
+                worker.is_stale |= outcome is None or bool(outcome.news)
+
+    @override
+    def close(self) -> None:
+        while self.workers:
+            self.workers.pop().process.close()
+        self.outcomes.clear()

@@ -1,0 +1,61 @@
+"""`check` of programs: the search of their states, and the searches that accompany it."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from functools import partial
+
+from roamcheck.checker.core.check import Check, Procedure
+from roamcheck.checker.core.dispatch import Observer
+from roamcheck.checker.core.networks.builder import NetworkBuilder
+from roamcheck.checker.core.results.result import Result
+from roamcheck.checker.core.search.context import SearchContext
+from roamcheck.checker.core.verdicts.verdict import Exploration
+from roamcheck.model.interface import Model
+from roamcheck.nodes.overriding import override
+from roamcheck.programs.diagnosis.early_note import explaining
+
+from .crash_traces import with_crash_trace
+from .interlude import Interlude
+from .overlaps_last import OverlapsLast
+
+
+class ProgramProcedure(Procedure):
+    def __init__(self, check: Check) -> None:
+        super().__init__(check)
+        self.states = OverlapsLast(check)
+        self.interlude = Interlude(check)
+
+    @override
+    def diagnosing(self, progress: Observer | None) -> Observer:
+        """Only a check that explains itself has the interlude. A sweep has seeds for that."""
+        self.interlude.awaits_levels = self.check.options.max_depth is None  # they would exceed it
+        return explaining(self.check, progress)
+
+    @override
+    def explore(
+        self, model: Model, progress: Observer | None, context: SearchContext
+    ) -> Exploration:
+        return self.interlude.around(model, partial(self.states.explore, model, progress, context))
+
+    @override
+    def run(self) -> Result:
+        interlude = self.interlude
+        result = self.check.run()
+        if interlude.may_miss_delays(result):
+            result = interlude.after_first_level(result)
+        if interlude.builder.class_nodes is not None:
+            result = with_crash_trace(result, interlude.builder, self.first_failure)
+        if (driver := interlude.driver) is None:
+            return result
+        return driver.with_crash_trace(driver.added_to(result))
+
+    def first_failure(self, builder: NetworkBuilder) -> Result:
+        options = replace(self.check.options, first=True, audit=0)
+        progress = self.interlude.progress
+        return Check(builder, self.check.engine, options, progress, ProgramProcedure).run()
+
+    @override
+    def other_violations(self) -> Result | None:
+        driver = self.interlude.driver
+        return driver.latest if driver is not None and driver.has_violation else None

@@ -1,0 +1,77 @@
+"""`search` of programs: random runs, with turns for the deviations between them."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from roamcheck.checker.core.networks.buildable import BuildableNetwork
+from roamcheck.checker.core.networks.builder import NetworkBuilder
+from roamcheck.checker.core.results.early import ViolationListener
+from roamcheck.checker.core.results.result import Result
+from roamcheck.checker.core.support.options import COMPARED_PROGRAM_STATES, SamplingOptions
+from roamcheck.checker.core.system.system import System
+from roamcheck.checker.explorer.sampling.live_runs import LiveRuns, Memory, Sampling
+from roamcheck.checker.explorer.sampling.sampler import Sampler
+from roamcheck.checker.explorer.sampling.search import search_with
+from roamcheck.nodes.overriding import override
+
+from .alternation import Alternation
+from .crash_traces import with_crash_trace
+from .random_runs import FoundLeads, ProgramRuns
+
+
+class ProgramSampling(Sampling):
+    """Serves one search, through all builds of its model."""
+
+    def __init__(self) -> None:
+        self.found = FoundLeads()
+        self.alternation: Alternation | None = None
+        self.options: SamplingOptions | None = None
+        self.builder: NetworkBuilder | None = None  # of the random runs
+
+    @override
+    def begin(
+        self, system: System, options: SamplingOptions, on_violation: ViolationListener | None
+    ) -> None:
+        self.options = options
+        if options.deviates:
+            self.alternation = Alternation(system, options, on_violation)
+
+    @override
+    def live_runs(self, builder: NetworkBuilder, sampler: Sampler, memory: Memory) -> LiveRuns:
+        """Return what samples the latest build of the model.
+
+        `memory` keeps the runs that found nothing in earlier builds: a run that has asked for no
+        rebuild is a run of all later models too.
+        """
+        self.builder = builder
+        return ProgramRuns(builder, sampler, memory, self.found, self.alternation)
+
+    @override
+    def completed(self, result: Result) -> Result:
+        if self.alternation is not None:
+            result = self.alternation.added_to(result)
+        if self.builder is None or self.options is None:
+            return result
+        options = replace(self.options, first=True, compare=0, database=None)
+
+        def first_failure(builder: NetworkBuilder) -> Result:
+            return search_with(builder, options, Memory(ProgramSampling()))
+
+        return with_crash_trace(result, self.builder, first_failure)
+
+    @override
+    def compared_states(self, is_late: bool) -> int:
+        """Return how many states to search for a shorter trace than the sampled one.
+
+        That can take as long as the sampling, so it is left out once the time limit has passed.
+        """
+        return 0 if is_late else COMPARED_PROGRAM_STATES
+
+    @override
+    def can_keep_models(self, system: BuildableNetwork) -> bool:
+        """The seeds of a sweep cannot share models, since a clock is refined by all calls so far.
+
+        The result of one seed would depend on those before it.
+        """
+        return False

@@ -8,13 +8,11 @@ No exception could stop the step there. Tasks catch it, and it would enter `fina
 execution reaches. So the step runs to its usual end, and then all that can outlast it is put back:
 the attributes, globals, files and sends. The loop is not, but it never runs again.
 
-`effects` is the record of the running step. Its `sends` has the *notes*, which are messages to
-monitors; what sockets write waits in the kernel's `outbox` until the step ends. `effects.pick(n)`
-has the search try each number below n. `effects.unguarded` calls the checker's own code, unseen by
-the guards that watch the program. A *durable* attribute is one that survives a crash.
+`effects.sends` has the *notes*, which are messages to monitors; what sockets write waits in the
+kernel's `outbox` until the step ends.
 
-Sockets, disks and notes enclose each lasting effect in the `around` of the step's *watcher*, which
-is a `Cutter` or a `LateSaves`.
+Sockets, disks and notes enclose each lasting effect in the `around` of the step's watcher, which is
+a `Cutter` or a `LateSaves`.
 """
 
 from __future__ import annotations

@@ -10,11 +10,7 @@ had the form's hash, then none of these could ever be renamed. So files have two
 Invariant: neither has a name that is defined in this package. An object of the runtime is reduced
 to a fixed `Label`, or to nothing.
 
-A *form* is the frozen copy of a state: `(root, record 0, record 1, ...)`. A *record* is one object:
-`(style, class name, content, attribute names, attribute values)`, where the content is that of its
-built-in base, such as a list's items. Its parts are *terms*: plain values, `(LINK, n)` for record
-n, or `(REFERENCE, name)` for a class, function or constant, which `references.resolve` looks up.
-The inherited `term` summarizes one, and calls `label` and `record` for what it meets.
+The inherited `term` summarizes a term of a form, and calls `label` and `record` for what it meets.
 """
 
 from __future__ import annotations

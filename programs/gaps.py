@@ -3,9 +3,7 @@
 A list of every gap would go unread. These functions observe whether a program touches one. The
 simpler gaps call `Precision.assume` where they arise; docs/reference/programs.md lists them all.
 
-`precision` is the record that all steps of one *build* of the model share. In an assumption, "{}"
-stands for the node. A *dial* is an attempt to connect, and a *segment* a message between sockets,
-from the port `source` to the port `target`. The model starts all programs before any segment
+In an assumption, "{}" stands for the node. The model starts all programs before any segment
 arrives, which may hide the failure of a client that comes too early.
 """
 

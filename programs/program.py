@@ -1,15 +1,7 @@
 """`Program`: a node that runs unmodified asyncio code on virtual sockets and a virtual clock.
 
-Each handler is one *step*: it applies an input to the kernel or the clock, iterates the loop until
-it is idle, and turns what the program wrote and scheduled into sends and timers.
-
-The *kernel* holds the program's sockets, and exchanges *segments* with those of other nodes. A
-*job* is a call that went to an executor, and runs as a step of its own. A clock *reading* poses as
-a float and reports how it is used, so that states need hold little of the time.
-
-`effects` is the record of the running step: the checker takes the sends and timers from it, and its
-`refuse` ends the check with an error. A program is restored by repeating its inputs, so many
-*copies* of it exist. `COPIES` keeps each alive until it can be freed unnoticed.
+Each handler is one step: it applies an input to the kernel or the clock, iterates the loop until it
+is idle, and turns what the program wrote and scheduled into sends and timers.
 """
 
 from __future__ import annotations

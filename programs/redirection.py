@@ -11,7 +11,7 @@ replacement. The barrier diverts the original definition instead (`nodes/guards/
 so it still sees each real call. Its way cannot serve here: it passes no keywords, as in
 `now(tz=UTC)`, and has no way to return None.
 
-The *barrier* is the guard that stops a check from changing the outside world. Invariants:
+Invariants:
 
 * Building a `Change` alters no function. Only entering `Redirections` does.
 * No Python code runs while a function is half changed.

@@ -1,8 +1,7 @@
 """Puts a program back into an earlier state, although its coroutines cannot be copied.
 
-A state's *form*, the frozen copy of its objects, serves only to compare it. To get a live program,
-its inputs are run again from `__init__`: each state has a *derivation*, which is the previous
-state, the call that led on from there, and the *script* of that call's choices.
+A state's form serves only to compare it. To get a live program, its inputs are run again from
+`__init__`: each state has a derivation.
 
 That is slow, so the object that a step has just produced is kept as a *spare*, for a later step to
 use. A state is restored from the nearest spare, by any known steps that lead from there. A garbage
@@ -20,10 +19,8 @@ A program may hold an object that cannot even be read, such as a C parser. Such 
 Handlers are repeatable, so these determine what is hidden. The rule looks only at the state itself,
 so it needs no restart, and states merge again once the object is gone.
 
-`COPIES` keeps each live program until its next collection, and `uncollected` puts that off. A
-node's `definition` has its class (`kind`), its *stubs*, which replace functions, and the *guards*,
-which watch a step for calls to the outside and for changed globals. `effects` is the record of one
-call. Its `widths` has the number of options at each choice, from which the other scripts follow.
+`COPIES` keeps each live program until its next collection, and `uncollected` puts that off.
+`effects.widths` has the number of options at each choice, from which the other scripts follow.
 """
 
 from __future__ import annotations

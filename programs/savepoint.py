@@ -2,8 +2,7 @@
 
 The base class, `Savepoint`, walks from a root and lists all that it meets in `reached`. Unless it
 `skips` an object, it calls `save`, which returns the object's parts and adds to `undo` what
-restores them in place. `save_content` does that for the items of a container. A *durable* attribute
-is one that survives a crash.
+restores them in place. `save_content` does that for the items of a container.
 """
 
 from __future__ import annotations

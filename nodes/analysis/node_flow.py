@@ -183,10 +183,9 @@ class NodeFlow:
 class CallAnalysis:
     """Interprets the bytecode of one call abstractly, to find what it reads from nodes.
 
-    The stack and `variables` hold *shapes*, which say where in a value the nodes are. None is a
-    value without any, which is called *untracked*. `Escapes` is raised for a use of a node that
-    cannot be followed. `flow` collects the reads, and `namespace` has the code's globals. `growth`
-    is an instruction's net effect on the height of the stack.
+    The stack and `variables` hold shapes; see `NodeFlow`. `flow` collects the reads, and
+    `namespace` has the code's globals. `growth` is an instruction's net effect on the height of the
+    stack.
     """
 
     def __init__(

@@ -60,7 +60,7 @@ class Guards:
     `kinds` are the classes and functions to guard. `harmless` names the variables that the user
     allows to change, and the functions that may be called. For class nodes, `references` receives
     names for the constants that are found, and `roots` are the network's constructor arguments,
-    messages and properties. A *watch* is a shallow copy of one object outside the nodes.
+    messages and properties.
     """
 
     external_advice = "use self.choose, a timer, or stubs"

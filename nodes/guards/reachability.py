@@ -84,10 +84,10 @@ SESSIONS = tuple(f"sqlalchemy.orm.{name}" for name in ("session", "scoping", "id
 class Scan:
     """Finds the code and mutable objects that some values lead to, and watches them for changes.
 
-    The walk is breadth first, in an order that is the same in every process. A *watch* is a shallow
-    copy of one object. A `path` is a value's dotted name in messages. `is_harmless(path)` says
-    whether the user allows that variable to change. Without `follows_code`, functions, classes and
-    modules are not entered. Code *under test* is the user's or a third-party library's.
+    The walk is breadth first, in an order that is the same in every process. A `path` is a value's
+    dotted name in messages. `is_harmless(path)` says whether the user allows that variable to
+    change. Without `follows_code`, functions, classes and modules are not entered. Code *under
+    test* is the user's or a third-party library's.
 
     The code of the packages in `sealed` is not entered either; see `programs/sealing.py`.
     """

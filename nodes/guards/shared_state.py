@@ -38,9 +38,9 @@ class SharedState:
     """The objects that handlers can reach without going through their node.
 
     `scan` finds them, starting from classes and functions (`kinds`) and from the network's
-    arguments, messages and properties (`roots`). It keeps a *watch*, a shallow copy, of each.
-    `harmless` names the variables that the user allows to change. `references` gives constants
-    names, so that states refer to them and do not copy them.
+    arguments, messages and properties (`roots`). It keeps a watch of each. `harmless` names the
+    variables that the user allows to change. `references` gives constants names, so that states
+    refer to them and do not copy them.
     """
 
     modelled: frozenset[str] = frozenset()  # the packages that a runtime makes deterministic

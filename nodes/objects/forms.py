@@ -1,4 +1,4 @@
-"""The *form* of an object graph: nested tuples of str, int, bytes and None.
+"""The form of an object graph: nested tuples of str, int, bytes and None.
 
 Equal forms mean equal types, values and sharing. A form is `(root, record 0, record 1, ...)`.
 Objects refer to each other by record number, so a long linked list is not deeply nested.

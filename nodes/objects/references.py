@@ -87,8 +87,8 @@ class DynamicClasses(Container[object], Protocol):
 class References:
     """Gives code and constants names that are the same in every process.
 
-    A frozen state holds such an object as a *term*, usually (REFERENCE, name), and not as a copy.
-    The definitions that `roots` lead to are named first, and others as they are met. `_aliases`
+    A frozen state holds such an object as a term, usually (REFERENCE, name), and not as a copy. The
+    definitions that `roots` lead to are named first, and others as they are met. `_aliases`
     replaces the names of the user's modules, which depend on how they were loaded. `local_names`
     are those that mean nothing to another process.
     """

@@ -98,13 +98,11 @@ def printable(text: str) -> str:
 
 
 class FormPrinter:
-    """Formats the parts of one *form*: a frozen object graph, stored as (root, *records).
+    """Formats the parts of one form.
 
-    A record is (style, class name, content, attribute names, attribute values). The content of a
-    sequence is its maximum length, then the items. That of a mapping is its default factory, then
-    keys and values in turn. A *term* is a plain value, a record, or a tagged tuple such as (LINK,
-    record number), (TUPLE, terms) or (REFERENCE, name). `references` resolves the names. The *home*
-    of a shared object is the one path under which its parts are listed.
+    The content of a sequence is its maximum length, then the items. That of a mapping is its
+    default factory, then keys and values in turn. `references` resolves the names. The *home* of a
+    shared object is the one path under which its parts are listed.
     """
 
     def __init__(self, form: Form, references: References) -> None:

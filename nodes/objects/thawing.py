@@ -71,15 +71,9 @@ def thaw(
 
 
 class Thawer:
-    """Rebuilds the objects of one *form*: a frozen object graph, stored as (root, *records).
+    """Rebuilds the objects of one form.
 
-    A record is (style, class name, content, attribute names, attribute values). Its parts are
-    *terms*: plain values, records, or tagged tuples such as (LINK, record number). `sets` maps the
-    set types to the subclasses to create in their place.
-
-    Mutable objects are created empty and filled later, which allows cycles. The others are UNBUILT
-    until their content exists. The first pass leaves a *gap* wherever it would need an incomplete
-    object, and the second pass completes the records that had gaps.
+    `sets` maps the set types to the subclasses to create in their place.
     """
 
     def __init__(self, form: Form, references: References, sets: Mapping[type, type]) -> None:

@@ -75,12 +75,10 @@ def run_freezer(
 
 
 class Freezer:
-    """Turns an object graph into its *form*: the tuple (root, *records), free of addresses.
+    """Turns an object graph into its form.
 
-    An object with an identity gets a numbered *record*: (style, class name, content, attribute
-    names, attribute values). A *term* stands for one value: a plain value (an atom), an inline
-    record, or a tagged tuple such as (LINK, record number). `references` names code and constants.
-    A `layout` says how to read the instances of a class, and `name` is that class's name.
+    `references` names code and constants. A `layout` says how to read the instances of a class, and
+    `name` is that class's name.
 
     A set's members are sorted by their forms. Each is computed by a nested Freezer, whose `outer`
     are the traversals that it is part of.

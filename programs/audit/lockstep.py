@@ -3,12 +3,9 @@
 The search restores a program by running the first history that reached its state. The live program
 has a random history. So comparing the two tests the claim that both histories lead to one state.
 
-A *history* is the list of a program's inputs, and a *snapshot* is one of its states in the search.
 No garbage collection may happen during an execution, since it could finalize a suspended task.
 
-`COPIES.uncollected` holds collections back. The *executor* takes the live steps. A node's
-*definition* has its class and arguments, and its `precision`: the record of how much of their
-clocks the states keep, and of what more they turn out to need.
+`COPIES.uncollected` holds collections back.
 """
 
 from __future__ import annotations
@@ -75,8 +72,8 @@ class ProgramLockstep(NetworkLockstep):
     def repeat_with_floats(self, budget: int) -> None:
         """Raise RebuildModel if a program behaves differently when its clock gives real floats.
 
-        The search gives it *stand-ins*, which hide the absolute time so that states can repeat.
-        Each program's longest history is run, and then others while the budget lasts.
+        The search gives it stand-ins, which hide the absolute time so that states can repeat. Each
+        program's longest history is run, and then others while the budget lasts.
         """
         left = budget // STEPS_PER_FLOAT_STEP
         names = set()

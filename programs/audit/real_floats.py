@@ -1,11 +1,7 @@
 """Run a program's inputs again with real floats as clock readings, and compare what it does.
 
-In a search, the clock returns *stand-ins*: objects that act as numbers but hide the absolute time.
-This catches code that treats one differently without any sign of it, such as a serializer in C with
-a fallback. It does not rely on `detection.py`.
-
-A node's *definition* has what builds it. Its *history* is the linked list of its inputs, each a
-handler call with its *script*: the options that it chose.
+In a search, the clock returns stand-ins. This catches code that treats one differently without any
+sign of it, such as a serializer in C with a fallback. It does not rely on `detection.py`.
 """
 
 from __future__ import annotations

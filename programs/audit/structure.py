@@ -4,8 +4,7 @@ These readers are written apart from the freezer's, which they test. They share 
 define what counts as the same state, such as the distance of a clock reading from now.
 
 The audit compares two objects part by part. A *reader* returns, by name, parts that are no ordinary
-attributes. The names appear in the report of a difference. A class's *shape* lists its readers. The
-*freezer* is what turns objects into the states of the search.
+attributes. The names appear in the report of a difference. A class's `Shape` lists its readers.
 """
 
 from __future__ import annotations

@@ -5,9 +5,9 @@ each number and length is added to a total for its place in the code: an attribu
 variable of a function.
 
 A `LongRun` is one execution without faults, which favours the timers of one program, its *leader*.
-If it is *hasty*, they even fire before messages arrive. A *round* ends when a timer fires, or after
-some steps without one. A *sample* has a program's totals at one moment. Since the previous sample,
-the run's `fired` has the timers by program and source line, and `active` the programs that changed.
+If it is *hasty*, they even fire before messages arrive. A *sample* has a program's totals at one
+moment. Since the previous sample, the run's `fired` has the timers by program and source line, and
+`active` the programs that changed.
 
 The advice names settings of a program. `clock_limit` ends its clock, whose `bounds.end` is
 otherwise infinite. `dormant_timers` names functions whose timers never fire. `patient` makes timers

@@ -2,4 +2,6 @@
 
 Read `tree.py` first, which has the data. `calls.py`, `files.py` and `databases.py` build `os`,
 `open` and `sqlite3` on it. `mounting.py` sends a program's calls there.
+
+An *inode* is a file, folder or symbolic link on that disk.
 """

@@ -3,10 +3,10 @@
 It would find no such descriptor, no such path, or an outdated real file. The program would then
 fail, or pass, for a reason that no real run has.
 
-The *barrier* is the guard that intercepts such C functions, to keep real files from changing. In a
-program's step, it passes the calling frame and the arguments to the entry in `FILE_RULES`. One of
-its own rules `applies` if the call may change a real file. `acts_for_program` leaves out the calls
-of imports and of the checker, and `refuse` ends the check with an error.
+The barrier intercepts such C functions, to keep real files from changing. In a program's step, it
+passes the calling frame and the arguments to the entry in `FILE_RULES`. One of its own rules
+`applies` if the call may change a real file. `acts_for_program` leaves out the calls of imports and
+of the checker, and `refuse` ends the check with an error.
 """
 
 from __future__ import annotations

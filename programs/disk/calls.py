@@ -3,8 +3,7 @@
 `pathlib`, `shutil`, `glob` and the rest are written in terms of these. Each has the signature of
 its namesake in `os` or `fcntl`, and fails as on Linux. Permissions are kept, but not enforced.
 
-`own_disk()` is the running program's file system, which is in memory. An *inode* is a file, folder
-or symbolic link on it. Its methods are:
+`own_disk()` is the running program's file system, which is in memory. Its methods are:
 
 * `locate(path)` returns a `Place`: the folder, the last name, and the inode or None.
 * `find(path)` and `folder(path)` return the inode of a path or a descriptor, or raise OSError.

@@ -9,9 +9,8 @@ As in `io`, a text file wraps a buffer, which wraps a `FileIO`. Only the last to
 A file object may outlive its program's crash, or be finalized when the checker discards a copy of
 the program. Invariant: it then changes no disk. `RUNNING.effects` is None outside a program's step.
 
-A *step* is the program's handling of one input. `calls` has the disk's versions of `os.read` and
-the like. The inherited `_checkClosed`, `_checkReadable` and `_checkWritable` raise the errors of
-`io`.
+`calls` has the disk's versions of `os.read` and the like. The inherited `_checkClosed`,
+`_checkReadable` and `_checkWritable` raise the errors of `io`.
 """
 
 from __future__ import annotations

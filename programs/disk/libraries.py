@@ -1,8 +1,7 @@
 """The parts of `tempfile` and `dbm` that would not work on a program's disk as they are.
 
 `tempfile` draws random names, so no state would recur. `dbm`, on which `shelve` is built, opens
-files from C. Both get *stubs*: functions that replace others by name during a step, and that take
-the running program as an extra first argument.
+files from C. Both get stubs.
 """
 
 from __future__ import annotations

@@ -3,8 +3,8 @@
 Nearly every use of a path calls `stat`. If that made the time of the last write part of the state,
 a program that saves a file every second would never be in the same state twice.
 
-An *inode* is a file, folder or link on the program's disk. Its `real` is the path of the real one
-that it began as, or None. `REAL` has the functions that still see the real files.
+An inode's `real` is the path of the real one that it began as, or None. `REAL` has the functions
+that still see the real files.
 """
 
 from __future__ import annotations

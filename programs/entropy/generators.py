@@ -7,11 +7,9 @@ generator is of the second kind until the program seeds it, and then is one of t
 Most methods are built on `random`, `getrandbits` and `_randbelow`. The others here would loop for
 ever on extremes, miss values, or show indices in a trace.
 
-A step's `Draws` has two kinds of answer. `below(n)`, `fraction()` and `extreme(a, b)` are
-*choices*: the checker runs the step for each value, or for the two ends of a wide range.
-`fresh_number(n)` is *fresh*: the one next value of a repeatable sequence. That serves for
-identifiers, and where `reason_not_to_choose` objects, as when there are too many combinations. The
-verdict states the reason.
+`below(n)`, `fraction()` and `extreme(a, b)` are choices. `fresh_number(n)` serves for identifiers,
+and where `reason_not_to_choose` objects, as when there are too many combinations. The verdict
+states the reason.
 
 Invariant: where `current_draws` returns None, the caller is no program, and gets the real method.
 """

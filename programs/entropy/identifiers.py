@@ -3,7 +3,7 @@
 `uuid4` and `secrets` are built on `os.urandom`. The other UUIDs would read the real network card,
 and count in variables of their module, which all programs share.
 
-`draws` belongs to the running step. Its *fresh* values are hashes of the node's name and a counter,
+`draws` belongs to the running step. Its fresh values are hashes of the node's name and a counter,
 `draws.loop.draws`. So they differ between nodes and calls, but not when a step is run again.
 """
 

@@ -1,6 +1,6 @@
 """Give a program its own randomness, identifiers and clocks for the length of a step.
 
-A *stub* replaces a module's attribute, and so misses a reference from import time, such as
+A stub replaces a module's attribute, and so misses a reference from import time, such as
 `default_factory=time.time`. So the function objects themselves are patched. A `Change` is one such
 patch, and `Redirections` is a context that makes several and undoes them.
 

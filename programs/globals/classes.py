@@ -4,8 +4,8 @@ States hold a class by its name. But each copy of a program runs a `class` state
 methods may capture that copy's variables. So such a class is data, like a closure: its bases and
 members are part of the state, and each instance refers to it.
 
-A *copy* is one of the many live instances of a program that a search makes. A `ClassLayout` tells
-the checker which parts of an object to compare, and `references.classes` caches one for each class.
+A `ClassLayout` tells the checker which parts of an object to compare, and `references.classes`
+caches one for each class.
 
 Invariant: two runs of one `class` statement compare equal if their members do.
 """

@@ -1,8 +1,8 @@
 """The guards of a network with programs, for which a change to a global is no fault.
 
-*Guards* watch each call of a node, and refuse one that changes anything outside that node. Yet
+Guards watch each call of a node, and refuse one that changes anything outside that node. Yet
 ordinary programs and their libraries change globals all the time. So here such a global becomes
-*owned*: from then on, `shared` swaps in each program's own version for the length of its steps.
+owned.
 
 Invariant: after each guarded call, every change that was found is owned, listed in the model's
 `harmless`, or refused. A `Watch` finds changes, by keeping a shallow copy of one object.

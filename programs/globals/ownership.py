@@ -1,7 +1,7 @@
 """All programs run in one interpreter, yet each must see only its own changes to a global.
 
-To copy every global of every library would be too slow. So a global is *owned* only once a step
-has changed it. From then on each step swaps its program's version in, and out again (`applied`).
+To copy every global of every library would be too slow. So a global is owned only once a step has
+changed it. From then on each step swaps its program's version in, and out again (`applied`).
 
 Everything is compared after each new step, so the step that is found to change a global is the
 first to do so. All earlier states therefore remain right, and only that step is run again. A state
@@ -92,7 +92,7 @@ class ImportAlarm:
 class OwnGlobals(SharedState):
     """The shared state of a network with programs, and which parts of it each program owns.
 
-    A program's versions are in `Loop.globals`, by *label*: a name that any process gives alike.
+    A program's versions are in `Loop.globals`, by label.
     """
 
     def __init__(self, kinds: list[object], *arguments: Any) -> None:

@@ -5,8 +5,7 @@ A property of one program sees that program's. With several, each global that a 
 names it, the one that has changed it. Otherwise the property is refused. The import's values would
 make it hold for no reason.
 
-A `Global` is *owned* once a program has changed it. Each program then has its own *version*, which
-is in `_loop.globals` under the global's *label* if it differs from the import's value.
+A program's version of an owned global is in `_loop.globals` if it differs from the import's value.
 `shared.applied(program)` swaps in all the versions of one program.
 
 There are two analyses. `Reach` reads code, and finds what any call might read. `Reads` starts from

@@ -5,9 +5,9 @@ its libraries. A property reads few of them. So the call is traced, and the data
 through the attributes that are named by the code that really ran. A container counts as a whole,
 since C code may compare or copy all of it.
 
-Only *owned* globals matter: those of which each program has its own version. Such a `Global` is the
-attribute `name` of its `target` or, without a name, the target's content. Code *reflects* if it
-reads attributes without naming them, as `vars` does. *Checked* code is the user's or a library's.
+Only owned globals matter. Such a `Global` is the attribute `name` of its `target` or, without a
+name, the target's content. Code *reflects* if it reads attributes without naming them, as `vars`
+does. *Checked* code is the user's or a library's.
 
 Invariant: in doubt, a global counts as read. One too many may refuse a property. One too few would
 show it the import's value, and it could hold wrongly.

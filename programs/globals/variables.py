@@ -6,8 +6,8 @@ differ from that, so its state does not depend on which globals other programs h
 Invariant: a swap keeps the identity of each object, since `from app import LOG` and the like have
 made aliases. So a name is bound anew, but a container or C object is changed in place.
 
-A *label* is a global's name in states. A `Watch` has `recorded` a shallow copy of its target from
-before a change. `UNSET` is the value of a missing variable. `words` views an object's C struct.
+A `Watch` has `recorded` a shallow copy of its target from before a change. `UNSET` is the value of
+a missing variable. `words` views an object's C struct.
 """
 
 from __future__ import annotations

@@ -1,9 +1,8 @@
 """What the verdicts on programs depend on: settings, assumptions, and the releases that ran.
 
-A *blueprint* is a node's class with its arguments. A check may *build* its model several times, and
-the steps of each build note in a `Precision` what they have relied on. An assumption is a pair of a
+The steps of each build note in a `Precision` what they have relied on. An assumption is a pair of a
 text and a node, for which "{}" in the text stands. A program is *exposed* if its own code has got a
-*stand-in*: a clock reading that acts as a float, but reports how it is used. ALL means no limit.
+stand-in for a reading.
 """
 
 from __future__ import annotations

@@ -6,10 +6,6 @@ segment. It is an alternative to the delivery of the first alone, and uses no ov
 It adds no intermediate state, so a reader that frames its messages ends up in states that it has
 anyway. A separate step that joined writes in flight would multiply the states, and would let an
 endless writer evade the bound on its channel.
-
-A *segment* is a message between two programs' sockets, and a *channel* is a (sender, receiver)
-pair. A *slot* is one part of a state, and a step's *footprint* lists the slots that it accesses.
-`Disabled` names the condition that a step lacks.
 """
 
 from __future__ import annotations
@@ -108,7 +104,7 @@ def joining_steps(factory: StepFactory, stream: Stream) -> Iterator[Step]:
     """Yield the steps that deliver several of a stream's writes at once.
 
     There is one for each outcome of `deliver`. They are PROTOCOL steps, the nodes' own work rather
-    than faults, and they *serve* the stream's slot: they work off what waits there.
+    than faults, and they work off what waits in the stream's slot.
     """
     layout = factory.layout
     channel = stream.channel

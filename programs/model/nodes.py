@@ -1,13 +1,4 @@
-"""The class nodes of a network with programs: their guards, and what building them reveals.
-
-A *class node* is a mutable object, such as a program, and a *blueprint* is its class with its
-arguments. *Guards* notice impure code, and *stubs* replace functions during a step. The *table* has
-the nodes' *local states* and memoizes their handlers.
-
-A check *builds* its model again whenever a step finds that states must record more. `Learned` has
-those findings. A `Precision` says how much of their clocks the states of a build keep, and collects
-what its steps assume and need.
-"""
+"""The class nodes of a network with programs: their guards, and what building them reveals."""
 
 from __future__ import annotations
 

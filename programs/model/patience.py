@@ -3,8 +3,6 @@
 Without time, any timeout may beat any answer, which is often not what the user wants to check. So
 such a program names its timer `PATIENT_CLOCK`, and that waits until nothing is underway anywhere.
 An *early* step, paid for by `early_timeouts`, fires it in the opposite case.
-
-A *slot* is one part of a state, such as a node or a channel. A step must declare all that it reads.
 """
 
 from __future__ import annotations

@@ -22,10 +22,8 @@ for its connections. These slots occur below:
     ("ended", sender, receiver)  those that have ended unnoticed, with what may still arrive on them
     ("blocked", sender, receiver)  whether a partition blocks this direction
 
-A *slot* is one part of a state, and the `layout` lists them. A *segment* is a message between two
-kernels. A *request* is a dial, datagram or close that a node has begun, and that a later step
-serves; `sends_of` unpacks it. With a `latency`, queued items also carry their remaining delay,
-which `payload` strips. An end's `peer_number` is None once its connection has ended.
+With a `latency`, queued items also carry their remaining delay, which `payload` strips. An end's
+`peer_number` is None once its connection has ended.
 """
 
 from __future__ import annotations

@@ -2,8 +2,7 @@
 
 The standard library gets the real answers: it needs them for its own bookkeeping, and for logs.
 
-A *stub* replaces a function during a program's steps, and gets the program's node as an extra first
-argument. `CURRENT.value` is the record of the running step. Without one, the real functions apply.
+Between steps, the real functions apply.
 """
 
 from __future__ import annotations

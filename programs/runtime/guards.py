@@ -3,9 +3,7 @@
 A program may catch any exception and go on, so it is stopped where a class node is only noted. It
 also runs libraries, which import modules and read their installation in the middle of a step.
 
-*Guards* watch a step through a profile hook, to make sure that it depends only on its node and its
-input. A *stub* replaces a function during steps. The base class gives doubtful code a *trial*: it
-lets the code pass, and later repeats some calls to see whether their results change.
+The base class gives doubtful code a trial; see `nodes/guards/trial.py`.
 
 `RUNNING.effects` is the record of a program's step. It is None for other nodes, which get the
 inherited rules. `refuse` and `stop` raise, and end the check even if the program catches that.
@@ -173,10 +171,7 @@ class ProgramGuards(Guards):
 
     @override
     def hole_scope(self) -> Scope:
-        """Omit the warnings about what programs model, unless another class node needs them.
-
-        A *hole* is code that may hide behaviour from the checker, such as a read of `os.environ`.
-        """
+        """Omit the warnings about what programs model, unless another class node needs them."""
         from .holes import MixedScope, ProgramScope  # slow to import
 
         return ProgramScope() if self.has_only_programs else MixedScope()

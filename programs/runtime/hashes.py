@@ -11,9 +11,8 @@ between steps each object belongs to a *twin*: a subclass that adds nothing but 
 Patching costs time in every step, so it is limited to the classes that the freezer has met in a
 set. The step that led there is then run again. Tasks and futures always get that hash.
 
-A *copy* is a program rebuilt by repeating its inputs. The *freezer* turns its objects into a
-comparable state. Its `references` name what all copies share: classes, functions and the
-`constants` from import time. `ATOMS` are None, str, int and bytes.
+The freezer's `references` name what all copies share: classes, functions and the `constants` from
+import time. `ATOMS` are None, str, int and bytes.
 """
 
 from __future__ import annotations

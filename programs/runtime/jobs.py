@@ -1,16 +1,13 @@
 """Work that a program hands to a thread, without the thread.
 
-A real thread can be neither copied nor scheduled by the search. So a *job* waits in a list, and
+A real thread can be neither copied nor scheduled by the search. So a job waits in a list, and
 running it is an input of the node, like a segment or a timer: it comes at any later moment, and in
 one piece. Only `ThreadPoolExecutor` is replaced. What asyncio builds on it is asyncio's own code.
 
 A job cannot be suspended. One that sleeps runs on, and its result is held back for that long. One
-that *dials*, with a blocking `connect`, is unwound, and runs again when the answer has come.
+that dials, with a blocking `connect`, is unwound, and runs again when the answer has come.
 
-* A *stub* replaces a function during a program's steps, and gets the node as its first argument.
-* `CURRENT.value` and `RUNNING.effects` are the record of the running step, or None between steps.
-  `RUNNING.job` is set while a job's function runs, and lets it sleep and connect.
-* `may_happen` and `pick` have the search try each answer. `refuse` ends the check with an error.
+* `RUNNING.job` is set while a job's function runs, and lets it sleep and connect.
 * Code runs in an empty `Context`, as in a new thread, so that it sees no caller's variables.
 """
 

@@ -1,13 +1,10 @@
 """asyncio's own selector loop, on virtual sockets and a virtual clock, one iteration at a time.
 
-A *step* gives a program one input, such as data or a timeout, and iterates its loop until that is
-idle. All that the program and its loop then refer to is its *state*. The search makes many *copies*
-of a program by repeating its inputs, so nothing may depend on addresses or process-wide counters.
+All that a program and its loop refer to after a step is its state. The search makes many copies of
+a program by repeating its inputs, so nothing may depend on addresses or process-wide counters.
 
 * The `kernel` holds the program's sockets, and is the loop's selector. The `clock` holds its
   timers.
-* A *job* is a call that was handed to an executor. It gets no thread, but runs as a later step.
-* `CURRENT.value` is the record of the running step, its `effects`, and None between steps.
 * `COPIES.hold(program)` returns what is kept alive with a copy without being part of its state.
 * asyncio's base class has `_ready`, the queue of callbacks, and `_stopping`, which `stop()` sets.
 """

@@ -3,9 +3,6 @@
 That is harmless until the program keeps or sends it. Then a step is not repeatable, and the search
 starts again with numbers in place of addresses. They are not used from the start, since they are
 part of the state, and keep alive an object without weak references.
-
-A *copy* is a program rebuilt by repeating its inputs. `CURRENT.value` is the record of the running
-step, or None between steps. What a step passes to `assume` is listed in the verdict.
 """
 
 from __future__ import annotations

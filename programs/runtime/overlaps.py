@@ -5,10 +5,8 @@ initial state for each combination of its programs' outcomes. So that step may p
 point, the earliest at which an input could come. If it resumes with no input, it gets its overlap
 back and may pause at any later point. `Loop.start_up` tells these pauses from those of other steps.
 
-A *step* gives a program one input and iterates its loop; `effects` is its record. An input is a
-timer, a *job* (a call in an executor) or a *segment* (a message for a socket). A *dial* is a
-request to connect. The kernel's `resolver.addresses` has all programs, and `_fd_to_key` the sockets
-that the loop watches. What is passed to `assume` is listed in the verdict.
+The kernel's `resolver.addresses` has all programs, and `_fd_to_key` the sockets that the loop
+watches.
 """
 
 from __future__ import annotations

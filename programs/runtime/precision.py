@@ -4,9 +4,9 @@ A clock that remembered everything would make every state new. So the first buil
 remembers little, and a step that turns out to depend on more records a *need*. No result of that
 build is then used: the search starts again with higher `limits`, which only ever grow.
 
-A *build* is one compilation of the model. Its needs gather in the inherited `needed`, an immutable
-`Learned` that `|` merges. The checker looks at that after the step, since the program could catch
-an exception. The inherited `warnings` has one text of each kind, for the verdict.
+A build's needs gather in the inherited `needed`, an immutable `Learned` that `|` merges. The
+checker looks at that after the step, since the program could catch an exception. The inherited
+`warnings` has one text of each kind, for the verdict.
 """
 
 from __future__ import annotations

@@ -7,10 +7,8 @@ There are three barriers, because no single one sees everything:
 * The audit hook of `guards/barrier.py` sees each real socket, thread and process, under whatever
   name it is reached, and even if C code asks for it.
 
-A *refusal* ends the check with an error. A *stub* replaces a function during a program's steps, and
-gets the node as its first argument. `effects` is the record of the running step, and its
-`definition` has the node's stubs and the *guards* that watch its calls. `find_caller` returns the
-`place` in the code under test, and the standard `function` that was called there, if any.
+A *refusal* ends the check with an error. `find_caller` returns the `place` in the code under test,
+and the standard `function` that was called there, if any.
 """
 
 from __future__ import annotations

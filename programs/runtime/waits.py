@@ -5,8 +5,8 @@ the task's suspended frames: one in `Lock.acquire` has the lock as its `self`.
 
 That future is the task's `_fut_waiter`. *Program code* is the user's or a library's. `place_in`
 finds the user's innermost line in a stack, with the library's line `inside` it, and returns None if
-there is no program code. A *job* is a call that went to an executor. `depth` counts the futures
-that have been followed, since they may wait for each other in a cycle.
+there is no program code. `depth` counts the futures that have been followed, since they may wait
+for each other in a cycle.
 """
 
 from __future__ import annotations

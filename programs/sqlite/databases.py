@@ -10,7 +10,7 @@ when a transaction commits. A crash therefore rolls back, and the file can be co
   lock blocks a commit, unless the file has a write-ahead log (is `LOGGED`).
 * `prepare` loads the latest commit, and returns a statement's `Plan`: its first `word` and its
   lock. `perform` takes that lock, calls an action that runs the statement, and records it. At the
-  end of a transaction, `release` unlocks, and stores the *image*, the database's bytes.
+  end of a transaction, `release` unlocks, and stores the image.
 * `run` and `muted` execute our own statements, unseen by the program's callbacks.
 * SQLite hides much of its state. So states are compared by what has led to it: the session's
   `settings`, the statements of its `transaction`, the `results` of SQL functions, and the

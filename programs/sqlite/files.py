@@ -1,8 +1,7 @@
 """The files of an SQLite database, and the locks between the connections of one program.
 
 Many connections may be `READING`, and one of them `WRITING`. A commit needs `EXCLUSIVE`, which
-allows no reader, unless the database has a write-ahead log. A *rival* is another open connection to
-the same file. An *image* is the bytes of a whole database.
+allows no reader, unless the database has a write-ahead log.
 
 In WAL mode, commits go to the "-wal" file, and only a *checkpoint* brings them to the main file. So
 a copy of the main file alone is out of date. A real log is a list of pages, with which no state
@@ -14,10 +13,9 @@ Invariants:
 * `disk.transactions` lists the connections that hold a lock, except through an unfinished query.
   That lock ends when its cursor is freed, so it is looked up in the weak set `disk.cursors`.
 
-A connection works on a copy of the image in memory. An *inode* is a file on the program's disk; its
-`data` is None while it is an unchanged real file. A crash may be tried before or after each
-`lasting` block, but not within `housekeeping`, which saves nothing new. `raise_error` gives the
-program an error of SQLite, whereas `refuse_sql` and `refuse_real` end the check.
+An inode's `data` is None while it is an unchanged real file. A crash may be tried before or after
+each `lasting` block, but not within `housekeeping`, which saves nothing new. `raise_error` gives
+the program an error of SQLite, whereas `refuse_sql` and `refuse_real` end the check.
 """
 
 from __future__ import annotations

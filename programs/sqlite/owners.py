@@ -5,9 +5,9 @@ A program's loop and jobs all run in one real thread, so `sqlite3` itself would 
 Whether two jobs share a thread is a choice. If the code that opens a connection tells threads
 apart, as by a `threading.local`, `thread_locals.py` makes that choice, and it must hold here too.
 
-A *job* is a call that went to an executor, or *pool*. `RUNNING.job` is its current run, or None in
-the loop. That run's `is_in_thread_of` records, for each `Owner`, whether it counts as being in that
-thread. A frame of `Role.PROGRAM` runs code under test, and beyond `Role.STEP` lies the checker.
+`RUNNING.job` is the current run of a job, or None in the loop. That run's `is_in_thread_of`
+records, for each `Owner`, whether it counts as being in that thread. A frame of `Role.PROGRAM` runs
+code under test, and beyond `Role.STEP` lies the checker.
 """
 
 from __future__ import annotations

@@ -1,11 +1,10 @@
 """The pragmas that concern a database's files, and that one in memory would answer wrongly.
 
-A connection works on a copy of its database in memory, whose bytes are its *image*. `catch_up`
-loads the latest commit into that, and `run` executes our own SQL on it, without locks. The
-`session` links it to the file: it has the locks, the image that was `loaded`, the write-ahead `log`
-if there is one, and the `settings` by which states are compared. Its `require_lock` only raises
-SQLite's error if that lock cannot be had, as when a *rival*, another connection to the file, is in
-the way.
+`catch_up` loads the latest commit into the connection's image, and `run` executes our own SQL on
+it, without locks. The `session` links it to the file: it has the locks, the image that was
+`loaded`, the write-ahead `log` if there is one, and the `settings` by which states are compared.
+Its `require_lock` only raises SQLite's error if that lock cannot be had, as when a rival is in the
+way.
 
 `raise_error` gives the program an error, whereas `refuse_sql` ends the check. What is passed to
 `assume` is listed in the verdict.

@@ -5,13 +5,13 @@
 
 Outside a step, as in a property or a finalizer, no file and no lock changes.
 
-An *image* is the bytes of a database. A connection's `session` links it to the file:
+A connection's `session` links it to the file:
 
 * `lock` is that of its transaction: UNLOCKED < READING < WRITING < EXCLUSIVE. `held_lock()` also
   counts its `unfinished()` statements, which have rows left. `kept_lock` outlasts the transaction,
   if `locking_mode` is exclusive (`keeps_locks()`).
-* `require_lock` raises SQLite's error if a *rival*, another connection to the file, is in the way.
-  A rival's read lock blocks a commit, unless there is a write-ahead `log`.
+* `require_lock` raises SQLite's error if a rival is in the way. A rival's read lock blocks a
+  commit, unless there is a write-ahead `log`.
 * `loaded` is the committed image that it last saw. `store` commits one, and `require_intact` ends
   the check if the program has overwritten the file meanwhile.
 * `transaction` has the statements since then, and `results` what SQL functions such as `random()`

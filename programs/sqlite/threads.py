@@ -6,7 +6,7 @@ A statement that meets the lock of another connection would block its thread. To
 be a false alarm in every service that opens a connection per request. So its job stays in the
 queue, and is tried again after each call of another connection.
 
-A *job* is a future with a `call`. It waits in `loop.jobs`, and the search may `run` it as a step
+A job is a future with a `call`. It waits in `loop.jobs`, and the search may `run` it as a step
 whenever it `is_ready`. The inherited `run` makes the call, and passes `finish` a `settle`, which is
 `partial(set_result, value)` or `partial(set_exception, error)`.
 """

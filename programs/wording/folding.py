@@ -2,11 +2,6 @@
 
 A printed trace gives each run of such steps one line. A step qualifies only if every change that it
 would show is known to belong to a handshake or an orderly close. Faults and refusals never do.
-
-A *segment* is a message between sockets. A *request* is what a program has asked of the network,
-and a later step *serves*: a `Close`, or a `Post` of a segment without a connection, such as a dial.
-A step's `events` are (node, event, arguments). "served" has the request as its argument, and
-"receive" the sender and the message. A `SlotChange` is one line below a step's headline.
 """
 
 from __future__ import annotations

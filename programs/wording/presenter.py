@@ -3,16 +3,6 @@
 The model sees a program as a node with handlers and links, which its author has never heard of. A
 state does not say where the tasks wait either, so the program's inputs are run again to find out.
 That happens within `rerunning`, which hides what it prints. Plain nodes keep their usual wording.
-
-A *segment* is a message between sockets. A *request* is a `Close`, or a `Post` of a segment without
-a connection, such as a dial or datagram. It waits in the *slot*, or part of the state, "links of
-NODE", until a "relink" step *serves* it. `sends_of` unpacks an entry of that queue. A "notice" step
-tells a node that a connection has ended, and "deliver ended" delivers what was left on one.
-
-A step is shown as a *headline*, with a `SlotChange` for each line below. Its `consumed` is its
-message or timer, and its `events` are (node, event, arguments), mostly handler calls. An *end* is
-(node, peer, the node's number for a connection). Nodes reuse those numbers, so `names_before` and
-`names_after` translate an end into the name that its connection has throughout the trace.
 """
 
 from __future__ import annotations

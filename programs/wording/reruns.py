@@ -3,9 +3,8 @@
 A local state remembers one way to reach it, which need not be the trace's. The two can differ in
 what a state omits, such as the line that set a timer. So a `Life` has the trace's own calls.
 
-A *local state* is one exact state of a program. A *derivation* is a state, a handler call in it,
-and the call's *script*: the options that it chose. A `MergedSnapshot` is the program in a state of
-the network; its `variants` are local states that differ only in the order of dicts.
+A `MergedSnapshot` is the program in a state of the network; its `variants` are local states that
+differ only in the order of dicts.
 """
 
 from __future__ import annotations

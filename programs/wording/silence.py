@@ -21,10 +21,9 @@ FIXES = {"clock_limit": "raise clock_limit", "dormant_timers": "use clock_limit 
 def silence_notes(trace: Trace) -> Iterator[str]:
     """Yield a note for each program and setting without which the trace might be impossible.
 
-    A *scene* describes a program after a step, here the last, and comes from running its inputs
-    again. Its `silenced` pairs each setting that holds the clock back with its first timer; those
-    matter if the trace hangs while the program is up. Its `overtaken` is a dormant timer whose
-    deadline has passed, which matters in any trace.
+    The last scene's `silenced` pairs each setting that holds the clock back with its first timer;
+    those matter if the trace hangs while the program is up. Its `overtaken` is a dormant timer
+    whose deadline has passed, which matters in any trace.
     """
     end = trace.vectors[-1]
     last = trace.steps[-1] if trace.steps else None

@@ -6,8 +6,8 @@ input `fired`, by how many `seconds` it moved the clock, and the pending jobs an
 
 The model knows only messages and timers as a program's inputs. So all that a program does by itself
 is a "timeout" step, and `step.consumed`, the name of the model's timer, tells three cases apart: a
-*job* runs (a call given to an executor, as by `to_thread`), a paused loop resumes, or the clock
-advances. A loop pauses for an *overlap*, an input while it is busy, or because it never gets idle.
+job runs, a paused loop resumes, or the clock advances. A loop pauses for an overlap, or because it
+never gets idle.
 
 A trace's `vectors` are its states, from the initial one on. A `SlotChange` is one line below a
 step's headline.

@@ -290,7 +290,7 @@ class Body:
     """One pass over a function's syntax tree, which reports where it iterates over a set.
 
     `taints` has the current taint of each variable and ".attribute". `depth` counts the enclosing
-    calls. A consumer is *blind* if, like `len`, it gives the same result for any order.
+    calls.
     """
 
     def __init__(self, flow: SetFlow, function: Function, taints: Taints, depth: int) -> None:

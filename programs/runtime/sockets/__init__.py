@@ -15,4 +15,6 @@ Within one node, a segment arrives during the call that sends it, as on a loopba
     datagrams which sockets get one, if it is for a group or they share a port
     sizes     how much a write takes, and where it may be split
     kernel    a node's sockets, its ports, and the segments to and from the network
+
+A *window* is how many bytes may be unread before the sender must wait.
 """

@@ -1,13 +1,12 @@
 """What stands for `socket.socket` while a program runs.
 
 asyncio's transports must get the results and errors of Linux, yet a socket is part of every state.
-So it has no sequence numbers and no send buffer. A write becomes a *segment*, a message to the
-other end, at once. The *kernel* holds the sockets of one node, and passes their segments on.
+So it has no sequence numbers and no send buffer. A write becomes a segment at once.
 
 * No call waits. It raises EAGAIN or, if the socket is blocking, the program is refused.
 * Where Linux's answer depends on timing, `may_happen` has the search try both.
-* A *window* is how many bytes may be unread. A writer that fills it marks its segment as "last
-  data", or is told "window full". It then writes no more until it is told "window open".
+* A writer that fills the window marks its segment as "last data", or is told "window full". It then
+  writes no more until it is told "window open".
 * While a trace of release 0.3 is replayed (`is_former`), no window fills and no write is split.
 
 `refuse` ends the check with an error, whereas `failure` makes an OSError that the program may

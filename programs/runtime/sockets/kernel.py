@@ -1,17 +1,17 @@
 """The sockets of one node, between its event loop and the network.
 
 The loop expects a selector, and the network expects a node that sends and receives messages. The
-kernel is both. Its messages are *segments*. A *dial* opens a stream with three of them: "connect",
-"accept" (or "refuse") and "confirm". The server has no socket for it until the third.
+kernel is both. A dial opens a stream with three segments: "connect", "accept" (or "refuse") and
+"confirm". The server has no socket for it until the third.
 
 * What a step sends waits in `outbox`, which is empty between steps. A `Send` travels on a link or
   a connection, a `Post` outside any connection, and a `Close` ends a connection.
 * History must not tell equal states apart. So the lowest free descriptor and port are used, the
   tables are sorted after each step, and an attribute is deleted when it returns to its default.
 
-A *connection* is (peer node, number). A segment's `source` and `target` are ports. A *window* is
-how many bytes may be unread before the sender must wait. A socket's `partner` is its other end
-within this node, and its `_break(code)` ends the connection with an error that a later call raises.
+A *connection* is (peer node, number). A segment's `source` and `target` are ports. A socket's
+`partner` is its other end within this node, and its `_break(code)` ends the connection with an
+error that a later call raises.
 
 `effects`, also in `CURRENT.value`, is the record of the running step, from which the checker takes
 the sends. `lasting("send")` marks one before or after which a crash may be tried. `may_happen` has

@@ -19,4 +19,7 @@ when that turns out to matter.
     functions  the stubs for the modules `time` and `datetime`
 
 Properties read these clocks too, through `observation`.
+
+A *reading* is a result of `time.time()` or the like. It is usually a *stand-in*, which poses as a
+number and reports how it is used. `bare(revealed(t))` is the real number.
 """

@@ -5,11 +5,10 @@ program may catch. Both are watched from the moment that code outside asyncio ha
 
 Python 3.12 reports calls and errors through `sys.monitoring`. Python 3.11 needs `tracing`.
 
-A *reading* is a result of `time.time()` or the like. It is an instance of one of the `STAND_INS`,
-which pose as numbers and report how they are used. If code may have noticed that, the model could
-differ from a real run. So `clock.need_plainer()` restarts the search with readings that are more
-like real numbers, which is always safe but costs states. `INDIFFERENT` are the modules, such as
-asyncio and the checker, that are known not to care.
+If code may have noticed that a reading is a stand-in, the model could differ from a real run. So
+`clock.need_plainer()` restarts the search with readings that are more like real numbers, which is
+always safe but costs states. `INDIFFERENT` are the modules, such as asyncio and the checker, that
+are known not to care.
 """
 
 from __future__ import annotations

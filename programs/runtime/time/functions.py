@@ -1,9 +1,6 @@
 """The standard functions that tell the time, served from a program's clock.
 
-Each is a *stub*: it replaces the function during a step, and gets the program as an extra first
-argument. Its result, a *reading*, poses as a number and reports how it is used, so that states need
-hold no more of the time than matters. `bare(revealed(t))` gives the real number, at the cost of
-putting the absolute time into the state.
+Each is a stub that returns a reading. To reveal that puts the absolute time into the state.
 """
 
 from __future__ import annotations

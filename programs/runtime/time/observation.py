@@ -7,10 +7,9 @@ with no single owner, such as the body of `one_leader(a, b)`, needs clocks that 
 The property gets the same stand-ins as a program. They make states hold as much of the time as it
 uses, so two states that it could tell apart are never merged.
 
-A *stand-in* poses as a number and reports its uses; `bare(revealed(t))` is the real number. Here a
-`clock` is a program's `Readings`, which hands them out. `unit` is a reading's unit in nanoseconds,
-and `is_wall` tells the wall clock from the monotonic one. A `Net` is a property's view of all
-nodes.
+Here a `clock` is a program's `Readings`. `unit` is a reading's unit in
+nanoseconds, and `is_wall` tells the wall clock from the monotonic one. A `Net` is a property's view
+of all nodes.
 """
 
 from __future__ import annotations

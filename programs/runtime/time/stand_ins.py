@@ -15,8 +15,8 @@ Real clocks never stand still, so `now - sent > 5` is true after `sleep(5)`. Add
 the time would make every round of a loop a new state. So it only breaks ties: of two equal numbers,
 the one from the later reading is the greater.
 
-* A reading that is older than the memory is *forgotten*. To *reveal* one is to hand out its plain
-  number, after which states must hold all that this depends on.
+* To *reveal* a reading is to hand out its plain number, after which states must hold all that this
+  depends on.
 * The model's clock stands still between timers, but a message may really arrive at any moment. A
   number is *inexact* if that would change it. `clock.uses` warns if the program relies on one.
 * `clock.time.now` is in nanoseconds, and starts at `EPOCH`. The wall clock then shows `EPOCH`, and
@@ -349,7 +349,7 @@ class Instant(ClockReading):
     def known_bound(self, is_fresh: bool) -> int | None:
         """Return the time before which the state says that this lies; None if it says exactly.
 
-        A *fresh* one was computed in the running step, so no state has yet forgotten its value.
+        A fresh one was computed in the running step, so no state has yet forgotten its value.
         """
         oldest = self.clock.time.now - self.clock.memory
         if self.bound is not None:

@@ -6,10 +6,9 @@ could be another and never is, sent data, and a conversion that hides the readin
 A date can be recognized after the last two, so it needs a warning only once `decisions` sees code
 decide by it. Until then it is an assumption.
 
-A *reading* is a result of `time.time()` or the like, and `tick` is the setting that lets time pass
-between timers. `precision` is shared by the whole search. Its `readings` has each such use in
-words, its `comparisons` the outcomes seen at each instruction, and its `warnings` go into the
-verdict.
+`tick` is the setting that lets time pass between timers. `precision` is shared by the whole search.
+Its `readings` has each such use in words, its `comparisons` the outcomes seen at each instruction,
+and its `warnings` go into the verdict.
 """
 
 from __future__ import annotations
@@ -123,7 +122,7 @@ def update_warning(precision: Precision) -> None:
 
 
 class Uses:
-    """What one node does with its readings. An *inexact* one would be later if time passed."""
+    """What one node does with its readings."""
 
     def __init__(self, name: str, precision: Precision) -> None:
         self.name = name

@@ -15,11 +15,9 @@ CLOCK or PATIENT_CLOCK. A *tick* only lets time pass. `fire` returns the state a
 
 from __future__ import annotations
 
-import dis
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable
 from itertools import count
 from math import inf
-from types import FrameType
 from typing import Any, cast
 
 from roamcheck.checker.core.diagnosis.deadline import Deadline
@@ -28,14 +26,14 @@ from roamcheck.checker.core.traces.elapsed import is_tick
 from roamcheck.model.classes.table import LocalState
 from roamcheck.model.interface import Disabled, Model, Step, fire
 from roamcheck.programs.live.ending import QUIET
-from roamcheck.programs.runtime.discarded import COPIES
-from roamcheck.programs.runtime.frames import function_name, suspended_frames
+from roamcheck.programs.runtime.frames import function_name
 from roamcheck.programs.runtime.time.clock import Clock
 from roamcheck.programs.runtime.time.timeline import EPOCH
 from roamcheck.programs.runtime.time.timers import Timer
 from roamcheck.programs.timing import CLOCK, PATIENT_CLOCK
 from roamcheck.programs.wording.steps import holds_program
 
+from .loops import looping_function, task_frames
 from .subjects import Subjects
 
 STEPS_PER_ROUND = 16  # where no timer fires
@@ -99,14 +97,9 @@ class LongRun:
 
     def matters(self, name: str, function: str) -> bool:
         """Return whether a property may depend on the timers that a function of a program sets."""
-        frames = (frame for frame in self.task_frames(name) if function_name(frame) == function)
+        frames = (f for f in task_frames(self.program(name)) if function_name(f) == function)
         is_writer = any(self.subjects.is_written_by(frame.f_code) for frame in frames)
         return is_writer or function in self.mattering
-
-    def task_frames(self, name: str) -> Iterator[FrameType]:
-        # COPIES keeps the tasks of each real program.
-        for task in COPIES.hold(self.program(name)).tasks.values():
-            yield from suspended_frames(task.get_coro())
 
     def local_state(self, name: str) -> LocalState:
         """Return a program's present state. Its variants differ only in the order of dicts."""
@@ -200,14 +193,7 @@ class LongRun:
         return rank, "way" in arguments  # a step's first outcome is the one without an overlap
 
     def looping_function(self, name: str, timer: Timer) -> str | None:
-        """Return the function that keeps setting a timer, rather than a helper that it calls.
-
-        `timer.functions` were on the stack when it was set, the innermost first. The first in which
-        a task now waits inside a loop is chosen, or else the innermost. The advice names it.
-        """
-        looping = {function_name(frame) for frame in self.task_frames(name) if is_in_loop(frame)}
-        functions = [*filter(looping.__contains__, timer.functions), *timer.functions]
-        return next(iter(functions), None)
+        return looping_function(self.program(name), timer.functions)
 
 
 def is_busy(state: LocalState) -> bool:
@@ -229,16 +215,3 @@ def next_timers(state: LocalState) -> list[Timer] | None:
     if not clock.is_timed and first.deadline - clock.time.now > (clock.tick or inf):
         return None
     return [timer for timer in clock.timers.pending if timer.deadline == first.deadline]
-
-
-def is_in_loop(frame: FrameType) -> bool:
-    """Return whether a frame waits in a `for` or `while`: a later jump leads back over it.
-
-    `argval` is a jump's target, `offset` its own position, and `f_lasti` where the frame waits.
-    """
-    # Each `await` is a small loop too, whose jump is not interrupted.
-    return any(
-        each.argval <= frame.f_lasti < each.offset
-        for each in dis.get_instructions(frame.f_code)
-        if "JUMP_BACKWARD" in each.opname and "NO_INTERRUPT" not in each.opname
-    )

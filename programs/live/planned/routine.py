@@ -43,6 +43,8 @@ class Routine:
         self.traffic = Traffic(schedule)
         self.longest_round: Counter[Site] = Counter()  # the duration of a timer that has ended
         self.leftovers: set[str] = set()
+        self.sending: set[tuple[str, Site]] = set()  # a library's beats that have sent anything
+        self.last_serial = 0  # of the messages and jobs so far
         self.is_repeating = False  # whether only timers that have had their rounds are at work
 
     def note(self, event: Event) -> None:
@@ -58,6 +60,7 @@ class Routine:
             self.whole.steps += 1
             self.quiet.steps += 1
             self.note_traffic()
+            self.note_senders()
             self.is_repeating |= self.habits.is_busy and self.schedule.is_congested
         for timer in self.schedule.timers.ended:
             key = timer.node, timer.site
@@ -75,6 +78,17 @@ class Routine:
     def note_traffic(self) -> None:
         """A loop may send only in every fifth round. Such rounds count by themselves."""
         self.is_repeating &= all(times > ROUNDS for times in self.traffic.note())
+
+    def note_senders(self) -> None:
+        schedule = self.schedule
+        serials = (e.serial for e in schedule.events if e.rank in (Rank.JOB, Rank.MESSAGE))
+        latest = max(serials, default=0)
+        if latest > self.last_serial:
+            self.last_serial = latest
+            fired = [timer for timer in schedule.timers.ended if timer.due <= schedule.now]
+            # Any other timer that fires in the same step is the likelier cause.
+            if all(timer.site in self.habits.beats and not timer.is_users for timer in fired):
+                self.sending.update((timer.node, timer.site) for timer in fired)
 
     def starved(self) -> Timer | None:
         """At the end, return a timer of ordinary length that faster ones have kept from firing."""

@@ -228,7 +228,8 @@ def own_entropy(effects: Any) -> Iterator[None]:
         reachable = effects.definition.guards.shared.scan.visited.values()
         effects.unguarded(BOUND_METHODS.search, kind, reachable)
     draws = Draws(effects)
-    has_own_ids = draws.loop.clock.readings.limit("ids") and ID_STUB not in kind.stubs
+    clock = draws.loop.clock
+    has_own_ids = clock.precision.limit((clock.name, "ids")) and ID_STUB not in kind.stubs
     ids = Redirections([attribute_change(builtins, "id", own_id)]) if has_own_ids else nullcontext()
     try:
         RUNNING.draws = draws

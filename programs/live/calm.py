@@ -17,6 +17,7 @@ from roamcheck.model.classes.live import MAX_RECORDED_INPUTS
 from roamcheck.model.compiler.durations import MICROSECONDS
 from roamcheck.model.interface import Property, PropertyKind
 from roamcheck.nodes.errors import ModelError, RebuildModel
+from roamcheck.nodes.overriding import override
 
 from .ending import EXECUTION, LAST_QUARTER, SETTLING, seconds_to_outlast
 from .replays import LiveRun
@@ -151,6 +152,7 @@ class Calm(NamedTuple):
     def of(cls, phase: CalmPhase) -> Calm:
         return cls(phase.length, phase.seconds, phase.awaited_seconds)
 
+    @override
     def __str__(self) -> str:
         """Word the suspicion for the verdict, and admit it if a timer might still have helped."""
         text = (

@@ -52,10 +52,12 @@ class UnfrozenState(ProgramState, SampledState):
 
     objects: UnfrozenObjects
 
+    @override
     def outcomes(self, call: HandlerCall, choose: Chooser | None = None) -> list[Outcome]:
         with self.objects.scripts.calling(call, is_program(self)):
             return super().outcomes(call, choose)
 
+    @override
     def rebuild(self, handled: InputLog | None = None) -> None:
         """Bring an object to this earlier state, by giving it the inputs that it lacks.
 
@@ -85,9 +87,11 @@ class UnfrozenObjects(KnownObjects):
     def wire_class(self) -> type[ProgramWire]:
         return ProgramWire
 
+    @override
     def wrapper_of(self, kind: type) -> type[LiveNode]:
         return LiveNode if is_program_class(kind) else OrderChoosingNode
 
+    @override
     def state_of(self, live: LiveNode) -> SampledState:
         """Treat each state as new. To recognize one of a program costs more than many steps."""
         return UnfrozenState(self, live)
@@ -104,6 +108,7 @@ class SamplingExecutor(DirectExecutor, ProgramExecutor):
         # cutting a write, and for the user's. Each run sets them.
         self.rates: tuple[float, float] | None = None
 
+    @override
     def make_objects(self, classes: ClassNodes) -> KnownObjects:
         """Return what creates the live nodes, and resolves their choices in compiled steps."""
         self.random_scripts = self.scripts
@@ -141,6 +146,7 @@ class SamplingExecutor(DirectExecutor, ProgramExecutor):
             rest.remove(order[-1])
         return order
 
+    @override
     def start(self) -> State:
         """Start the nodes, with the runtime's choices random more often than in later steps.
 
@@ -156,11 +162,13 @@ class SamplingExecutor(DirectExecutor, ProgramExecutor):
         finally:
             self.rates = rates
 
+    @override
     def take(self, state: State, index: int) -> State | None:
         """Take step `index` with a new script. Return None if it is disabled."""
         self.scripts.taken = []
         return super().take(state, index)
 
+    @override
     def successors(self, state: State, index: int, script: Script = ()) -> Iterator[State]:
         """Yield the outcomes of a step. An idle tick has none, so that a run can come to rest.
 
@@ -195,6 +203,7 @@ class SamplingExecutor(DirectExecutor, ProgramExecutor):
         with self.probing():
             return ExactTuple(state) == next(super().successors(state, tick), None)
 
+    @override
     def try_options(
         self, index: int, slot: int, event: str, state: State, options: list[Any]
     ) -> State | None:
@@ -210,6 +219,7 @@ class SamplingExecutor(DirectExecutor, ProgramExecutor):
             return self.fire(state, index)
         return super().try_options(index, slot, event, state, options)
 
+    @override
     def finish(self, state: State, index: int, call: HandlerCall, outcomes: Any) -> State | None:
         """Let the compiled step route what a shortcut's handler has sent, and join both scripts.
 
@@ -222,6 +232,7 @@ class SamplingExecutor(DirectExecutor, ProgramExecutor):
         finally:
             self.scripts.taken = chosen + self.scripts.taken
 
+    @override
     def choose(self, options: Sequence[Any]) -> int:
         """Return the index of an option for a choice in a shortcut, and add it to the script."""
         # Tells the base class that the call has other outcomes, so it must not memoize this one.

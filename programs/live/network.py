@@ -46,9 +46,11 @@ class ProgramState(LiveState):
 class ProgramWire(Wire):
     """What a socket sends is immutable, so neither its sender nor its receiver needs a copy."""
 
+    @override
     def pack(self, message: Any, noun: str = "message") -> Any:
         return message if isinstance(message, Segment) else super().pack(message, noun)
 
+    @override
     def for_handler(self, message: Any, sets: Mapping[type, type] = CHOICE_SETS) -> Any:
         return message if isinstance(message, Segment) else super().for_handler(message, sets)
 
@@ -59,6 +61,7 @@ class ProgramObjects(LiveObjects):
     def wire_class(self) -> type[ProgramWire]:
         return ProgramWire
 
+    @override
     def state_of(self, live: LiveNode) -> LiveState:
         """Return the state that an object has just reached."""
         return ProgramState(self, live)
@@ -67,6 +70,7 @@ class ProgramObjects(LiveObjects):
 class ProgramCompiler(LiveCompiler):
     is_probing = False  # whether a step is taken only to see if it is enabled
 
+    @override
     def respond(self, state: NodeState, call: HandlerCall) -> tuple[tuple[NodeState, Any], ...]:
         """Return the node's next state and its sends, or nothing if it defers the call.
 
@@ -79,6 +83,7 @@ class ProgramCompiler(LiveCompiler):
 
 
 class ProgramStepProperty(DirectStepProperty):
+    @override
     def both(self, node: object, has_changed: Test, is_false: Test) -> bool:
         """A step property fails if it is false for a step that has changed the node.
 
@@ -102,11 +107,13 @@ class ProgramExecutor(NetworkExecutor):
     def step_property_class(self) -> type[DirectStepProperty]:
         return ProgramStepProperty
 
+    @override
     def make_objects(self, classes: ClassNodes) -> LiveObjects:
         """Return what creates the live nodes. For the audit, it checks each copy of a message."""
         return ProgramObjects(classes, self.scripts.choose, compares_copies=True)
 
     @contextmanager
+    @override
     def probing(self) -> Iterator[None]:
         """Enclose steps that are taken only to see whether they are enabled. No program runs."""
         # `layout` is the `ProgramCompiler`, whose `respond` reads the flag. Probes may nest.

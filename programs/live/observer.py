@@ -21,6 +21,7 @@ from typing import Any
 from roamcheck.checker.core.live.observer import Group, Instance, Observer
 from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
 from roamcheck.model.interface import Property
+from roamcheck.nodes.overriding import override
 from roamcheck.nodes.snapshot import is_snapshot
 from roamcheck.programs.entropy.serving import with_observed_clocks
 from roamcheck.programs.globals.properties import PropertyGlobals
@@ -53,11 +54,13 @@ class ProgramObserver(Observer):
         self.clocks = shown.clocks
         self.clocks.is_sampling = True
 
+    @override
     def reset(self) -> None:
         """Prepare for a new run, whose first state is evaluated properly."""
         super().reset()
         self.visits = 0
 
+    @override
     def visit(self, state: Any, is_node_step: bool = False) -> list[str]:
         """Return the properties that the run's next state, or the step to it, violates.
 
@@ -121,6 +124,7 @@ class ProgramObserver(Observer):
         suspects: list[str] = with_observed_clocks(seen.run, call)
         return [each.name for each in plain] if seen.refusal else suspects
 
+    @override
     def suspects_at_rest(self, state: Any) -> list[str]:
         """Return what fails if the run rests here, such as a task whose error nobody retrieved.
 

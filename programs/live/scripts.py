@@ -14,6 +14,7 @@ from roamcheck.model.classes.calls import Script
 from roamcheck.model.classes.live import PAUSE_OPTIONS
 from roamcheck.model.runtime.live import RandomScripts, RandomSource
 from roamcheck.nodes.outcomes import HandlerCall
+from roamcheck.nodes.overriding import override
 
 
 class ScriptedStart(NamedTuple):
@@ -51,6 +52,7 @@ class OrderedScripts(RandomScripts):
         finally:
             self.call = None
 
+    @override
     def runs(self, first: Script = ()) -> Iterator[None]:
         untried = [first]
         while untried:
@@ -60,6 +62,7 @@ class OrderedScripts(RandomScripts):
             self.choices = []
             yield
 
+    @override
     def choose(self, options: Sequence[object], drawn: int | None = None) -> int:
         if self.is_moot(options):
             options = options[:1]

@@ -24,9 +24,11 @@ class LiveOrders(ScriptedOrders):
         super().__init__()
         self.effects = effects
 
+    @override
     def pick_order(self, count: int) -> int:
         return self.effects.pick(count) if count > 1 else 0
 
+    @override
     def sort_key(self, member: Any) -> str:
         return member_key(member, self.effects.references)
 
@@ -37,6 +39,7 @@ class OrderChoosingNode(LiveNode):
     def sets(self) -> Mapping[type, type]:
         return CHOICE_SETS
 
+    @override
     def dispatch(self, effects: LiveCall, call: HandlerCall) -> Any:
         if call.event in RUNNERS:  # a constructor or a query
             return super().dispatch(effects, call)

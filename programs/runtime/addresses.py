@@ -43,7 +43,7 @@ FAMILIES_IGNORED = 2  # as in the traces of releases up to 0.4, where any dial r
 def is_dual_stack() -> bool:
     """Return whether the running step's model tells IPv4 from IPv6."""
     effects = CURRENT.value
-    return effects is not None and (precision_of(effects).limits or {}).get(IPV6) == DUAL_STACK
+    return effects is not None and precision_of(effects).limit(IPV6) == DUAL_STACK
 
 
 @lru_cache(1_000)

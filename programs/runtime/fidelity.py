@@ -25,4 +25,4 @@ def is_faithful() -> bool:
         return False
     precision = precision_of(CURRENT.value)
     precision.need(STAND_INS, FAITHFUL)
-    return (precision.limits or {}).get(STAND_INS) != FORMER
+    return precision.limit(STAND_INS) != FORMER

@@ -101,6 +101,9 @@ class Precision(Caveats):
         """Have the verdict state an assumption. "{}" in it stands for the nodes that rely on it."""
         self.assumed.setdefault(assumption, set()).add(node)
 
+    def limit(self, key: SettingKey) -> int:
+        return (self.limits or {}).get(key, 0)
+
     def need(self, key: SettingKey, limit: int) -> None:
         """Ask for a build in which this (node, setting) is at least `limit`, unless it is now."""
         if self.limits is not None and limit > self.limits.get(key, 0):

@@ -25,6 +25,7 @@ from roamcheck.checker.explorer.sampling.plans import Planner
 from roamcheck.checker.explorer.sampling.weights import LazyWeights, Periods, constant
 from roamcheck.model.compiler.durations import WAIT
 from roamcheck.model.interface import Model
+from roamcheck.nodes.overriding import override
 
 # By the first digit of a plan.
 STRATEGIES = ("uniform", "uniform", "uniform", "stalls", "stalls", "stalls", "swarm", "swarm")
@@ -45,6 +46,7 @@ class ProgramPlanner(Planner):
         arguments = [dict(step.arguments) for step in model.steps]
         self.nodes = [each.get("to", each.get("node")) for each in arguments]  # whose input it is
 
+    @override
     def periods(self, plan: Sequence[int], rng: Random) -> Periods:
         """Yield the periods of the run that has this plan.
 
@@ -57,6 +59,7 @@ class ProgramPlanner(Planner):
         factors = [1.0 if strategy == "uniform" else log_uniform(rng, 1 / 8, 8) for _ in self.steps]
         return constant(dict(enumerate(self.paced(factors, rng))))
 
+    @override
     def swarm_periods(self, weights: LazyWeights, rng: Random) -> Periods:
         """Keep the weights that swarm testing has drawn for the nodes, but pace the faults."""
         drawn = [weights[index] for index in range(len(self.steps))]

@@ -218,12 +218,8 @@ class NodePresenter(Presenter):
         if LinkSlots.of(step.model).live:
             from .tcp_text import connection_suffix
 
-            text += connection_suffix(step, self.is_late(step))
+            text += connection_suffix(step, self)
         return text
-
-    def is_late(self, step: TraceStep) -> bool:
-        """Return whether to remark that a message arrives on a connection that has ended."""
-        return step.action == "deliver ended"
 
     def route(self, sender: str, receiver: str | None = None) -> str:
         """Return " from a" or " from a to b", unless an arrow shows that."""

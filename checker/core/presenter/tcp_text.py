@@ -12,7 +12,7 @@ from roamcheck.checker.core.traces.connection_events import (
 )
 from roamcheck.checker.core.traces.connection_names import ConnectionNames
 from roamcheck.checker.core.traces.links import ConnectionEnd, LinkSlots
-from roamcheck.checker.core.traces.trace import TraceStep
+from roamcheck.checker.core.traces.trace import Presenter, TraceStep
 from roamcheck.checker.core.wording.changes import SlotChange
 from roamcheck.model.interface import State
 
@@ -50,11 +50,11 @@ def step_end(step: TraceStep) -> End | None:
     return None
 
 
-def connection_suffix(step: TraceStep, is_late: bool) -> str:
+def connection_suffix(step: TraceStep, presenter: Presenter) -> str:
     """Name the tcp connection on which a step delivers, if there is one."""
     if (end := step_end(step)) is None:
         return ""
-    ended = "ended " if is_late else ""
+    ended = "ended " if presenter.is_late(step) else ""
     return f" on {ended}{step.names_before.text(*end)}"
 
 

@@ -677,6 +677,10 @@ class Presenter(ABC):
 
         return opened_connections(step)
 
+    def is_late(self, step: TraceStep) -> bool:
+        """Return whether to remark that a message arrives on a connection that has ended."""
+        return step.action == "deliver ended"
+
     def following(self, previous: TraceStep | None, step: TraceStep) -> TraceStep:
         """Return `step`, with what its wording needs to know of the step before it."""
         return step

@@ -25,6 +25,7 @@ from roamcheck.model.interface import Property, State, StepKind
 from roamcheck.nodes.analysis.bytecode import nested_code
 from roamcheck.nodes.analysis.set_usage import MUTATORS
 from roamcheck.nodes.objects.freezing import Form
+from roamcheck.nodes.overriding import override
 from roamcheck.programs.globals.guards import OwningGuards
 from roamcheck.programs.live.confirmation.confirmer import SPOT_CHECK_STEPS, Confirmer
 from roamcheck.programs.live.executor import SamplingExecutor
@@ -55,9 +56,11 @@ class ThoroughObserver(ProgramObserver):
         super().__init__(executor, properties)
         self.evidence = evidence
 
+    @override
     def screen(self, before: Any, state: Any) -> list[str]:
         return self.of_states
 
+    @override
     def update_awaiting(self, name: str, state: State) -> None:
         super().update_awaiting(name, state)
         if name not in self.evidence.triggered:

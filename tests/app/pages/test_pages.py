@@ -19,7 +19,7 @@ from urllib.request import Request, urlopen
 
 import pytest
 
-from roamcheck import ALL, Network, System, Tell, Trace, check, load, replay
+from roamcheck import ALL, Network, Node, System, Tell, Trace, check, load, replay
 from roamcheck.app.pages import export as page_export
 from roamcheck.app.pages import page, shiviz
 from roamcheck.app.pages.condition import ConditionError, example_condition, parse
@@ -344,3 +344,26 @@ def test_explore_serves_only_localhost_until_interrupted(
         cwd=tmp_path,
     )
     assert "once, 5 steps, recorded by explore; every step has been" in result.stdout
+
+
+def test_a_brief_omits_the_sender_but_keeps_a_message_that_reads_like_one() -> None:
+    class Greeter(Node):
+        def start(self) -> None:
+            self.send("b", "greetings from a to b")
+
+    class Listener(Node):
+        def __init__(self) -> None:
+            self.has_heard = False
+
+        def receive(self, sender: str, message: str) -> None:
+            self.has_heard = True
+
+    def hears_nothing(b: Listener) -> bool:
+        return not b.has_heard
+
+    network = Network({"a": Greeter(), "b": Listener()}, always=[hears_nothing])
+    trace = check(network)["hears_nothing"].trace
+    assert trace is not None
+    row = page_export.view_of(trace).rows[-1]
+    assert "greetings from a to b" in row.brief
+    assert row.headline == f"{row.brief} from a"

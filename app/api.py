@@ -9,12 +9,14 @@ from __future__ import annotations
 import logging
 import os
 from collections.abc import Callable, Iterable, Mapping, Sequence
+from functools import partial
 from importlib.util import find_spec
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Literal, Never, TypedDict, Unpack, overload
 
 from roamcheck.checker import loader, recordings
 from roamcheck.checker.core.check import check_system
+from roamcheck.checker.core.results.out_of_time import in_time, result_in_time
 from roamcheck.checker.core.results.result import PropertyName, Result, property_name
 from roamcheck.checker.core.support.extras import install_hint
 from roamcheck.checker.core.support.options import (
@@ -26,6 +28,7 @@ from roamcheck.checker.core.support.options import (
     EngineOptions,
     SamplingOptions,
 )
+from roamcheck.checker.core.support.time_limit import TimeLimit
 from roamcheck.checker.core.system.system import System
 from roamcheck.checker.core.traces.trace import Trace
 from roamcheck.checker.core.verdicts.verdict import Progress
@@ -80,6 +83,8 @@ def check(
     `engine` is "tabled", "reference" or "spark"; `options` are the fields of `EngineOptions`.
     For programs, `deviations=K` explores only the executions with up to K deviations.
     After Ctrl-C, the result holds what was found so far and `result.stats.interrupted` is set.
+    So it does after `seconds`, with `result.stats.time_limit` instead. If that time is up before
+    the model has been loaded, this raises a `TimeoutError`.
 
     With `brokers` and no target, check every network of those sizes under any number of moves:
     `concurrent_moves` (2) between two moments of rest, or each while fewer than `pending` messages
@@ -89,6 +94,7 @@ def check(
     limits = EngineOptions(
         **{key: keywords.pop(key) for key in options if key in EngineKeywords.__annotations__}
     )
+    limit = TimeLimit(limits.seconds)
     if target is None:
         from roamcheck.checker.explorer.closure.check import NOT_WITH_SIZES, check_scopes
         from roamcheck.checker.explorer.closure.scopes import load_closure
@@ -97,11 +103,13 @@ def check(
         reject_keywords("check", sorted(keywords.keys() - known))
         if engine != "tabled":
             raise UsageError(f"{engine=} {NOT_WITH_SIZES}")
-        scopes = load_closure(properties=property_names(properties), **keywords)
-        return check_scopes(scopes, limits, lambda _, snapshot: progress and progress(snapshot))
+        scopes = limit.run(partial(load_closure, properties=property_names(properties), **keywords))
+        return check_scopes(
+            scopes, limits, lambda _, snapshot: progress and progress(snapshot), limit=limit
+        )
     reject_keywords("check", [*keywords])
-    system = load_selected(target, properties)
-    return check_system(system, engine_named(engine, limits), limits, progress)
+    system = limit.run(partial(load_selected, target, properties))
+    return check_system(system, engine_named(engine, limits), limits, progress, limit=limit)
 
 
 class HuntKeywords(loader.ScenarioOptions, total=False):
@@ -150,6 +158,13 @@ def search(
     result's `findings` has the small `graph` that its failure was shrunk to.
     """
     nodes = hunt.pop("nodes", None)
+    limit = TimeLimit(seconds, only_if_stalled=True)
+    limits: dict[str, Any] = {
+        "seed": seed,
+        "examples": examples,
+        "first": first,
+        "progress": progress,
+    }
     if (target is None or nodes is not None) and (database is not None or not targets or compare):
         raise UsageError("a hunt takes no database, targets or compare")
     if nodes is not None:
@@ -158,10 +173,9 @@ def search(
 
         reject_keywords("search", sorted(hunt.keys() - {*loader.LOAD_OPTIONS}))
         settings: dict[str, Any] = {"strategy": strategy, "max_steps": steps, **hunt}
-        own = load_own_hunt(target, nodes=nodes, properties=property_names(properties), **settings)
-        return OwnSearch(
-            own, seed=seed, examples=examples, seconds=seconds, first=first, progress=progress
-        ).run()
+        names = property_names(properties)
+        own = limit.run(partial(load_own_hunt, target, nodes=nodes, properties=names, **settings))
+        return in_time(limit, lambda: OwnSearch(own, seconds=limit.seconds_left, **limits).run())
     if target is None:
         from roamcheck.checker.explorer.closure.ladder import run_hunt
         from roamcheck.checker.explorer.hunts.system import load_hunt
@@ -169,26 +183,28 @@ def search(
         known = {*HUNT_BOUNDS, "regressions", *loader.LOAD_OPTIONS}
         reject_keywords("search", sorted(hunt.keys() - known))
         names = property_names(properties)
-        system = load_hunt(properties=names, strategy=strategy, max_steps=steps, **hunt)
-        return run_hunt(
-            system, seed=seed, examples=examples, seconds=seconds, first=first, progress=progress
+        hunted = limit.run(
+            lambda: load_hunt(properties=names, strategy=strategy, max_steps=steps, **hunt)
         )
+        return in_time(limit, partial(run_hunt, hunted, seconds=limit.seconds_left, **limits))
     from roamcheck.checker.explorer.sampling.search import search_system
 
     reject_keywords("search", [*hunt])
     folder = None if database is None else Path(database)
+    system = limit.run(partial(load_selected, target, properties))
     options = SamplingOptions(
         strategy=strategy,
         targets=targets,
         examples=DEFAULT_RUNS if examples is None else examples,
         max_steps=DEFAULT_RUN_LENGTH if steps is None else steps,
         seed=seed,
-        seconds=seconds,
+        seconds=limit.seconds_left,
         database=folder,
         compare=compare,
         first=first,
     )
-    return search_system(load_selected(target, properties), options, progress)
+    sample = partial(search_system, system, options, progress)
+    return result_in_time(limit, system, strategy, sample)
 
 
 def simulate(

@@ -86,6 +86,7 @@ class CheckOptions(ConfigOptions, EnumerationOptions, OverlapOptions):
     resume: bool
     max_states: int | None
     max_depth: int | None
+    seconds: float | None
     deviations: int | None
     first: bool
     strict: bool

@@ -15,6 +15,7 @@ from roamcheck.checker.core.storage.filenames import safe_stem
 from roamcheck.checker.core.storage.files import FileError, exists, require_writable_folder
 from roamcheck.checker.core.support.output import HandlerOutput, output_shown
 from roamcheck.checker.core.support.text import ITEM, plural, text_width
+from roamcheck.checker.core.support.time_limit import TimeLimitReached
 from roamcheck.checker.core.system.system import System
 from roamcheck.checker.core.traces.stored.folder import TraceFolder
 from roamcheck.checker.core.verdicts.exit_code import ExitCode, worst
@@ -101,6 +102,8 @@ class Reporter:
                 report.warn(f"warning: --set has no effect on the scenario {target}")
             try:
                 self.codes.append(run(target, () if is_skipped else params))
+            except TimeLimitReached as reached:
+                self.codes.append(self.report_no_result(target, reached))
             except RoamcheckError as error:
                 self.codes.append(refuse_target(target, error, self.lines))
             self.withdraw_announced()
@@ -111,6 +114,14 @@ class Reporter:
             report.warn("note: the handlers' output is hidden; check --debug shows it")
         self.lines.close()
         return worst(self.codes)
+
+    def report_no_result(self, target: str, reached: TimeLimitReached) -> ExitCode:
+        """Report a target that was still being loaded when the time was up."""
+        names = {"scenario": None, "network": None, "name": target, "file": target}
+        self.lines.add(names | {"complete": False, "time_limit": reached.seconds, "properties": {}})
+        if not self.lines.quiet:
+            self.print_heading([f"{target}: UNDECIDED; {reached}"])
+        return ExitCode.UNDECIDED
 
     def announce(
         self, violations: Sequence[EarlyViolation | Unconfirmed], name_world: bool = False
@@ -176,6 +187,8 @@ class Reporter:
         except FileError as error:
             self.unconfirmed.clear()  # their files may be all that the user gets
             self.codes.append(refuse(error))
+        if result.stats.time_limit is not None:  # nothing has refuted these
+            self.unconfirmed.clear()
         is_secondary = name_world and system.world != "real"  # its traces are not printed
         for name, path in paths.items():
             if name in result.traces:

@@ -12,17 +12,18 @@ from roamcheck.app.options import given_options, refuse
 from roamcheck.app.results import Reporter, SavedTrace
 from roamcheck.app.sampling_options import SearchOptions
 from roamcheck.checker.core.storage.files import FileError
+from roamcheck.checker.core.support.time_limit import TimeLimit
 from roamcheck.checker.core.traces.stored.folder import TraceFolder
 from roamcheck.checker.explorer.hunts.interface import F, FindingFiles
 from roamcheck.checker.explorer.hunts.result import SeedResult
 
 
-def search_options(options: SearchOptions) -> dict[str, Any]:
+def search_options(options: SearchOptions, limit: TimeLimit) -> dict[str, Any]:
     """Return the limits of a hunt, as `SeedSearch` takes them."""
     return {
         "seed": options["seed"],
         "examples": options["examples"] if given_options(["examples"]) else None,
-        "seconds": options["seconds"],
+        "seconds": limit.seconds_left,
         "first": options["first"],
     }
 

@@ -3,11 +3,14 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
+from functools import partial
 
 from roamcheck.app import report
 from roamcheck.app.options import given_options, load_options
 from roamcheck.app.results import Reporter, replay_options, trace_stem, wrap_command
 from roamcheck.app.sampling_options import SearchOptions
+from roamcheck.checker.core.results.out_of_time import in_time
+from roamcheck.checker.core.support.time_limit import TimeLimit
 from roamcheck.checker.core.traces.stored.folder import TraceFolder
 from roamcheck.checker.core.verdicts.exit_code import ExitCode
 from roamcheck.checker.explorer.hunts.interface import FindingFiles
@@ -28,8 +31,10 @@ def hunt_network(
     params: Sequence[str],
 ) -> ExitCode:
     """Hunt one target, report the result, and return its exit code."""
+    limit = TimeLimit(options["seconds"], only_if_stalled=True)
     with report.redirect_model_output():
-        system = load_own_hunt(
+        load = partial(
+            load_own_hunt,
             target,
             nodes=options["nodes"],
             properties=options["properties"],
@@ -37,14 +42,17 @@ def hunt_network(
             max_steps=options["steps"] if given_options(["steps"]) else None,
             **load_options(options, params),
         )
+        system = limit.run(load)
     output = GraphOutput(reporter, stops_at_first=options["first"])
     with reporter.model_output(), report.status() as show:
-        result = OwnSearch(
+        search = partial(
+            OwnSearch,
             system,
-            **search_options(options),
+            **search_options(options, limit),
             progress=lambda progress: show(progress_text(system.name, progress)),
             on_finding=output.announce,
-        ).run()
+        )
+        result = in_time(limit, lambda: search().run())
     output.finish(result)
     return result.exit_code
 

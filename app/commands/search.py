@@ -31,6 +31,7 @@ from roamcheck.app.sampling_options import (
     search_config_options,
 )
 from roamcheck.checker import loader
+from roamcheck.checker.core.results.out_of_time import result_in_time
 from roamcheck.checker.core.results.result import Result
 from roamcheck.checker.core.support.options import (
     COMPARED_PROGRAM_STATES,
@@ -42,6 +43,7 @@ from roamcheck.checker.core.support.options import (
     STRATEGIES,
     SamplingOptions,
 )
+from roamcheck.checker.core.support.time_limit import TimeLimit
 from roamcheck.checker.core.verdicts.verdict import ExitCode
 from roamcheck.checker.explorer.sampling.sampler import SamplingProgress
 from roamcheck.checker.explorer.sampling.search import search_system
@@ -330,25 +332,28 @@ def search_target(
 
     `params` are the NAME=VALUE arguments of `--set`.
     """
-    system = load_target(target, options, params)
+    limit = TimeLimit(options["seconds"], only_if_stalled=True)
+    system = limit.run(partial(load_target, target, options, params))
     sampling = SamplingOptions(
         strategy=options["strategy"],
         targets=not options["no_targets"],
         examples=options["examples"],
         max_steps=options["steps"],
         seed=options["seed"],
-        seconds=options["seconds"],
+        seconds=limit.seconds_left,
         database=None if options["database"] is None else Path(options["database"]),
         compare=options["compare"],
         first=options["first"],
     )
     with reporter.model_output(), report.status() as show:
-        result = search_system(
+        sample = partial(
+            search_system,
             system,
             sampling,
             progress=lambda progress: show(progress_text(system.name, progress)),
             on_violation=reporter.announce,
         )
+        result = result_in_time(limit, system, sampling.strategy, sample)
     # Measures are the state metrics that Hypothesis maximizes, which `--no-targets` turns off.
     if result.model is not None and not system.builder().measures():
         warn_unused(["no_targets"], "on a model without measures")

@@ -26,6 +26,7 @@ from roamcheck.checker.core.storage.files import write_text
 from roamcheck.checker.core.storage.manifests import NewerVersionError
 from roamcheck.checker.core.support.output import HandlerOutput, output_shown
 from roamcheck.checker.core.support.text import escape_controls
+from roamcheck.checker.core.support.time_limit import TimeLimit
 from roamcheck.checker.core.system.system import System
 from roamcheck.checker.core.traces.trace import Trace
 from roamcheck.checker.core.verdicts.exit_code import ExitCode
@@ -70,7 +71,7 @@ class ModelAssertions:
     @cached_property
     def system(self) -> System:
         self.is_used = True
-        return call_or_fail(self._item, self._load)
+        return call_or_fail(self._item, lambda: TimeLimit(self._engine.seconds).run(self._load))
 
     @cached_property
     def result(self) -> Result:
@@ -196,6 +197,8 @@ class ModelAssertions:
         stats = self.result.stats
         if stats.complete or stats.sampling is not None:
             return []
+        if stats.time_limit is not None:
+            return [f"the search stopped at seconds={stats.time_limit:g}"]
         model = self.result.model
         traces = self.result.traces
         if self._engine.first and model is not None and is_outcome_decided(model, traces):

@@ -15,14 +15,16 @@ from roamcheck.app import api
 from roamcheck.app.engines import engine_named
 from roamcheck.checker.core.check import check_system
 from roamcheck.checker.core.networks.loading import without_unset
+from roamcheck.checker.core.results.out_of_time import in_time
 from roamcheck.checker.core.results.result import Result
 from roamcheck.checker.core.support.options import EngineOptions, require_choice
+from roamcheck.checker.core.support.time_limit import TimeLimit
 from roamcheck.checker.core.system.system import System
 from roamcheck.nodes.errors import ReplayMismatch, UsageError
 
 LOG = logging.getLogger("roamcheck")
 ENGINES = ("tabled", "reference", "spark", "search")
-SAMPLING_KEYWORDS = ("examples", "steps", "seed", "seconds")
+SAMPLING_KEYWORDS = ("examples", "steps", "seed")
 MAX_STATES_IF_UNBOUNDED = 1_000_000  # for models whose state space may be infinite
 MAX_CACHED = 64
 RESULTS = pytest.StashKey[dict[Hashable, Result]]()
@@ -49,11 +51,12 @@ class EngineChoice:
     audit: int | None = None
     first: bool = False
     deviations: int | None = None
+    workers: int | None = None
+    seconds: float | None = None
     # For the engine "search".
     examples: int | None = None
     steps: int | None = None
     seed: int | None = None
-    seconds: float | None = None
     is_hunt: bool = False
     has_scopes: bool = False
 
@@ -77,7 +80,7 @@ def cached_result(config: pytest.Config, system: System, choice: EngineChoice) -
         raise KeyboardInterrupt
     if result.disagreements:  # counterexamples that failed to replay
         raise ReplayMismatch("; ".join(result.disagreements))
-    if is_cacheable:
+    if is_cacheable and result.stats.time_limit is None:
         results[key] = result
         if len(results) > MAX_CACHED:
             del results[next(iter(results))]  # the oldest
@@ -100,12 +103,13 @@ def run_engine(config: pytest.Config, system: System, choice: EngineChoice) -> R
         warn(f"roamcheck: debug has no effect with engine={engine!r}", stacklevel=2)
     sampling = without_unset({name: getattr(choice, name) for name in SAMPLING_KEYWORDS})
     if engine == "search":
-        for name in ("max_states", "strict", "audit"):
+        for name in ("max_states", "strict", "audit", "workers"):
             if getattr(choice, name):
                 warn(f"roamcheck: {name} has no effect with engine='search'", stacklevel=2)
         flags = {"examples": defaults.roamcheck_examples, "seed": defaults.roamcheck_seed}
+        keywords = without_unset(flags) | sampling
         search = run_hunt if choice.is_hunt else api.search
-        return search(system, first=choice.first, **(without_unset(flags) | sampling))
+        return search(system, first=choice.first, seconds=choice.seconds, **keywords)
     for name in sampling:
         warn(f"roamcheck: {name} has no effect with engine={engine!r}", stacklevel=2)
     debug = engine == "tabled" and (
@@ -120,6 +124,8 @@ def run_engine(config: pytest.Config, system: System, choice: EngineChoice) -> R
         strict=strict,
         audit=choice.audit,
         deviations=choice.deviations,
+        workers=1 if choice.workers is None else choice.workers,
+        seconds=choice.seconds,
         warn_only=True,
     )
     if choice.has_scopes:
@@ -140,13 +146,14 @@ def run_hunt(system: System, **sampling: Any) -> Result:
     from roamcheck.checker.explorer.hunts.system import HuntSystem
 
     sampling.pop("steps", None)  # one of the system's bounds
+    limit = TimeLimit(sampling["seconds"], only_if_stalled=True)
     if isinstance(system, HuntSystem):
-        return ladder.run_hunt(system, **sampling)
+        return in_time(limit, lambda: ladder.run_hunt(system, **sampling))
     from roamcheck.checker.explorer.own.search import OwnSearch
     from roamcheck.checker.explorer.own.system import OwnSystem
 
     assert isinstance(system, OwnSystem)
-    return OwnSearch(system, **sampling).run()
+    return in_time(limit, lambda: OwnSearch(system, **sampling).run())
 
 
 def state_limit(config: pytest.Config, system: System, choice: EngineChoice) -> int | None:

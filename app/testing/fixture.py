@@ -22,7 +22,16 @@ from roamcheck.nodes.errors import UsageError
 from .assertions import LogAssertions, ModelAssertions, fail
 from .engines import SAMPLING_KEYWORDS, EngineChoice
 
-CHECK_KEYWORDS = ("max_states", "first", "debug", "strict", "audit", "deviations")
+CHECK_KEYWORDS = (
+    "seconds",
+    "max_states",
+    "first",
+    "debug",
+    "strict",
+    "audit",
+    "deviations",
+    "workers",
+)
 ENGINE_KEYWORDS = ("engine", *CHECK_KEYWORDS, *SAMPLING_KEYWORDS)
 SIZE_KEYWORDS = tuple(dict.fromkeys((*HUNT_BOUNDS, *SCOPE_BOUNDS)))
 KEYWORDS = (
@@ -49,12 +58,12 @@ class Checker:
         """Return the assertions for a network or scenario.
 
         The keywords are those of `roamcheck.load`, and `properties`, `engine` ("tabled",
-        "reference", "spark" or "search"), `max_states`, `first`, `strict`, `audit` and `debug`.
-        For programs, `deviations=K` explores only the executions with up to K deviations.
-        A search also takes `examples`, `steps`, `seed` and `seconds`. `brokers` in place of a model
-        makes it a hunt, which also takes `subscribers`, `moves`, `kinds` and `regressions`. With
-        `pending` or `concurrent_moves`, every network of those sizes is checked instead; see
-        `roamcheck.check`. With `nodes`, a model is hunted on graphs of those sizes.
+        "reference", "spark" or "search"), `max_states`, `seconds`, `first`, `strict`, `audit` and
+        `debug`. For programs, `deviations=K` explores only the executions with up to K deviations,
+        in `workers` processes. A search also takes `examples`, `steps` and `seed`. `brokers` in
+        place of a model makes it a hunt, which also takes `subscribers`, `moves`, `kinds` and
+        `regressions`. With `pending` or `concurrent_moves`, every network of those sizes is checked
+        instead; see `roamcheck.check`. With `nodes`, a model is hunted on graphs of those sizes.
         """
         require_keywords(self._item, "roamcheck(…)", options, KEYWORDS)
         options = marker_options(self._item) | options

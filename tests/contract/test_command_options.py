@@ -105,6 +105,7 @@ FORMS = [
             ENGINE: TUNING,
             SPARK_ENGINE: SPARK,
             f"{CHECKER}.core.check.Check": "strict audit",
+            f"{COMMAND}.check.TimeLimit": "seconds",
         },
         needs={"--checkpoint saved": "resume", "--json -": "engine"},
         scenario={
@@ -130,6 +131,7 @@ FORMS = [
                 "no-reduction without fingerprint-bits"
             ),
             f"{CHECKER}.explorer.enumeration.batch.check_scenarios": "workers",
+            f"{COMMAND}.papers.enumerate.TimeLimit": "seconds",
         },
         needs={"--radio silent --losses 1": "traces", **CONSISTENT},
         slow=True,
@@ -145,6 +147,7 @@ FORMS = [
             ),
             f"{COMMAND}.papers.closure.check_scopes": "no-reduction without max-memory strict",
             f"{COMMAND}.papers.closure.HuntOutput": "first",
+            f"{COMMAND}.papers.closure.TimeLimit": "seconds",
             f"{COMMAND}.papers.closure.check_sizes": "debug",
         },
         slow=True,

@@ -95,7 +95,8 @@ REACHES = {
     "strict": "roamcheck.checker.core.check.Check",
     "audit": "roamcheck.checker.core.check.Check",
     "resume": "roamcheck.checker.core.engines.compiled.checkpoint.Checkpoint",
-    "seconds": SAMPLER,
+    ("seconds", "search"): SAMPLER,
+    "seconds": "roamcheck.checker.core.support.time_limit.require_seconds",
     "targets": "roamcheck.checker.explorer.sampling.hypothesis_guide.guided",
 }
 FUNCTIONS = ("load", "check", "search", "simulate", "probability", "validate", "replay")

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import replace
+from functools import partial
 from typing import Any
 
 from roamcheck.app import report
@@ -16,6 +17,7 @@ from roamcheck.app.options import (
 )
 from roamcheck.app.results import Reporter
 from roamcheck.checker.core.support.options import SCOPE_BOUNDS, EngineOptions
+from roamcheck.checker.core.support.time_limit import TimeLimit
 from roamcheck.checker.core.verdicts.exit_code import ExitCode
 from roamcheck.checker.core.verdicts.verdict import Progress
 from roamcheck.checker.explorer.closure.check import NOT_WITH_SIZES, check_scopes
@@ -38,9 +40,10 @@ def check_sizes(reporter: Reporter, options: CheckOptions, limits: EngineOptions
     limits = replace(limits, debug=False)  # here, --debug only shows tracebacks and output
     codes = []
     for world in WORLDS if options["world"] == BOTH_WORLDS else (options["world"],):
+        limit = TimeLimit(limits.seconds)
         with report.redirect_model_output():
             keywords["world"] = world
-            system = load_closure(**keywords)
+            system = limit.run(partial(load_closure, **keywords))
         output = HuntOutput(reporter, system, options["first"], activity="searching")
         with reporter.model_output(), report.status() as show:
             result = check_scopes(
@@ -48,6 +51,7 @@ def check_sizes(reporter: Reporter, options: CheckOptions, limits: EngineOptions
                 limits,
                 progress=lambda scope, snapshot: show(progress_text(scope, snapshot)),
                 on_finding=output.announce,
+                limit=limit,
             )
         output.finish(result)
         codes.append(result.exit_code)

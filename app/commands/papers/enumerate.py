@@ -24,7 +24,9 @@ from roamcheck.app.results import save_traces, trace_folder
 from roamcheck.checker.core.check import check_system
 from roamcheck.checker.core.support.interrupts import check_interrupt, defer_interrupts
 from roamcheck.checker.core.support.options import EngineOptions
+from roamcheck.checker.core.support.time_limit import TimeLimit, TimeLimitReached
 from roamcheck.checker.core.traces.stored.folder import TraceFolder
+from roamcheck.checker.core.verdicts.exit_code import worst
 from roamcheck.checker.core.verdicts.verdict import ExitCode
 from roamcheck.checker.explorer.enumeration.space import (
     DEFAULT_KINDS,
@@ -298,13 +300,20 @@ def check_all(options: CheckOptions, json_to: str | None, traces: str | None) ->
             check_interrupt()
         return summary.scenarios
 
-    code = run_enumeration(explore, options)
+    limit = TimeLimit(options["seconds"])
+    try:
+        code = limit.run(partial(run_enumeration, explore, options))
+    except TimeLimitReached:
+        code = ExitCode.INTERRUPTED
     seconds = monotonic() - start_time
     # Reaching `--at-most` may have left scenarios out.
     complete = code is None and (
         options["at_most"] is None or summary.scenarios < options["at_most"]
     )
-    if code is ExitCode.INTERRUPTED:
+    if code is ExitCode.INTERRUPTED and limit.has_stopped:
+        report.warn(f"warning: {limit} was reached; the results are partial")
+        code = worst([ExitCode.UNDECIDED, summary.exit_code])
+    elif code is ExitCode.INTERRUPTED:
         report.warn("interrupted; the results are partial")
     try:
         if summary.scenarios:

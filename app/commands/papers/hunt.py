@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
+from functools import partial
 from itertools import count
 from pathlib import Path
 
@@ -11,7 +12,9 @@ from roamcheck.app.commands.hunt_output import FindingOutput, search_options
 from roamcheck.app.options import given_options, load_options
 from roamcheck.app.results import Reporter, replay_options, wrap_command
 from roamcheck.app.sampling_options import SearchOptions
+from roamcheck.checker.core.results.out_of_time import in_time
 from roamcheck.checker.core.storage.files import read_text, write_text
+from roamcheck.checker.core.support.time_limit import TimeLimit
 from roamcheck.checker.core.traces.stored.folder import TraceFolder
 from roamcheck.checker.core.verdicts.exit_code import ExitCode
 from roamcheck.checker.explorer.closure.ladder import run_hunt
@@ -26,15 +29,18 @@ def hunt(
     reporter: Reporter, options: SearchOptions, progress_text: Callable[[SamplingProgress], str]
 ) -> ExitCode:
     """Run the hunt that the options describe, report it, and return its exit code."""
-    system = hunt_system(options)
+    limit = TimeLimit(options["seconds"], only_if_stalled=True)
+    system = limit.run(partial(hunt_system, options))
     output = HuntOutput(reporter, system, stops_at_first=options["first"])
     with reporter.model_output(), report.status() as show:
-        result = run_hunt(
+        search = partial(
+            run_hunt,
             system,
-            **search_options(options),
+            **search_options(options, limit),
             progress=lambda progress: show(progress_text(progress)),
             on_finding=output.announce,
         )
+        result = in_time(limit, search)
     output.finish(result)
     return result.exit_code
 

@@ -80,7 +80,8 @@ class StderrHandler(logging.Handler):
     """Logs to the current `sys.stderr`, which a progress line replaces while it is shown."""
 
     def emit(self, record: logging.LogRecord) -> None:
-        print_message(record.getMessage())
+        if not (getattr(record, "is_only_progress", False) and sys.stderr.isatty()):
+            print_message(record.getMessage())
 
 
 @contextmanager

@@ -36,7 +36,7 @@ class Alternation:
             system,
             limit=maxsize,
             first=options.first,
-            show=lambda activity: self.sampler.show_progress(activity),
+            show=lambda activity, _: self.sampler.show_progress(activity),
             on_violation=on_violation,
         )
         self.driver.steps_left = options.examples * options.max_steps // 2

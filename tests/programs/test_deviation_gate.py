@@ -11,7 +11,7 @@ from roamcheck.app.commands.check import check as check_command
 from roamcheck.checker.explorer.sampling import sampler
 from roamcheck.checker.explorer.sampling.search import search_system
 from roamcheck.programs.searches import interlude
-from roamcheck.programs.searches.deviations import gate
+from roamcheck.programs.searches.deviations import progress
 
 from .models.gated import (
     Raising,
@@ -51,10 +51,13 @@ def test_an_execution_is_counted_beyond_its_witness():
 
 
 @pytest.mark.parametrize("beats", [True, False])
-def test_a_long_check_says_once_what_is_left(beats, monkeypatch, caplog):
-    monkeypatch.setattr(gate, "SECONDS_BEFORE_NOTE", 0)
+def test_a_long_check_advises_once_and_repeats_what_is_left(beats, monkeypatch, caplog):
+    monkeypatch.setattr(progress, "SECONDS_BEFORE_NOTE", 0)
+    monkeypatch.setattr(progress, "MAX_SECONDS_BETWEEN_NOTES", 0)
     check(network(Server(beats=beats), always=[at_most_two]), deviations=1)
-    [note] = caplog.messages
+    note, *later = caplog.messages
+    assert later
+    assert all("level 1 has run" in each and "timers" not in each for each in later)
     assert "level 1 has run 0 of" in note
     assert ("Endless timers from gated.py:" in note) == beats
 

@@ -91,6 +91,9 @@ def with_note(
     return callback
 
 
-def log_note(note: str) -> None:
-    """A runtime must call this too: what it logs itself is hidden, as the model's output."""
-    LOG.warning("note: still searching: %s", note)
+def log_note(note: str, *, is_only_progress: bool = False) -> None:
+    """A runtime must call this too: what it logs itself is hidden, as the model's output.
+
+    A note that `is_only_progress` is left out where a progress line says the same.
+    """
+    LOG.warning("note: still searching: %s", note, extra={"is_only_progress": is_only_progress})

@@ -307,6 +307,7 @@ class Progress:
     expected: int | None = None  # estimated total states, extrapolated from the BFS levels
     compiled: int | None = None  # always None; callbacks written for 0.2.0 may read it
     task: str | None = None  # what is going on, if that is not a search of states
+    share_done: float | None = None  # of the task, from 0 to 1, if there is an estimate
 
 
 class StepFailed(Exception):

@@ -45,12 +45,14 @@ from roamcheck.programs.live.confirmation.leads import Leads
 from roamcheck.programs.live.ending import CALM_BOUND
 from roamcheck.programs.live.executor import CannotStart
 from roamcheck.programs.live.planned.execution import End
+from roamcheck.programs.live.planned.known_states import KnownStates
 from roamcheck.programs.searches.crash_traces import with_crash_trace
 
 from .epilogue import Epilogues
 from .housekeeping import housekeeping_notes
 from .levels import DeviationSearch
 from .outcomes import PlanOutcome, outcome_of
+from .progress import level_name, position, share_done
 from .runner import PlanRunner, failing, lead_of
 from .scrutiny import COMPARED, Evidence
 from .workers import PlanWorkers, WorkerDied, knowledge
@@ -79,12 +81,12 @@ class Driver:
         *,
         limit: int,
         first: bool,
-        show: Callable[[str], None],
+        show: Callable[[str, float], None],
         on_violation: ViolationListener | None,
         is_thorough: bool = False,
         workers: PlanWorkers | None = None,
     ) -> None:
-        """`first` ends a turn at a violation. `show` gets the progress in words.
+        """`first` ends a turn at a violation. `show` gets the progress in words, and as a share.
 
         Only a driver that `is_thorough` gathers the evidence that a `holds` needs.
         """
@@ -131,9 +133,10 @@ class Driver:
         """Return a driver that reports its violations to the caller of a check."""
         began = monotonic()
 
-        def show(task: str) -> None:
+        def show(task: str, share: float) -> None:
             if observe is not None:  # it has no states to count
-                observe(Progress(0, 0, frontier=0, depth=0, seconds=monotonic() - began, task=task))
+                seconds = monotonic() - began
+                observe(Progress(0, 0, 0, depth=0, seconds=seconds, task=task, share_done=share))
 
         return cls(
             check.builder.system,
@@ -218,11 +221,9 @@ class Driver:
         return ledger
 
     def show_progress(self, progress: SamplingProgress) -> None:
-        self.show(f"level {self.search.level}, {progress.activity or self.position()}")
-
-    def position(self) -> str:
         search = self.search
-        return f"{search.done[search.level]:,} of {search.known[search.level]:,} executions"
+        activity = progress.activity or position(search)
+        self.show(f"{level_name(search)}, {activity}", share_done(search))
 
     def explore(self, ledger: RunLedger, goes_on: Callable[[], bool]) -> Ending:
         """Run executions on one build of the model. Raises RebuildModel, ModelError."""
@@ -277,6 +278,7 @@ class Driver:
         if runner.confirmer.unexamined():
             self.confirm_leads(runner)
         elif (outcome := self.outcome_of_workers(runner)) is not None:
+            outcome = runner.add_marks(outcome)
             self.count(outcome, runner.ledger)
             self.search.accept(outcome)
         else:
@@ -311,8 +313,9 @@ class Driver:
             raise NeedsGraph from None
         if self.is_outdated(execution.end, runner.live.executor.layout.learned):
             self.restart()
+            runner.known = KnownStates()
             return
-        outcome = outcome_of(execution, runner.live)
+        outcome = runner.add_marks(outcome_of(execution, runner.live))
         is_sampled = self.number_of(outcome) in COMPARED
         self.count(outcome, ledger)
         if names := failing(execution):

@@ -8,8 +8,6 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from dataclasses import replace
-from math import inf
-from time import monotonic
 
 from roamcheck.checker.core.check import Check, Procedure
 from roamcheck.checker.core.diagnosis.run import log_note
@@ -40,9 +38,9 @@ from roamcheck.programs.live.planned.execution import End
 from roamcheck.programs.timing import LONG_DELAYS
 
 from .driver import ENGINE, Driver, found_verdicts
+from .progress import WorkloadNotes
 from .workers import ForkedWorkers, PlanWorkers
 
-SECONDS_BEFORE_NOTE = 30
 SECONDS_BEFORE_WORKERS = 3
 TOO_FAR = (
     "to get there, shorten that time in the model or slow down the faster loops; to leave it out,"
@@ -83,7 +81,7 @@ class Gate:
         self.evidence = driver.evidence
         self.epilogues = driver.epilogues
         self.has_advised = False
-        self.note_due = monotonic() + SECONDS_BEFORE_NOTE
+        self.notes = WorkloadNotes()
 
     @property
     def is_complete(self) -> bool:
@@ -96,22 +94,8 @@ class Gate:
         if self.driver.housekeeping and not self.has_advised:
             self.has_advised = True
             log_note("\n".join(self.driver.housekeeping))
-        if monotonic() >= self.note_due and self.driver.executions:
-            self.note_due = inf
-            log_note(self.workload())
+        self.notes.log_if_due(self.driver.search, self.driver.longest)
         return True
-
-    def workload(self) -> str:
-        """Say how much is left and what shortens it. A CI log has no spinner to tell."""
-        driver = self.driver
-        note = f"level {driver.search.level} has run {driver.position()}"
-        note += f", of up to {driver.longest:,} steps"
-        if places := sorted({site[0] for site in driver.search.root.habits.endless}):
-            note += (
-                f". Endless timers from {', '.join(places)} lengthen them, unless clock_limit or"
-                " dormant_timers stops those"
-            )
-        return note
 
     def result_of(self, ledger: RunLedger, ending: Ending) -> Result:
         driver = self.driver

@@ -30,6 +30,7 @@ class DeviationSearch:
         self.completed_level = -1
         self.done: Counter[int] = Counter()  # executions, by level
         self.known = Counter({0: 1})  # those that have been proposed so far
+        self.known_at_first = 1  # of the present level, when it began
         self.endings: Counter[End] = Counter()
         self.bounds: set[str] = set()  # of the model, that have cut an execution off
         self.doubts: dict[str, str] = {}  # by property
@@ -81,6 +82,7 @@ class DeviationSearch:
             self.completed_level = min(higher) - 1 if higher else self.limit
             if higher:
                 self.level = min(higher)
+                self.known_at_first = self.known[self.level]
                 self.stack = [self.root]
 
 

@@ -103,7 +103,7 @@ def pytest_configure(config: pytest.Config) -> None:
     text = (
         "check a model and assert its verdicts; keywords: scenario, protocol, readings, reading,"
         " world, assumptions, losses, repeats, properties, strict, audit, first,"
-        " deviations, examples, steps, seed,"
+        " deviations, workers, examples, steps, seed,"
     )
     config.addinivalue_line(
         "markers", f"roamcheck(...): {text} holds, violated, within, engine, max_states, debug"

@@ -9,6 +9,9 @@ The other runs compare the likeliest globals after each step, and all at their e
 changed a shared global, or needs an import, is void. It is repeated, watched, once that global is
 owned. So a run does not depend on what earlier runs have found.
 
+A run that begins with the very steps of an earlier one *retraces* them: with no hook, and with no
+comparison before its end.
+
 A *run on live objects* is one execution from the start, without snapshots, as in `search`. A global
 is *shared* until it is *owned*, when each program gets its own version. The *scan* has found the
 objects that the code can reach, and keeps a `Watch`, a shallow copy, of each. The *profile hook*
@@ -30,13 +33,13 @@ from roamcheck.nodes.errors import ModelError, RebuildModel
 from roamcheck.nodes.guards.external import is_file
 from roamcheck.nodes.guards.purity import Guards
 from roamcheck.nodes.guards.shared_state import COST_PER_CALL, is_boilerplate
-from roamcheck.nodes.guards.watches import Watch, read_opaque, touched
+from roamcheck.nodes.guards.watches import Shape, Watch, read_opaque, touched
 from roamcheck.nodes.learned import NOTHING_LEARNED, RebuildWith
 from roamcheck.nodes.objects.freezing import freeze
 from roamcheck.nodes.outcomes import HandlerCall
 from roamcheck.nodes.runtime import ELAPSE
 from roamcheck.programs.gaps import note_state
-from roamcheck.programs.kinds import is_program_class
+from roamcheck.programs.kinds import is_program_type
 from roamcheck.programs.runtime.discarded import COPIES
 from roamcheck.programs.runtime.refusals import RUNNING, Refused
 
@@ -48,8 +51,10 @@ if TYPE_CHECKING:
 T = TypeVar("T")
 STEPS_PER_WATCHED_STEP = 32
 WATCHED_STEPS_PER_INSPECTION = 32
+PYTHON_COST = 4  # a watch that native code cannot compare takes so many times as long
 MIN_WATCHED_STEPS = 300  # of a watched run, after its last new code
 HOOKED_WATCHED_STEPS = 8  # instead, if the hook stays on, and so notices any further new code
+MAX_HISTORIES = 1_000_000  # bounds the memory
 # The functions of `external.py` that no stub replaces, and that raise no audit event.
 UNSERVED = frozenset(
     {"times", "generate_time_safe"}
@@ -80,6 +85,11 @@ class LiveWatch:
         self.has_news = True  # whether the last watched run has met new code
         self.needs_hook = False
         self.sees_all_code = False  # whether unwatched steps have the hook too, to notice new code
+        # The checksums of the beginnings of runs, all of whose steps the hook has seen here.
+        self.histories: set[int | None] = set()
+        self.new_histories: list[int | None] = []  # of the present run, which may yet prove void
+        self.is_retracing = False  # whether the guards have seen the present step in another run
+        self.may_retrace = False  # not if that has made the run void
         self.steps = self.watched_steps = 0
         self.reviewed = 0, 0  # how many of the scan's values and watches `review_scan` has seen
         self.likeliest: list[Watch] = []
@@ -100,6 +110,7 @@ class LiveWatch:
         self.is_watching = is_due or ((self.has_news or self.needs_hook) and not self.sees_all_code)
         executed = len(guards.executed)
         void_length = 0
+        self.may_retrace = True
         while True:
             start = self.steps
             self.watch_until = start + void_length + self.watch_length()
@@ -109,8 +120,11 @@ class LiveWatch:
             guards.require_unchanged(shared.unswappable, "a program")
             if not self.is_void:
                 self.has_news = len(guards.executed) > executed
+                if self.sees_all_code and len(self.histories) < MAX_HISTORIES:
+                    self.histories.update(self.new_histories)
                 return result  # type: ignore[return-value]
             self.is_watching = True
+            self.may_retrace = False
             void_length = max(void_length, self.steps - start)
 
     def watch_length(self) -> int:
@@ -131,6 +145,7 @@ class LiveWatch:
         shared = self.shared
         known = self.knowledge()
         self.is_void = False
+        self.new_histories = []
         alarm: Any = self
         sys.meta_path.insert(0, alarm)
         self.guards.live_call = self.call
@@ -142,6 +157,7 @@ class LiveWatch:
             return None
         finally:
             self.guards.live_call = None
+            self.is_retracing = False
             sys.meta_path.remove(alarm)
             shared.recover()
             shared.own_changes(None)
@@ -179,8 +195,9 @@ class LiveWatch:
         for watch in self.shared.by_priority():
             # Some readers make new objects each time, so that the quick test always fails.
             is_quick = watch.read is not read_opaque and watch.is_untouched()
-            if is_quick and watch.cost() <= budget and not is_boilerplate(watch):
-                budget -= watch.cost()
+            cost = watch.cost() * (PYTHON_COST if watch.shape is Shape.OTHER else 1)
+            if is_quick and cost <= budget and not is_boilerplate(watch):
+                budget -= cost
                 self.likeliest.append(watch)
 
     # ---- steps -----------------------------------------------------------------------------------
@@ -195,6 +212,8 @@ class LiveWatch:
         """
         if where.event == ELAPSE:  # it moves a clock, and runs none of the user's code
             return handle()
+        if self.is_retracing and self.may_retrace:
+            return self.retrace(effects, handle)
         self.steps += 1
         if self.is_watching and self.steps > self.watch_until:
             self.review_scan()
@@ -215,9 +234,18 @@ class LiveWatch:
             self.is_watching = True
             self.watch_until = max(self.watch_until, self.steps + self.watch_length())
         self.compare(effects.node, where)
-        if is_hooked and is_program_class(type(effects.node)):
+        if is_hooked and is_program_type(type(effects.node)):
             self.inspect(effects)
         return result
+
+    def retrace(self, effects: LiveCall, handle: Callable[[], T]) -> T:
+        """Take a step that has passed the guards before. If it now fails, they must see why."""
+        try:
+            with effects.definition.stubs:
+                return handle()
+        except Exception:
+            self.is_void = True
+            raise VoidRun from None
 
     def compare(self, node: Any, where: object) -> None:
         """Raise VoidRun if a step has changed a shared global, or ModelError if it may not.

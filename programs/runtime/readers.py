@@ -28,7 +28,7 @@ from typing import Any
 
 from roamcheck.nodes.objects.adapters import Adapter
 from roamcheck.nodes.objects.class_layout import ClassLayout, class_layout, python_slots
-from roamcheck.nodes.objects.forms import OPAQUE
+from roamcheck.nodes.objects.forms import OPAQUE, UnsupportedState
 from roamcheck.nodes.objects.interpreter import WORD, read_bytes
 from roamcheck.nodes.records import record
 from roamcheck.programs.sealing import is_opaque, opaque_layout
@@ -46,12 +46,14 @@ class Reader:
     """How to compare the instances of a class and its subclasses, which are never rebuilt.
 
     `read` returns the parts to compare. With `is_whole`, these are all: attributes are left out.
-    With `is_value`, sharing an instance does not differ from copying it.
+    With `is_value`, sharing an instance does not differ from copying it. One that leaves out what
+    could matter has an `assumption`, in which "{}" stands for the nodes.
     """
 
     read: Callable[[Any], Iterable[Any]]
     is_whole: bool = False
     is_value: bool = False
+    assumption: str = ""
 
 
 def reader_layout(
@@ -62,16 +64,20 @@ def reader_layout(
         return opaque_layout(kind)
     for base in kind.__mro__:
         if reader := readers.get(base):
-            return ClassLayout(
-                kind=kind,
-                base=base,
-                # OPAQUE means that it can be compared, but not rebuilt.
-                adapter=Adapter(OPAQUE, reader.read),
-                slots={} if reader.is_whole else python_slots(kind),
-                has_dict=bool(kind.__dictoffset__) and not reader.is_whole,
-                has_identity=not reader.is_value,  # whether it matters who shares an instance
-            )
+            return layout_by(reader, kind, base)
     return class_layout(kind)
+
+
+def layout_by(reader: Reader, kind: Any, base: type) -> ClassLayout:
+    return ClassLayout(
+        kind=kind,
+        base=base,
+        # OPAQUE means that it can be compared, but not rebuilt.
+        adapter=Adapter(OPAQUE, reader.read),
+        slots={} if reader.is_whole else python_slots(kind),
+        has_dict=bool(kind.__dictoffset__) and not reader.is_whole,
+        has_identity=not reader.is_value,  # whether it matters who shares an instance
+    )
 
 
 def read_future(future: Any) -> tuple[object, ...]:
@@ -201,4 +207,41 @@ READERS: dict[type, Reader] = {
     Elapsed: Reader(Elapsed.compared, is_whole=True, is_value=True),
     Instant: Reader(Instant.compared, is_whole=True, is_value=True),
     **dict(helper_readers()),
+}
+
+
+def read_engine(engine: Any) -> Iterator[object]:
+    """Read an engine of SQLAlchemy by its pool. Whoever has taken a connection is unreadable."""
+    pool = engine.pool
+    kind = type(pool).__name__
+    if kind == "AsyncAdaptedQueuePool":
+        queue = vars(pool._pool).get("_queue")  # which is made on first use
+        records = [] if queue is None else [*queue._queue]
+    elif kind == "QueuePool":
+        records = [*pool._pool.queue]
+    elif kind == "NullPool":
+        records = []
+    else:
+        raise UnsupportedState(f"a {kind}")
+    yield from (kind, engine.url.render_as_string(), dict(engine.get_execution_options()))
+    yield vars(pool).get("_overflow")  # counts the connections, so that a leak shows
+    for each in records:
+        yield from (each.driver_connection, each.fresh, vars(each).get("info"))
+        # The times by which the pool decides whether to replace the connection.
+        if pool._recycle > -1 or pool._invalidate_time or each._soft_invalidate_time:
+            yield each.starttime, pool._invalidate_time, each._soft_invalidate_time
+
+
+def read_session_maker(maker: Any) -> Iterable[object]:
+    return (maker.kw,)
+
+
+POOLS_ONLY = "the engines of SQLAlchemy in {} keep no state but the connections in their pools"
+# By the name of a class, since its package need not be installed. Only fingerprints use these.
+LIBRARY_READERS = {
+    "frozenlist._frozenlist:FrozenList": Reader(lambda items: (items.frozen, *items)),
+    "sqlalchemy.engine.base:Engine": Reader(read_engine, is_whole=True, assumption=POOLS_ONLY),
+    "sqlalchemy.ext.asyncio.engine:AsyncEngine": Reader(lambda e: (e.sync_engine,), is_whole=True),
+    "sqlalchemy.orm.session:sessionmaker": Reader(read_session_maker, is_whole=True),
+    "sqlalchemy.ext.asyncio.session:async_sessionmaker": Reader(read_session_maker, is_whole=True),
 }

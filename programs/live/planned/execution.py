@@ -17,6 +17,7 @@ from roamcheck.model.compiler.budget import RENEW
 from roamcheck.model.compiler.faults.common_clock import MARGIN
 from roamcheck.model.compiler.steps import CUTTING, DELIVER_TOGETHER
 from roamcheck.model.interface import Property
+from roamcheck.programs.globals.guards import OwningGuards
 from roamcheck.programs.live.events import ENVIRONMENT, Event, EventKey, Rank
 from roamcheck.programs.live.observer import ProgramObserver
 from roamcheck.programs.live.replays import LiveRun
@@ -27,9 +28,11 @@ from roamcheck.programs.live.timers import Timer
 from .alternatives import FREE, USUAL, Alternatives
 from .goals import Goals
 from .holds import Hold
+from .known_states import KnownStates, Trail
 from .landings import followers, landings, may_overlap, merges
 from .lengths import Reactions
 from .log import DeviationLog
+from .lookout import Lookout
 from .plans import START, Delay, Habits, Move, Plan, Point, Prolong, Take, checksum
 from .routine import Routine
 from .start_up import StartUp
@@ -47,10 +50,14 @@ class End(StrEnum):
     IMPOSSIBLE = "impossible"  # the model does not allow the last deviation, so this is no run
 
 
+PASSING = (End.REST, End.CALM, End.STEP_BOUND)
+
+
 class Execution:
     """Runs when it is created. Its `branches` go up to the level `limit`.
 
     It watches whether the `liveness` properties settle, and goes on after an `ignored` failure.
+    With no deviation left, it ends in a `known` state.
     """
 
     def __init__(
@@ -62,6 +69,7 @@ class Execution:
         liveness: Sequence[Property] = (),
         ignored: Collection[str] = (),
         on_step: Callable[[int], None] = lambda _: None,
+        known: KnownStates | None = None,
     ) -> None:
         self.plan = plan
         self.ignored = ignored
@@ -72,6 +80,13 @@ class Execution:
         if self.moves and isinstance(self.moves[0], Take) and self.moves[0].point == START:
             start = self.moves[0]
             self.moves.popleft()
+        guards = self.executor.objects.classes.guards
+        assert isinstance(guards, OwningGuards)
+        self.watch = guards.live_watch
+        # Most steps before the last move are those of the execution that has proposed it.
+        passed = (m.point.number for m in plan.moves if m.point.history in self.watch.histories)
+        self.first_new_point = max(passed, default=START.number)
+        self.watch.is_retracing = self.first_new_point > START.number
         self.run = LiveRun.begin(observer, ScriptedStart(start.script))
         choices = self.executor.ordered_scripts.choices
         self.point = Point(0, checksum(*self.executor.scripts.taken))
@@ -89,6 +104,8 @@ class Execution:
         self.refused: set[EventKey] = set()  # the events that have proved disabled in this state
         self.starved: Timer | None = None
         self.failing_when_calm: list[str] = []  # the properties that would fail at rest
+        self.lookout = None if known is None or self.alternatives.room else Lookout(self, known)
+        self.is_foreseen = False  # whether it has ended because its future is known
         if not self.moves:
             self.alternatives.vary(start, choices)
         self.end = self.complete()
@@ -97,13 +114,21 @@ class Execution:
         end = self.mishap()
         while end is None:
             self.on_step(len(self.run.taken))
+            self.watch.is_retracing = self.point.number < self.first_new_point
+            if self.moves or self.holds or self.alternatives.room:  # so a plan may lead here
+                self.watch.new_histories.append(self.point.history)
             self.renew_moves()
             end = self.decide()
             end = self.mishap() or end
             self.point = self.point._replace(number=self.point.number + 1)
+        self.watch.is_retracing = False
         # The execution that proposed this plan got as far as its last deviation.
         if end is not End.FAILURE and any(move.point.history is not None for move in self.moves):
             return End.LOST
+        if self.is_foreseen:
+            return end
+        if self.lookout is not None and end in PASSING:
+            self.lookout.finish(end, is_at_rest=end is End.REST, is_at_bound=end is End.STEP_BOUND)
         if end in (End.CALM, End.STEP_BOUND) and not self.start_up.has_waited_in_vain:
             self.starved = self.routine.starved()
             return self.judge_calm() or end
@@ -139,6 +164,14 @@ class Execution:
         if self.start_up.has_waited_in_vain:  # so this was not the natural run
             return self.plan.habits._replace(late_ports=self.start_up.opened_late)
         return self.routine.habits_at_bound() if self.end is End.STEP_BOUND else self.plan.habits
+
+    @property
+    def marks(self) -> Trail | None:
+        """What `KnownStates` may learn: nothing after a failure or a doubt, even in an epilogue."""
+        is_unmet = self.goals.suspected or self.goals.unjudged or self.failing_when_calm
+        if self.lookout is None or self.end not in PASSING or is_unmet or self.starved:
+            return None
+        return self.lookout.trail if self.habits == self.plan.habits else None
 
     @property
     def branches(self) -> list[Plan]:
@@ -177,7 +210,16 @@ class Execution:
                 self.alternatives.surcharge = 0
                 self.alternatives.offer(Prolong(self.point), cost=USUAL)
                 return end
+            if self.lookout and self.is_idle(event) and (end := self.lookout.look(calm=End.CALM)):
+                self.is_foreseen = True
+                return end
         return self.go_on(event)
+
+    def is_idle(self, event: Event | None) -> bool:
+        """Return whether time is about to pass, and no deviation has any effect left."""
+        if event is None or event.rank is not Rank.TIME or event.wait <= self.schedule.lag:
+            return False
+        return not (self.holds or self.released or self.refused or self.start_up.early)
 
     def natural_event(self) -> Event | None:
         early = None

@@ -98,12 +98,28 @@ class Reactions:
 
     def shifts(self, lengthening: Lengthening) -> Iterator[int]:
         """Yield the lengths at which a timer that the late input starts passes an older one."""
-        plan, position, began, ended, *_ = lengthening
+        _, position, began, ended, *_ = lengthening
         older = [timer for timer in self.fired if self.set_at[timer] <= position]
         for timer in self.fired:
-            is_started = self.set_at[timer] > position and timer.due - timer.duration == ended
-            if is_started and timer.site not in plan.habits.beats:
+            if self.is_shifted(timer, lengthening):
                 yield from (ended - began + other.due - timer.due + MARGIN for other in older)
+
+    def is_shifted(self, timer: Timer, lengthening: Lengthening) -> bool:
+        plan, position, _, ended, *_ = lengthening
+        is_started = self.set_at[timer] > position and timer.due - timer.duration == ended
+        return is_started and timer.site not in plan.habits.beats
+
+    def awaited(self, lengthening: Lengthening) -> list[Timer]:
+        """In an idle state, return the pending timers that may add to `shifts` if they fire."""
+        pending = [*self.schedule.timers]
+        timers = [*self.fired, *pending]
+        shifted = [timer for timer in timers if self.is_shifted(timer, lengthening)]
+        older = [timer for timer in timers if self.set_at[timer] <= lengthening.position]
+        return [timer for timer in pending if timer in shifted + older] if shifted and older else []
+
+    def awaits_reading(self, lengthening: Lengthening) -> bool:
+        """Return whether `longer` will give another plan if a clock is read from now on."""
+        return lengthening.by_clock is not None and self.last_reading <= lengthening.position
 
     def bisections(self, plan: Plan, position: int) -> Iterator[Plan]:
         """Yield the middle of each part of a plan's span in which the reaction changes."""

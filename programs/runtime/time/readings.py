@@ -1,4 +1,4 @@
-"""Hand out *readings*, the results of `time.time()` and the like, and learn what they reveal.
+"""Hand out readings, and learn what they reveal.
 
 Two states may count as equal only if the program cannot tell them apart by its readings. How much
 of the time a state holds for that is the node's *level*:
@@ -8,7 +8,7 @@ of the time a state holds for that is the node's *level*:
     ABSOLUTE  the time itself; readings are subclasses of `float` and `int`
     PLAIN     the same, but readings are real numbers, whose uses cannot be seen
 
-Below PLAIN a reading is a *stand-in*, which calls a `need_` method here if it is used in a way that
+Below PLAIN a reading is a stand-in, which calls a `need_` method here if it is used in a way that
 the state does not determine. The need is noted in `precision`, which all copies of all nodes share,
 and the search starts again. So the level and the memory are fixed within one search, and only grow
 from one to the next. Times and durations are in nanoseconds.
@@ -43,6 +43,10 @@ RELATIVE, PHASE, ABSOLUTE, PLAIN = range(4)
 MILLISECOND = 1_000 * MICROSECOND
 # Steps that read the absolute time while no timer fires. Later ones would make states forever.
 MAX_DRIFTING_STEPS = 20
+# These functions of asyncio turn a delay into a deadline. Each has the number of readings that
+# it takes from there to the timer. A deadline that the program supplies, as to `timeout_at`, has
+# readings beyond these, and rightly so: when it comes due reveals the time.
+READINGS_OF_WAIT = {"BaseEventLoop.call_later": 2, "timeout": 3}
 
 
 class Observer(Protocol):
@@ -83,6 +87,8 @@ class Readings:
         self.tells_order = bool(self.limit("order")) and self.level < ABSOLUTE  # of the calls
         # What has been handed out.
         self.calls = 0  # numbers the readings, which breaks ties between equal times
+        self.waiting_calls = 0  # those of them that have only served to wait for some duration
+        self.absolute_uses = 0  # of the time without a reading, as in a UUID or a file's date
         self.latest = EPOCH  # of the readings, and the deadlines computed from them
         self.is_exposed = False  # whether code outside asyncio has got a stand-in
         self.found: set[Moment] | None = None  # during `rank_readings`
@@ -101,6 +107,10 @@ class Readings:
         if self.precision.has_common_clock:
             return self.drift > 0
         return self.is_exposed or not self.has_stand_ins
+
+    def time_uses(self) -> tuple[int, ...]:
+        """On a common clock, return counts that change when the program may learn the time."""
+        return self.drift, self.calls - self.waiting_calls, self.absolute_uses
 
     def phase(self) -> int | None:
         """Return the fraction of the current second, if states hold just that of the time."""
@@ -122,7 +132,7 @@ class Readings:
         return stamp(self, moment, number, unit) if self.has_stand_ins else number
 
     def new_moment(self, is_wall: bool = False, is_exact: bool = False) -> Moment:
-        """Record one call of the clock: its number, and its *era* unless its time is exact.
+        """Record one call of the clock: its number, and its era unless its time is exact.
 
         The era changes with each input that could have come later, such as a message. So the time
         between two readings is exact only if their eras are equal.
@@ -146,6 +156,7 @@ class Readings:
         if module.startswith("logging."):  # a record's time influences nothing
             return in_unit(EPOCH, unit)
         if module.startswith(LIBRARY) and not as_date:
+            self.waiting_calls += READINGS_OF_WAIT.get(frame.f_code.co_qualname, 0)
             return self.read(unit, is_wall)
         # Code whose timers the user has silenced needs no warning either.
         is_exact = self.time.is_on_time or self.is_dormant(frame)
@@ -295,6 +306,7 @@ class Readings:
     def need_absolute(self) -> None:
         """Have states hold the time itself. That is costly, so remember which line to blame."""
         self.need("level", ABSOLUTE)
+        self.absolute_uses += 1
         if self.name not in self.precision.reasons:
             self.precision.reasons[self.name] = place_of(sys._getframe(1))
 

@@ -45,6 +45,7 @@ from roamcheck.programs.live.confirmation.leads import Leads
 from roamcheck.programs.live.ending import CALM_BOUND
 from roamcheck.programs.live.executor import CannotStart
 from roamcheck.programs.live.planned.execution import End
+from roamcheck.programs.live.planned.known_states import KnownStates
 from roamcheck.programs.searches.crash_traces import with_crash_trace
 
 from .epilogue import Epilogues
@@ -277,6 +278,7 @@ class Driver:
         if runner.confirmer.unexamined():
             self.confirm_leads(runner)
         elif (outcome := self.outcome_of_workers(runner)) is not None:
+            outcome = runner.add_marks(outcome)
             self.count(outcome, runner.ledger)
             self.search.accept(outcome)
         else:
@@ -311,8 +313,9 @@ class Driver:
             raise NeedsGraph from None
         if self.is_outdated(execution.end, runner.live.executor.layout.learned):
             self.restart()
+            runner.known = KnownStates()
             return
-        outcome = outcome_of(execution, runner.live)
+        outcome = runner.add_marks(outcome_of(execution, runner.live))
         is_sampled = self.number_of(outcome) in COMPARED
         self.count(outcome, ledger)
         if names := failing(execution):

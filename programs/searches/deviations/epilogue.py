@@ -290,7 +290,7 @@ class Epilogues:
 
         def go_on(execution: Execution) -> None:
             nonlocal latest
-            is_calm = execution.end in (End.CALM, End.STEP_BOUND)
+            is_calm = execution.end in (End.CALM, End.STEP_BOUND) and not execution.is_foreseen
             if is_calm and self.warning is None and not execution.starved:
                 epilogue = Epilogue(execution, precision, longest, until)
                 if not epilogue.has_failed:

@@ -9,6 +9,7 @@ from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
 from roamcheck.model.compiler.predicates.properties import function_label
 from roamcheck.programs.live.model import LiveModel
 from roamcheck.programs.live.planned.execution import End, Execution
+from roamcheck.programs.live.planned.known_states import Trail
 from roamcheck.programs.live.planned.plans import Plan
 
 # Why a property cannot pass, although no execution has violated it.
@@ -31,6 +32,7 @@ class PlanOutcome(NamedTuple):
     branches: list[Plan]
     doubts: dict[str, str]  # by property
     bounds: list[str]  # of the model, that have cut the execution off
+    marks: Trail | None = None  # for `KnownStates`
     news: frozenset[Hashable] = frozenset()  # what a worker has added to its `knowledge`
 
 
@@ -42,6 +44,7 @@ def outcome_of(execution: Execution, live: LiveModel) -> PlanOutcome:
         branches=execution.branches,
         doubts=doubts_of(execution, [NO_EXCEPTION, *live.properties]),
         bounds=exceeded_bounds(live) if execution.end is End.CUT_OFF else [],
+        marks=execution.marks,
     )
 
 

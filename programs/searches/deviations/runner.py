@@ -11,10 +11,12 @@ from roamcheck.programs.live.confirmation.confirmer import Confirmer
 from roamcheck.programs.live.confirmation.leads import Effort, Lead, Leads
 from roamcheck.programs.live.model import LiveModel
 from roamcheck.programs.live.planned.execution import Execution
+from roamcheck.programs.live.planned.known_states import KnownStates
 from roamcheck.programs.live.planned.plans import Plan
 from roamcheck.programs.model.nodes import precision_in
 
 from .epilogue import Epilogues
+from .outcomes import PlanOutcome
 from .scrutiny import Evidence, Scrutiny, scrutinized_model
 
 
@@ -33,6 +35,7 @@ class PlanRunner:
         self.ledger = ledger
         self.limit = limit
         self.epilogues = epilogues
+        self.known = KnownStates()
         if evidence is None:
             self.live = LiveModel(builder, ledger)
         else:
@@ -57,6 +60,7 @@ class PlanRunner:
             liveness=[prop for prop in live.liveness() if prop.name not in decided],
             ignored=ignored,
             on_step=on_step,
+            known=None if ignored else self.known,
         )
 
         def attempt(go_on: Callable[[Execution], None]) -> Execution:
@@ -72,6 +76,15 @@ class PlanRunner:
         if self.epilogues is None or plan.level < level:
             return attempt(lambda _: None)
         return self.epilogues.follow(attempt, precision_in(live.builder))
+
+    def add_marks(self, outcome: PlanOutcome) -> PlanOutcome:
+        """Learn an accepted execution's states. Return it as it ends with all that are known."""
+        join = outcome.marks and self.known.add(outcome.marks)
+        if not join:
+            return outcome
+        for node, text in join.assumptions:
+            precision_in(self.live.builder).assume(node, text)
+        return outcome._replace(end=join.end, steps=join.steps)
 
 
 def run(

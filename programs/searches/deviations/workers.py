@@ -25,6 +25,7 @@ from roamcheck.nodes.analysis.origins import short_path
 from roamcheck.nodes.errors import RoamcheckError
 from roamcheck.nodes.overriding import override
 from roamcheck.programs.live.planned.execution import End
+from roamcheck.programs.live.planned.known_states import Entry
 from roamcheck.programs.live.planned.plans import Plan
 from roamcheck.programs.model.nodes import ProgramNodes
 
@@ -147,6 +148,18 @@ class PlanWorkers(ABC):
         """End the processes. A later call of `outcome` starts new ones."""
 
 
+def open_plans(
+    outcomes: Mapping[Plan, PlanOutcome | None], stack: list[Plan], level: int
+) -> Iterator[Plan]:
+    """Yield the plans without an outcome, about in the order in which the search needs them."""
+    for plan in reversed(stack):
+        if plan not in outcomes:
+            yield plan
+        elif (outcome := outcomes[plan]) is not None:
+            branches = [each for each in reversed(outcome.branches) if each.level <= level]
+            yield from open_plans(outcomes, branches, level)
+
+
 class ForkedWorker:
     """A copy of the main process, as that was when this got its first plan."""
 
@@ -156,18 +169,23 @@ class ForkedWorker:
         self.process = ForkedFunction(self.answer)
         self.plan: Plan | None = None  # that it is running
         self.is_stale = False  # a new copy would know more
+        self.sent = len(runner.known.entries)  # it has so many of the marks
 
     def begin(self, plan: Plan, level: int) -> None:
         self.plan = plan
-        self.process.send((plan, level))
+        entries = self.runner.known.entries[self.sent :]
+        self.sent += len(entries)
+        self.process.send((plan, level, entries))
 
-    def answer(self, request: tuple[Plan, int]) -> PlanOutcome | None:
+    def answer(self, request: tuple[Plan, int, list[Entry]]) -> PlanOutcome | None:
         if self.speculator is None:
             gc.freeze()  # or else the first collection copies the whole heap
             # The standard library reseeds `random` and renews its locks after a fork.
             self.runner.live.executor.objects.classes.guards.rebase()
             self.speculator = Speculator(self.runner)
-        return self.speculator.outcome(*request)
+        plan, level, entries = request
+        self.runner.known.extend(entries)
+        return self.speculator.outcome(plan, level)
 
 
 class ForkedWorkers(PlanWorkers):
@@ -211,23 +229,14 @@ class ForkedWorkers(PlanWorkers):
             self.workers.remove(worker)
         running = {worker.plan for worker in self.workers} - {None}
         idle = [worker for worker in self.workers if worker.plan is None]
-        open_plans = self.expected(search.stack, search.level)
-        unclaimed = (plan for plan in open_plans if plan not in running)
+        expected = open_plans(self.outcomes, search.stack, search.level)
+        unclaimed = (plan for plan in expected if plan not in running)
         for plan in islice(unclaimed, self.count - len(running)):
             if not idle:
                 idle.append(ForkedWorker(runner))
                 self.workers += idle
             idle.pop().begin(plan, search.level)
             running.add(plan)
-
-    def expected(self, stack: list[Plan], level: int) -> Iterator[Plan]:
-        """Yield the plans without an outcome, about in the order in which the search needs them."""
-        for plan in reversed(stack):
-            if plan not in self.outcomes:
-                yield plan
-            elif (outcome := self.outcomes[plan]) is not None:
-                branches = [each for each in reversed(outcome.branches) if each.level <= level]
-                yield from self.expected(branches, level)
 
     def collect(self, timeout: float) -> None:
         busy = {each.process.connection: each for each in self.workers if each.plan is not None}

@@ -1,0 +1,211 @@
+"""Tell whether two idle states of live runs have the same future.
+
+A *fingerprint* is a digest of all that decides how a run goes on. It has the frozen form of each
+node, as a search of states compares it: its tasks, own globals, disk and random draws. It also has
+the network, the order in which its events have waited, and the responses that `leads_to` awaits. If
+any of that cannot be read, there is no fingerprint.
+
+The difficulty is time. On the common clock, a reading is a plain number, which a program may keep
+as a date, an integer or a text. A token that expires after 20 s thus looks the same in every round
+of a loop. So a state has two fingerprints:
+
+* The *timed* one includes the time. But each reading makes the later ones a microsecond greater, so
+  after a retry no state would equal any other. Hence all clocks, and all floats that look like
+  their readings, are set back by the same few microseconds. Their order and distances stay.
+* The *timeless* one has only the time until each deadline of asyncio. It stands for a state only
+  if no program reads its clock afterwards, which `clock_uses` shows.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Sequence
+from copy import copy
+from functools import partial
+from typing import Any, NamedTuple
+
+from roamcheck.nodes.class_caches import class_cache
+from roamcheck.nodes.objects.class_layout import ClassLayout
+from roamcheck.nodes.objects.forms import DOUBLE, FLOAT, RECORD_LENGTH, Form, Term, digest
+from roamcheck.nodes.objects.freezing import freeze
+from roamcheck.nodes.objects.references import References
+from roamcheck.nodes.snapshot import Packet, Snapshot, is_snapshot
+from roamcheck.programs.live.network import is_program
+from roamcheck.programs.live.schedule import Schedule
+from roamcheck.programs.runtime.readers import LIBRARY_READERS, Reader, layout_by
+from roamcheck.programs.runtime.time.clock import Clock
+from roamcheck.programs.runtime.time.timeline import EPOCH, MICROSECOND, SECOND, UPTIME, YEAR
+from roamcheck.programs.sealing import refuse_to_read
+
+# Their `_when` is the deadline of a timer, which the clock holds too.
+DEADLINES = ("asyncio.events:TimerHandle", "asyncio.timeouts:Timeout")
+READERS: dict[type, Reader] = {
+    Clock: Reader(Clock.compared_without_time, is_whole=True),
+    Packet: Reader(lambda packet: (packet.digest,), is_whole=True, is_value=True),
+    Snapshot: Reader(refuse_to_read, is_whole=True),  # only its own process can tell which it is
+}
+
+
+class Fingerprint(NamedTuple):
+    exact: str  # the timed one, with no clock set back
+    timed: str
+    timeless: str | None  # None if the time matters even without a reading
+    readers: tuple[str, ...]  # the programs that have read their clocks
+    assumptions: tuple[tuple[str, str], ...]  # on which it relies, each with its node
+
+
+class Reading(NamedTuple):
+    """A float that lies near the time of a clock."""
+
+    bits: bytes
+    microseconds: int  # since the start of the run
+    is_deadline: bool
+
+
+class Fingerprints:
+    """Takes those of one run. `context` is whatever else the caller's future depends on."""
+
+    def __init__(self, schedule: Schedule) -> None:
+        self.schedule = schedule
+        self.names = schedule.executor.names
+        objects = schedule.executor.objects
+        assert objects is not None
+        self.references = with_readers(objects.classes.references)
+        self.size = 0  # the objects that the latest one has read
+
+    def clocks(self) -> Iterator[Clock]:
+        for name in self.names:
+            if is_program(node := self.schedule.run.node(name).node):
+                yield node.restore()._loop.clock
+
+    def clock_uses(self) -> list[object]:
+        """Return a value that changes whenever a program may have learned the time."""
+        return [clock.readings.time_uses() for clock in self.clocks()]
+
+    def take(self, context: object) -> Fingerprint | None:
+        schedule = self.schedule
+        clocks = {clock.name: clock for clock in self.clocks()}
+        drifts = {name: clock.readings.drift // MICROSECOND for name, clock in clocks.items()}
+        readers = tuple(name for name, drift in drifts.items() if drift)
+        setback = min((drifts[name] for name in readers), default=0)
+        shapes, exact, timed, timeless = [], [], [], []
+        assumptions: list[tuple[str, str]] = []
+        self.size = 0
+        for name, value in self.parts(context):
+            frozen = freeze(value, self.references, lenient=True)
+            self.size += len(frozen.form)
+            shape = Shape(frozen.form)
+            if frozen.unreadable or any(map(self.is_ambiguous, shape.numbered_names)):
+                return None
+            drift = drifts.get(name, 0)
+            # A program that has never read its clock has no drift to lose.
+            own_setback = setback if drift else 0
+            now = schedule.now + drift
+            shapes.append(shape.form)
+            exact.append((drift, [each.bits for each in shape.readings]))
+            if own_setback:
+                timed.append((drift - setback, [r.microseconds - setback for r in shape.readings]))
+            else:
+                timed.append(exact[-1])
+            ages = (r.microseconds - now if r.is_deadline else r.bits for r in shape.readings)
+            timeless.append([*ages])
+            assumptions += [(name, text) for text in sorted(shape.assumptions)]
+        common = digest((shapes, readers))
+        is_time_seen = any(c.tick is not None or c.precision.is_observed for c in clocks.values())
+        return Fingerprint(
+            exact=digest((common, schedule.now, exact)),
+            timed=digest((common, schedule.now, timed)),
+            timeless=None if is_time_seen else digest((common, timeless)),
+            readers=readers,
+            assumptions=tuple(assumptions),
+        )
+
+    def parts(self, context: object) -> Iterator[tuple[str, object]]:
+        """Yield each node's object with its name, and then all else."""
+        schedule = self.schedule
+        run = schedule.run
+        surroundings = []
+        for name in self.names:
+            state = run.node(name)
+            is_live = is_snapshot(state.node)
+            yield name, state.node.restore() if is_live else state.node
+            timers = [*state.node.live.timers.items()] if is_live else None
+            surroundings.append((sorted(state.links), state.up, state.clocks, timers))
+        queues = schedule.lister.waiting.items()
+        waiting = sorted((serial, repr(queue)) for queue, items in queues for serial in items)
+        order = [queue for _, queue in waiting]
+        sites = [(t.node, t.site, t.due - schedule.now, t.duration) for t in schedule.timers]
+        network = run.state[len(self.names) :]
+        yield "", (surroundings, network, order, sites, sorted(run.observer.awaiting), context)
+
+    def is_ambiguous(self, name: str) -> bool:
+        """Return whether another process may have given a name to a namesake."""
+        return name in self.references.local_names
+
+
+class Shape:
+    """Splits a form into the floats that may be `readings` of a clock, and a `form` without."""
+
+    def __init__(self, form: Form) -> None:
+        self.readings: list[Reading] = []
+        self.assumptions: set[str] = set()
+        self.numbered_names: set[str] = set()
+        self.form = self.blanked(form)
+
+    def blanked(self, terms: Sequence[Term]) -> tuple[Term, ...]:
+        return tuple([self.term(each) if type(each) is tuple and each else each for each in terms])
+
+    def term(self, term: Term) -> Term:
+        """`term` may also be a plain tuple of terms. Only real floats have bytes after the tag."""
+        if len(term) == 2 and type(name := term[1]) is not tuple:
+            if term[0] == FLOAT and type(name) is bytes and len(name) == DOUBLE.size:
+                return self.number(term)
+            if type(name) is str and "#" in name:
+                self.numbered_names.add(name)
+        elif len(term) == RECORD_LENGTH and type(name := term[1]) is str:
+            if "#" in name:
+                self.numbered_names.add(name)
+            if (reader := LIBRARY_READERS.get(name)) is not None and reader.assumption:
+                self.assumptions.add(reader.assumption)
+            if name in DEADLINES and type(term[4]) is tuple:
+                return *self.blanked(term[:4]), tuple(map(self.attribute, term[3], term[4]))
+        return self.blanked(term)
+
+    def attribute(self, name: str, value: Term) -> Term:
+        if name.lstrip(".") == "_when" and type(value) is tuple and value[0] == FLOAT:
+            return self.number(value, is_deadline=True)
+        return self.blanked([value])
+
+    def number(self, term: Term, is_deadline: bool = False) -> Term:
+        (seconds,) = DOUBLE.unpack(term[1])
+        for origin in (UPTIME, EPOCH):
+            if abs(elapsed := seconds - origin // SECOND) < YEAR // SECOND:
+                microseconds = round(elapsed * (SECOND // MICROSECOND))
+                self.readings.append(Reading(term[1], microseconds, is_deadline))
+                return FLOAT, origin
+        return term
+
+
+def with_readers(references: References) -> References:
+    """Return references that name all things alike, but read more of them.
+
+    The guarded model cannot have these readers, since stored traces hold digests of its states.
+    """
+    extended = copy(references)
+    extended.layout_of = partial(layout_of, references.layout_of)
+    extended.classes = {
+        kind: described for kind, described in references.classes.items() if reader_of(kind) is None
+    }
+    return extended
+
+
+@class_cache
+def reader_of(kind: type) -> Reader | None:
+    for base in kind.__mro__:
+        if reader := READERS.get(base) or LIBRARY_READERS.get(f"{base.__module__}:{base.__name__}"):
+            return reader
+    return None
+
+
+def layout_of(usual: Callable[[type], ClassLayout], kind: Any) -> ClassLayout:
+    reader = reader_of(kind)
+    return usual(kind) if reader is None else layout_by(reader, kind, base=kind)

@@ -1,0 +1,158 @@
+"""Look up the idle states of one execution, in `known_states.py` and among its own.
+
+A state that comes again, with no use of the time in between, will do so for ever. That proves what
+calm only suggests: nothing else lies ahead.
+"""
+
+from __future__ import annotations
+
+from functools import reduce
+from typing import TYPE_CHECKING, NamedTuple
+
+from .fingerprints import Fingerprints
+from .known_states import Age, Future, KnownStates, Leg, Trail, Visit
+from .lengths import Lengthening
+
+if TYPE_CHECKING:
+    from .execution import End, Execution
+
+# A fingerprint costs about a step for each LEAST_SIZE objects, and executions that join do so soon.
+# So each may read BUDGET objects in all: 24 small states, or fewer large ones.
+LEAST_SIZE = 500
+BUDGET = 24 * LEAST_SIZE
+
+
+class Position(NamedTuple):
+    """The counts of an execution in some state. Those of two states give the leg between them."""
+
+    steps: int
+    clock_uses: object
+    branches: int
+    fired: int
+
+
+class Lookout:
+    def __init__(self, execution: Execution, known: KnownStates) -> None:
+        self.execution = execution
+        self.known = known
+        self.fingerprints = Fingerprints(execution.schedule)
+        self.budget = BUDGET
+        self.visits: list[Visit] = []
+        self.positions: list[Position] = []  # of the visits
+        self.legs: list[Leg] = []
+        self.amiss_at = -1  # the latest visit in which the execution could not have ended
+        self.future: Future | None = None  # of the last visit, once that is known
+        self.is_cycle = False
+
+    def look(self, calm: End) -> End | None:
+        """In an idle state, return how the execution ends, if that is known. A cycle is `calm`."""
+        if (visit := self.visit()) is None:
+            return None
+        if (mark := self.known.find(visit)) is not None:
+            self.future = mark.future
+        elif (cycle := self.cycle()) is not None:
+            self.future = Future(cycle, calm, is_whole=True)
+            self.is_cycle = True
+        return None if self.future is None else self.future.end
+
+    def visit(self) -> Visit | None:
+        if self.budget <= 0:
+            return None
+        execution = self.execution
+        fingerprint = self.fingerprints.take(self.context())
+        self.budget -= max(LEAST_SIZE, self.fingerprints.size)
+        if fingerprint is None:
+            return None
+        run = execution.run
+        now = execution.schedule.now
+        reactions = execution.reactions
+        delays = [each for each in execution.alternatives.plans if isinstance(each, Lengthening)]
+        visit = Visit(
+            fingerprint,
+            steps=len(run.taken),
+            quiet=Age.of(execution.routine.quiet, now),
+            whole=Age.of(execution.routine.whole, now),
+            disturbed_at=execution.goals.start,
+            unmet_until=self.unmet_until(),
+            awaited_timers=frozenset(
+                (timer.node, timer.site) for each in delays for timer in reactions.awaited(each)
+            ),
+            awaits_reading=any(map(reactions.awaits_reading, delays)),
+        )
+        if self.visits:
+            self.legs.append(self.last_leg())
+        if run.observer.suspects_at_rest(run.state):
+            self.amiss_at = len(self.visits)
+        self.visits.append(visit)
+        self.positions.append(self.position())
+        return visit
+
+    def context(self) -> object:
+        """Return what decides the future besides the state: the schedule, and what is sought."""
+        execution = self.execution
+        observer = execution.run.observer
+        habits = [
+            sorted(each) if type(each) is frozenset else each for each in execution.plan.habits
+        ]
+        start_up = execution.start_up
+        ports = start_up.late_ports
+        closed = sorted(start_up.opened if ports is None else ports - start_up.opened)
+        liveness = [prop.name for prop in execution.goals.properties]
+        return repr((habits, closed, [*observer.by_kind.values()], observer.seeks_errors, liveness))
+
+    def unmet_until(self) -> int:
+        return max((stretch.stop for stretch in self.execution.goals.unmet.values()), default=0)
+
+    def position(self) -> Position:
+        execution = self.execution
+        return Position(
+            steps=len(execution.run.taken),
+            clock_uses=self.fingerprints.clock_uses(),
+            branches=len(execution.alternatives.plans),
+            fired=len(execution.reactions.fired),
+        )
+
+    def last_leg(self) -> Leg:
+        """Return what has happened since the last visit."""
+        reactions = self.execution.reactions
+        before = self.positions[-1]
+        after = self.position()
+        return Leg(
+            steps=after.steps - before.steps,
+            unmet_for=max(0, self.unmet_until() - before.steps),
+            uses_time=after.clock_uses != before.clock_uses or self.may_read_deadlines(),
+            notices_delay=reactions.last_reading > before.steps,
+            has_branches=after.branches != before.branches,
+            fired=frozenset((timer.node, timer.site) for timer in reactions.fired[before.fired :]),
+        )
+
+    def may_read_deadlines(self) -> bool:
+        """Return whether any code may ask a timer `when()` it is due, which no clock notices."""
+        return "when" in self.execution.watch.shared.scan.attributes
+
+    def cycle(self) -> Leg | None:
+        """Return the leg from an earlier visit of this state, if that can only lead to calm."""
+        *earlier, visit = self.visits
+        states = [each.fingerprint.timeless for each in earlier]
+        state = visit.fingerprint.timeless
+        if state is None or state not in states:
+            return None
+        first = max(index for index, each in enumerate(states) if each == state)
+        leg = reduce(Leg.then, self.legs[first:])
+        if leg.uses_time or leg.unmet_for or self.amiss_at >= first or not visit.can_skip(leg):
+            return None
+        # Only the bound makes a timer endless, and the branches inherit that habit.
+        timers = {*leg.fired, *((t.node, t.site) for t in self.execution.schedule.timers)}
+        endless = self.execution.plan.habits.endless
+        return leg if all(site in endless for _, site in timers) else None
+
+    def finish(self, end: End, *, is_at_rest: bool, is_at_bound: bool) -> None:
+        """Note the end of an execution that has run all the way."""
+        if self.visits:
+            self.future = Future(self.last_leg(), end, is_at_rest, is_at_bound)
+
+    @property
+    def trail(self) -> Trail | None:
+        if self.future is None:
+            return None
+        return Trail(self.visits, self.legs, self.future, self.is_cycle)

@@ -17,6 +17,7 @@ from .options import BOTH_WORLDS, EnumerationOptions, OverlapOptions, parse_assi
 
 ALL = "all"
 DEFAULT_SEEDS = 3
+RESUME_HINT = "finished jobs are kept; pass --resume to continue"
 
 AXIS_OPTIONS = (
     click.option(
@@ -221,3 +222,4 @@ class SweepOptions(EnumerationOptions, OverlapOptions):
     generate: int | None
     regressions: bool
     nodes: str | None
+    deviations: int | None

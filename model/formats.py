@@ -26,10 +26,11 @@ NETWORK_TRACE_1: Final = "roamcheck-network-trace/1"  # still written if nothing
 LOG: Final = "roamcheck-log/2"
 LOG_1: Final = "roamcheck-log/1"  # still written for logs that need nothing newer
 NETWORK: Final = "roamcheck-network/1"
-SWEEP: Final = "roamcheck-sweep/5"  # written only for scopes, and for hunts of regressions
+SWEEP: Final = "roamcheck-sweep/5"  # written for scopes, deviations and hunts of regressions
 SWEEP_4: Final = "roamcheck-sweep/4"  # written only for hunts
 SWEEP_3: Final = "roamcheck-sweep/3"
 SWEEP_2: Final = "roamcheck-sweep/2"  # still written unless `grid.jsonl` omits random searches
+OUTCOMES: Final = "roamcheck-outcomes/1"  # of the executions in one job of `sweep --deviations`
 GRID: Final = "roamcheck-grid/1"
 EVALUATION: Final = "roamcheck-evaluation/1"
 DATABASE: Final = "roamcheck-database/1"
@@ -42,6 +43,7 @@ MARKERS: Final = (
     LOG,
     NETWORK,
     SWEEP,
+    OUTCOMES,
     GRID,
     EVALUATION,
     DATABASE,

@@ -30,6 +30,7 @@ from roamcheck.app.sweep_options import (
     AXIS_OPTIONS,
     LIMIT_OPTIONS,
     NO_SPARK,
+    RESUME_HINT,
     SPARK_OPTIONS,
     SweepOptions,
     require_extra,
@@ -74,14 +75,13 @@ SCENARIO_AXES = (
     "client_links",
     "radios",
 )
-RESUME_HINT = "finished jobs are kept; pass --resume to continue"
 
 HELP_SECTIONS = {
     "Output and Spark": "--out --resume --master --conf --json --debug --help",
     "What to compare": "--protocol --regressions --set --property --world --loss",
     "Hunts and generated scenarios": "--nodes --brokers --subscribers --moves --kinds",
     "Every network of those sizes": "--concurrent-moves --pending --filters --events",
-    "Search limits": "--seeds --seed --max-states --strategy --examples --steps",
+    "Search limits": "--deviations --seeds --seed --max-states --strategy --examples --steps",
     "Bundled publish/subscribe protocols only": (
         "--readings --reading --mutant --in-flight --bounce --client-links --radio"
     ),
@@ -129,6 +129,12 @@ HELP_SECTIONS = {
     metavar="NAME=VALUES",
     help="Values for a parameter of a Python model, such as n=1..4 or mode=a,b (repeatable).",
 )
+@click.option(
+    "--deviations",
+    type=click.IntRange(min=0),
+    metavar="K",
+    help="Programs only: do what `check --deviations K` does, with the executions as jobs.",
+)
 @NODES
 @REGRESSIONS
 @enumeration_options
@@ -164,11 +170,18 @@ def sweep(
     With --loss, each job instead computes what `roamcheck probability` does, for one configuration
     and one rate. Any probability above 0 counts as a violation.
 
+    With --deviations, the jobs are the executions of one model of programs. The verdict is that of
+    `check --deviations`, and its traces go to DIR/traces.
+
     Exit code: 0 all hold, 1 violation, 2 bad input, 3 undecided, 130 interrupted (finished jobs are
     kept).
     """
 
     require_extra(out, on_spark=options["master"] != NO_SPARK)
+    if options["deviations"] is not None:
+        from .sweep_deviations import sweep_deviations
+
+        sys.exit(sweep_deviations(scenarios, out, resume, parameters, json_to, options))
     from roamcheck.checker.sweeps.pipeline import sweep_session
     from roamcheck.checker.sweeps.storage import open_store, parse_location
 

@@ -84,7 +84,8 @@ def sweep_report(
     scenarios, it adds pseudocode coverage and, with two protocols, what the second fixed and broke.
     For a sweep with --loss, it prints the probabilities instead. For a hunt, it prints the causes,
     when each was found, the failing seeds by property and size, and the lines that no seed reached.
-    For scopes, it prints which are closed, the verdicts in each, and the causes.
+    For scopes, it prints which are closed, the verdicts in each, and the causes. For
+    deviations, it repeats the verdict.
 
     A folder on this machine is read without Spark, unless --master or --conf is given.
 
@@ -103,6 +104,13 @@ def sweep_report(
         if html is not None:
             require_writable_file(Path(html))
         summary = run_queries(folder, master, spark_properties(master, conf))
+        if "conclusion" in summary:
+            from .sweep_deviations import print_deviations
+
+            why = "does not apply to a sweep of deviations, which has saved its traces"
+            reject_options(["traces", "figures", "html"], why)
+            print_deviations(folder, summary, lines)
+            sys.exit(ExitCode.HOLDS)
         if "probabilities" in summary:
             why = "does not apply to a sweep of probabilities, which has only tables"
             reject_options(["traces", "figures", "model"], why)
@@ -161,8 +169,9 @@ def run_queries(folder: str, master: str | None, properties: dict[str, str]) -> 
     Spark session.
     """
     from roamcheck.checker.cluster.session import spark_session
-    from roamcheck.checker.sweeps.report.migration import open_sweep
+    from roamcheck.checker.sweeps.report.migration import open_sweep, sweep_manifest
     from roamcheck.checker.sweeps.report.summary import summarize
+    from roamcheck.checker.sweeps.store import DEVIATIONS
 
     with (
         report.status() as set_status,
@@ -175,6 +184,10 @@ def run_queries(folder: str, master: str | None, properties: dict[str, str]) -> 
     ):
         set_status("reading the files")
         with open_sweep(folder, session) as store:
+            if (manifest := sweep_manifest(store))["kind"] == DEVIATIONS:
+                from .sweep_deviations import summarize_deviations
+
+                return summarize_deviations(store, manifest["asked"])
             return summarize(store, known_lines, set_status)
 
 

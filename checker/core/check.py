@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from contextlib import AbstractContextManager, nullcontext, suppress
 from dataclasses import field, replace
 from functools import partial
@@ -69,6 +70,7 @@ def check_system(
     counts_guards: bool = False,
     on_violation: ViolationListener | None = None,
     limit: TimeLimit | None = None,
+    procedure: Callable[[Check], Procedure] | None = None,
 ) -> Result:
     """Explore the system's state space and return a verdict for each selected property.
 
@@ -78,7 +80,8 @@ def check_system(
     With `choose_merging=False`, dict orders of class nodes are merged only if the system already
     does so, as one that replays a trace may. `counts_guards` fills `Result.uncovered_guards`.
     `on_violation` learns of violations while a long search goes on. `limit` is that of
-    `options.seconds`, if it has been running since before the system was loaded.
+    `options.seconds`, if it has been running since before the system was loaded. `procedure`
+    replaces the runtime's own.
     """
     options = options or EngineOptions()
     options.validate(engine.name)
@@ -95,10 +98,11 @@ def check_system(
             choose_merging=choose_merging,
             counts_guards=counts_guards,
             on_violation=on_violation,
+            procedure=procedure,
         )
         return result_in_time(limit or TimeLimit(options.seconds), system, engine.name, unlimited)
     progress = as_callback(progress)
-    kind = procedure_class(system.runtime, options)
+    kind = procedure or procedure_class(system.runtime, options)
     # An opaque node is restored from its history, which stays in the process that searched it.
     if not engine.is_local:
         system.refuse_opaque_nodes(f"--engine {engine.name}", "use the default engine")
@@ -201,7 +205,7 @@ class Check:
     engine: Engine
     options: EngineOptions
     progress: Observer | None
-    kind: type[Procedure] = Procedure
+    kind: Callable[[Check], Procedure] = Procedure
     began: float = 0.0
     earlier: Result | None = None  # what the attempts that ended in an exception have found
     findings: Findings = field(default_factory=Findings)  # the paths of all searches

@@ -5,4 +5,5 @@ on it: it checks each configuration up to a state limit, then runs seeded random
 that exceed it. `networks` plans the sweep of a Python model, and `scenarios` that of
 TOML scenarios. `hunts` has other phases: it runs seeds, and shrinks some that fail.
 `scopes` has a job for each scope of a check of every small network.
+`answers` serves a search that asks for its jobs as it goes.
 """

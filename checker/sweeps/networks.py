@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 import logging
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import closing, redirect_stderr, redirect_stdout, suppress
 from dataclasses import dataclass, field
+from functools import partial
 from io import StringIO
 from typing import ClassVar
 
@@ -77,8 +78,7 @@ class NetworkChecker(JobChecker):
         driver.
         """
         point, world = job.payload
-        require_libraries(self.libraries)
-        return self.target.load(params=as_params(point), world=world).select(self.properties)
+        return load_point(self.target, point, world, self.properties, self.libraries)
 
     def warm_search(self, system: System) -> WarmSearch | None:
         assert isinstance(system, NetworkSystem)
@@ -105,21 +105,9 @@ def plan_network(
     limits.validate()
     shipped = ship(target, points)
     system = load_sample(shipped, points, worlds[0] if worlds else None).select(properties)
-    builder = system.builder()
-    if system.selected:
-        builder.with_model(lambda _: None)  # reports a misspelt property before any work
-    # Only a network with class nodes (blueprints) records the libraries that it uses.
-    elif isinstance(system, NetworkSystem) and system.network.blueprints():
-        with suppress(ModelError):  # the job of this point reports it
-            builder.with_model(lambda _: None)  # finds the libraries
-    # The inputs that the results depend on. `--resume` compares them with the stored ones.
+    inputs, libraries = model_inputs(system, shipped, worlds)
     asked = {
-        "network": system.name,
-        SOURCES: system.sources(),
-        "checksum of the model's code and data": shipped.digest,
-        **library_inputs(builder),
-        "--world": sorted(worlds),
-        "--property": sorted(system.selected),
+        **inputs,
         "--max-states": limits.max_states,
         "--strategy": limits.strategy,
         "--examples": limits.examples,
@@ -132,11 +120,57 @@ def plan_network(
         name=system.name,
         place=place,
         properties=system.selected,
-        libraries=builder.library_hashes(),
+        libraries=libraries,
         late_start_note=sampling_of(system.runtime).late_start_note,
     )
     jobs = JobList(grid_jobs(signature(asked), points, worlds))
     return Plan(kind=NETWORK, asked=asked, jobs=jobs, limits=limits, execute=checker)
+
+
+def ship_point(
+    target: Target, point: Point, worlds: Sequence[str], properties: Sequence[str]
+) -> tuple[Callable[[], System], dict[str, object]]:
+    """Return what loads one configuration in any process, and the inputs that identify it."""
+    world = worlds[0] if worlds else None
+    shipped = ship(target, [point])
+    system = load_sample(shipped, [point], world).select(properties)
+    inputs, libraries = model_inputs(system, shipped, worlds[:1])
+    load = partial(load_point, shipped, point, world, system.selected, libraries)
+    return load, {**inputs, "--set": point}
+
+
+def load_point(
+    target: ShippedTarget,
+    point: Point,
+    world: str | None,
+    properties: Sequence[str],
+    libraries: dict[str, str],
+) -> System:
+    require_libraries(libraries)
+    return target.load(params=as_params(point), world=world).select(properties)
+
+
+def model_inputs(
+    system: System, shipped: ShippedTarget, worlds: Sequence[str]
+) -> tuple[dict[str, object], dict[str, str]]:
+    """Return what a model's results depend on, and the hashes of its libraries."""
+    builder = system.builder()
+    if system.selected:
+        builder.with_model(lambda _: None)  # reports a misspelt property before any work
+    # Only a network with class nodes (blueprints) records the libraries that it uses.
+    elif isinstance(system, NetworkSystem) and system.network.blueprints():
+        with suppress(ModelError):  # the job of this point reports it
+            builder.with_model(lambda _: None)  # finds the libraries
+    # `--resume` compares these with the stored ones.
+    inputs: dict[str, object] = {
+        "network": system.name,
+        SOURCES: system.sources(),
+        "checksum of the model's code and data": shipped.digest,
+        **library_inputs(builder),
+        "--world": sorted(worlds),
+        "--property": sorted(system.selected),
+    }
+    return inputs, builder.library_hashes()
 
 
 def load_sample(target: ShippedTarget, points: Sequence[Point], world: str | None) -> System:

@@ -46,6 +46,7 @@ LOG = logging.getLogger("roamcheck")
 MANIFEST = "sweep.json"
 HUNT = "hunt"  # the kind of sweep that has no explorations, which older releases would misread
 CLOSURE = "closure"  # a sweep of scopes, which they would take for a damaged one
+DEVIATIONS = "deviations"  # a sweep of the executions of one model; see `answers.py`
 CURRENT_FORMATS = (formats.SWEEP, formats.SWEEP_4, formats.SWEEP_3, formats.SWEEP_2)
 FORMATS = (*CURRENT_FORMATS, "roamcheck-sweep/1")
 T = TypeVar("T")
@@ -172,7 +173,8 @@ def make_manifest(kind: str, asked: Mapping[str, Any], questions: int) -> dict[s
     the number of configurations.
     """
     inputs = {"version": version(), **asked}
-    marker = {CLOSURE: formats.SWEEP, HUNT: formats.SWEEP_4}.get(kind, formats.SWEEP_2)
+    markers = {CLOSURE: formats.SWEEP, DEVIATIONS: formats.SWEEP, HUNT: formats.SWEEP_4}
+    marker = markers.get(kind, formats.SWEEP_2)
     # Older releases would take inherited failures for findings, and a network for a protocol.
     if asked.get("regressions") or (kind == HUNT and "nodes" in asked):
         marker = formats.SWEEP

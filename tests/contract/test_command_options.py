@@ -185,7 +185,7 @@ FORMS = [
         "sweep GRAPHS --nodes 2 --seeds 1 --master none --out out",
         "network",
         refused=f"{SCENARIO_ONLY} {BOUNDS} {OVERLAP} regressions generate enumerate at-most loss"
-        " examples",
+        " examples deviations",
         warned="max-states yes",
         needs={"--master local[2]": "master conf"},
         values="--set at_most=2 --property in_step",
@@ -245,7 +245,7 @@ FORMS = [
     ),
     *forms_for_both_inputs(
         "sweep MODEL --master none --out out",
-        refused=f"{BOUNDS} {OVERLAP} regressions nodes",
+        refused=f"{BOUNDS} {OVERLAP} regressions nodes deviations",
         warned="yes",
         needs={"--master local[2]": "master conf"},
         values="--radio silent:1",
@@ -271,7 +271,7 @@ FORMS = [
     Form(
         "sweep --brokers 2-4 --seeds 1 --master none --out out",
         refused="set loss examples overlay components publishers filters events leaders where"
-        f" {OVERLAP} regressions nodes",
+        f" {OVERLAP} regressions nodes deviations",
         warned="max-states unordered yes at-most",
         needs={"--master local[2]": "master conf"},
         values="--radio silent:1 --property no-stranded-event --client-links instant",
@@ -284,7 +284,7 @@ FORMS = [
     ),
     Form(
         "sweep --brokers 2 --concurrent-moves 1 --master none --out out",
-        refused=f"{NOT_IN_SCOPES} {SAMPLING} loss generate regressions nodes",
+        refused=f"{NOT_IN_SCOPES} {SAMPLING} loss generate regressions nodes deviations",
         warned="unordered yes at-most",
         needs={"--master local[2]": "master conf"},
         values="--property no-stranded-event --client-links instant",
@@ -292,6 +292,21 @@ FORMS = [
             SESSION: "master conf",
             f"{CHECKER}.sweeps.local_store.LocalStore.prepare": (
                 f"{CONFIG} {BOUNDS} {OVERLAP} mutant max-states resume"
+            ),
+        },
+        slow=True,
+    ),
+    Form(
+        "sweep PROGRAMS --deviations 0 --master none --out out",
+        "network",
+        refused=f"{SCENARIO_ONLY} {BOUNDS} {OVERLAP} {SAMPLING} max-states regressions nodes"
+        " generate enumerate at-most yes loss",
+        needs={"--master local[2]": "master conf"},
+        values="--set beats=True --property in_order",
+        reaches={
+            SESSION: "master conf",
+            f"{CHECKER}.sweeps.local_store.LocalStore.prepare": (
+                "resume deviations set world property"
             ),
         },
         slow=True,
@@ -428,6 +443,7 @@ def disable_blocking(monkeypatch):
 def run(stored, kind, line):
     paths = {"MODEL": MODELS[kind], "NETWORK": MODELS["network"], "PEERS": FOLDER / "peers.toml"}
     paths["GRAPHS"] = FOLDER / "graphs.py"
+    paths["PROGRAMS"] = f"{FOLDER.parents[1] / 'programs' / 'models' / 'gated.py'}:collector"
     paths["SECRET"] = paths["PEERS"]  # any text will do
     paths |= {
         name: stored(name.lower(), kind) for name in ("TRACE", "LOGS", "SWEEP") if name in line

@@ -5,4 +5,5 @@ states finite. `live/planned/` runs one plan. Read the modules here in this orde
 
 * `levels.py` runs the plans, the cheapest first.
 * `epilogue.py` looks at the timers and deadlines that lie beyond the end of an execution.
+* `cluster.py` gets the outcomes of plans from the jobs of a sweep, in the format of `stored.py`.
 """

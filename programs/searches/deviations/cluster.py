@@ -1,0 +1,287 @@
+"""Workers whose outcomes come from the jobs of a sweep, which Spark runs and a folder keeps.
+
+A job is a plan, with as much of its subtree as fits into a few seconds. Its key covers all that the
+outcomes depend on. A violation or a rebuild changes that, and wastes the rest of a round of jobs.
+So rounds begin small, and grow for as long as nothing changes.
+
+The main process walks the levels as it always does. After a kill it walks them again, and finds the
+outcomes stored. So the verdict depends neither on Spark nor on where a sweep was resumed.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Hashable
+from dataclasses import dataclass, replace
+from functools import cache, cached_property
+from itertools import islice
+from math import inf
+from time import monotonic
+
+from roamcheck.checker.cluster.failures import SparkJobError
+from roamcheck.checker.core.check import Check, Procedure
+from roamcheck.checker.core.networks.builder import NetworkBuilder
+from roamcheck.checker.core.results.result import Result
+from roamcheck.checker.core.storage.files import FileError
+from roamcheck.checker.core.support.forks import ForkedFunction, ProcessDiedError
+from roamcheck.checker.core.support.output import HandlerOutput
+from roamcheck.checker.core.system.system import System, Uses
+from roamcheck.checker.explorer.sampling.sampler import RunLedger
+from roamcheck.checker.sweeps.answers import answers_to
+from roamcheck.checker.sweeps.jobs import Job, signature
+from roamcheck.checker.sweeps.schema import JobRow
+from roamcheck.checker.sweeps.store import Store
+from roamcheck.checker.sweeps.tasks import MAX_TASK_SECONDS
+from roamcheck.model.interface import Model
+from roamcheck.nodes.learned import Learned
+from roamcheck.nodes.overriding import override
+from roamcheck.programs.live.confirmation.leads import Leads
+from roamcheck.programs.live.planned.known_states import Entry
+from roamcheck.programs.live.planned.plans import Plan
+
+from .epilogue import Epilogues
+from .gate import check_levels
+from .levels import DeviationSearch, urgency
+from .outcomes import PlanOutcome
+from .runner import PlanRunner
+from .scrutiny import Evidence
+from .stored import Subtree, encoded, fact_name
+from .workers import (
+    ForkedWorker,
+    PlanTerms,
+    PlanWorkers,
+    WorkerDied,
+    knowledge,
+    open_plans,
+    terms_of,
+)
+
+FIRST_ROUND = 32  # jobs for each slot; enough to be worth loading the model anew
+LARGEST_ROUND = 4_096  # jobs in all, whose outcomes the main process must hold at once
+GROWTH = 4
+MAX_MARKS_SENT = 5_000  # they travel with each task; the first ones are the most often met
+SECONDS_PER_JOB = 1.0  # errs on the long side, so that the first tasks leave no slot idle
+JOB_SECONDS = MAX_TASK_SECONDS / 2  # after which a job leaves its open plans to later ones
+
+
+@dataclass(frozen=True)
+class PlanJobs:
+    """The job function of one round. It has all that a fresh process needs to copy a runner."""
+
+    load: Callable[[], System]
+    selected: tuple[str, ...]
+    learned: Learned
+    terms: PlanTerms
+    root: Plan
+    level: int
+    known: frozenset[Hashable]  # the names of the main process's facts
+    marks: list[Entry]  # that it has accepted, and so before any plan of this round
+
+    def __call__(self, job: Job) -> JobRow:
+        try:
+            return {"result": self.template(job.payload)}
+        except ProcessDiedError as death:
+            vars(self).pop("template")  # only within `with_model` can it be started again
+            return {"error": f"a worker process {death}"}
+        except BaseException:
+            vars(self).pop("template", None)
+            raise
+
+    @cached_property
+    def template(self) -> ForkedFunction[Plan, str]:
+        """A process that has run the natural plan, and stays within that build of the model."""
+        builder = self.load().builder()
+        assert isinstance(builder, NetworkBuilder)
+        builder.prepare(Uses(merged_dicts=False))
+        builder.system = replace(builder.system, selected=self.selected, learned=self.learned)
+
+        def fork(model: Model) -> ForkedFunction[Plan, str]:
+            process = ForkedFunction(Template(self, self.make_runner(builder, model)).subtree)
+            builder.verify()  # a rebuild must come before the fork
+            process.start()
+            return process
+
+        with HandlerOutput().diverted():
+            return builder.with_model(fork)
+
+    def make_runner(self, builder: NetworkBuilder, model: Model) -> PlanRunner:
+        terms = self.terms
+        ledger = RunLedger(model)
+        ledger.pending = {index for index, name in ledger.names.items() if name in terms.sought}
+        epilogues = None
+        if terms.longest_jump is not None:
+            epilogues = Epilogues()
+            epilogues.longest_jump = terms.longest_jump
+        # An execution asks only which properties are suspected, and not why.
+        ledger.suspicions = dict.fromkeys(terms.suspected)  # type: ignore[assignment]
+        evidence = Evidence(properties_write=not terms.trusts_properties)
+        return PlanRunner(
+            builder, ledger, Leads(), limit=terms.limit, evidence=evidence, epilogues=epilogues
+        )
+
+
+class Template:
+    """Runs plans in copies of this process, since one that has returned None is of no more use."""
+
+    def __init__(self, jobs: PlanJobs, runner: PlanRunner) -> None:
+        self.jobs = jobs
+        natural = runner.execute(jobs.root, jobs.level)
+        assert runner.scrutiny is not None
+        runner.scrutiny.examine(natural.run, is_sampled=False)
+        self.is_faithful = terms_of(runner) == jobs.terms and natural.plan == jobs.root
+        self.facts: frozenset[Hashable] = frozenset(map(fact_name, knowledge(runner)))
+        runner.known.extend(jobs.marks)
+        self.worker = ForkedWorker(runner)
+
+    def subtree(self, top: Plan) -> str:
+        level = self.jobs.level
+        outcomes: dict[Plan, PlanOutcome | None] = {}
+        stack = [top]
+        deadline = inf
+        has_news = False
+        while stack and monotonic() < deadline:
+            deadline = min(deadline, monotonic() + JOB_SECONDS)
+            plan = stack.pop()
+            outcome = outcomes[plan] = self.outcome(plan)
+            if outcome is not None:
+                has_news |= not outcome.news <= self.jobs.known
+                stack += [each for each in reversed(outcome.branches) if each.level <= level]
+                stack.sort(key=urgency)
+        # The next job may come earlier in the search, where this news would still be unknown.
+        if has_news:
+            self.worker.process.close()
+        return Subtree(self.facts, outcomes).to_text()
+
+    def outcome(self, plan: Plan) -> PlanOutcome | None:
+        if not self.is_faithful:
+            return None
+        self.worker.begin(plan, self.jobs.level)
+        outcome = self.worker.process.receive()
+        if outcome is None:
+            self.worker.process.close()
+            return None
+        return outcome._replace(news=frozenset(map(fact_name, outcome.news)))
+
+
+class SweepWorkers(PlanWorkers):
+    """Keeps its jobs in a prepared `store`. `load` returns the model in any process."""
+
+    def __init__(self, store: Store, load: Callable[[], System]) -> None:
+        self.store = store
+        self.load = load
+        self.name_of = cache(fact_name)
+        self.outcomes: dict[Plan, PlanOutcome | None] = {}  # that the search has yet to ask for
+        self.errors: dict[Plan, str] = {}
+        self.version: object = None  # what those are valid for
+        self.round_size = 0
+        self.supplied = 0  # outcomes that the main process could use
+        self.declined = 0
+        self.has_failed = False
+
+    @override
+    def outcome(
+        self, runner: PlanRunner, search: DeviationSearch, heed: Callable[[], None]
+    ) -> PlanOutcome | None:
+        version = runner, terms_of(runner), search
+        if version != self.version:
+            self.close()
+            self.version = version
+        plan = search.stack[-1]
+        if plan not in self.outcomes:
+            try:
+                self.run_round(runner, search, heed)
+            except (FileError, OSError, SparkJobError) as error:
+                self.has_failed = True
+                raise WorkerDied(str(error)) from None
+        outcome = self.outcomes.pop(plan)
+        if plan in self.errors:
+            self.has_failed = True
+            raise WorkerDied(self.errors[plan])
+        # A stored outcome may meet a main process that knows less than the one that asked for it.
+        # So its news is all that its worker knew.
+        if outcome is None or not outcome.news <= self.known_to(runner):
+            self.declined += 1
+            return None
+        self.supplied += 1
+        return outcome._replace(news=frozenset())
+
+    def known_to(self, runner: PlanRunner) -> frozenset[Hashable]:
+        return frozenset(map(self.name_of, knowledge(runner)))
+
+    def run_round(
+        self, runner: PlanRunner, search: DeviationSearch, heed: Callable[[], None]
+    ) -> None:
+        """Get the outcomes of the next plan, and of those that are expected to follow it."""
+        builder = runner.live.builder
+        execute = PlanJobs(
+            load=self.load,
+            selected=builder.system.selected,
+            learned=builder.system.learned,
+            terms=terms_of(runner),
+            root=search.root,
+            level=search.level,
+            known=self.known_to(runner),
+            marks=runner.known.entries[:MAX_MARKS_SENT],
+        )
+        learned = {name: sorted_items(value) for name, value in vars(execute.learned).items()}
+        conditions = signature(
+            encoded((execute.selected, learned, (*execute.terms,), search.level))
+        )
+        plans = islice(open_plans(self.outcomes, search.stack, search.level), self.next_size())
+        keys = {plan: signature(conditions, encoded(plan)) for plan in plans}
+        jobs = [
+            Job(key, number=0, payload=plan, cost=SECONDS_PER_JOB) for plan, key in keys.items()
+        ]
+
+        def on_progress(text: str) -> None:
+            runner.ledger.show_progress(f"{search.done[search.level]:,} executions, then {text}")
+            heed()
+
+        # Spark's client changes the standard library's globals, which no program is to blame for.
+        builder.verify()
+        try:
+            answers = answers_to(self.store, jobs, execute, on_progress)
+        finally:
+            runner.live.executor.objects.classes.guards.rebase()
+        for plan, key in keys.items():
+            result, error = answers[key]
+            self.outcomes[plan] = None
+            if result is None:
+                self.errors[plan] = error or "a job has left no result"
+            else:
+                self.add(result)
+
+    def next_size(self) -> int:
+        slots = 1 if self.store.session is None else self.store.slots
+        self.round_size = min(LARGEST_ROUND, GROWTH * self.round_size or FIRST_ROUND * slots)
+        return self.round_size
+
+    def add(self, result: str) -> None:
+        try:
+            facts, outcomes = Subtree.from_text(result)
+        except ValueError as error:
+            raise FileError(f"{self.store.location}: a stored job is damaged ({error})") from None
+        with_facts = cache(facts.union)  # most outcomes then share one set
+        for plan, outcome in outcomes.items():
+            self.outcomes[plan] = outcome and outcome._replace(news=with_facts(outcome.news))
+
+    @override
+    def close(self) -> None:
+        self.outcomes.clear()
+        self.errors.clear()
+        self.round_size = 0
+
+
+def sorted_items(value: object) -> object:
+    return frozenset(value.items()) if isinstance(value, dict) else value
+
+
+class SweptProcedure(Procedure):
+    def __init__(self, workers: SweepWorkers, check: Check) -> None:
+        super().__init__(check)
+        self.workers = workers
+
+    @override
+    def run(self) -> Result:
+        limit = self.check.options.deviations
+        assert limit is not None
+        return check_levels(self.check, limit, self.workers)

@@ -2,7 +2,8 @@
 
 A delivery, timeout or action that only changes its node and sends over working links needs none of
 the step compiler's generality. Every other step, and every other outcome, goes to the compiled
-step. These shortcuts only propose executions: `search` reports none that `fire` has not confirmed.
+step, whose result is kept for the next time that the step finds the same values in its slots.
+These shortcuts only propose executions: `search` reports none that `fire` has not confirmed.
 """
 
 from __future__ import annotations
@@ -28,9 +29,9 @@ from roamcheck.nodes.interface import NodeState
 from roamcheck.nodes.outcomes import LATER, HandlerCall, Outcome
 from roamcheck.nodes.sends import ResetTimer
 from roamcheck.nodes.snapshot import is_snapshot
-from roamcheck.nodes.values.identity import is_atomic
+from roamcheck.nodes.values.identity import ExactTuple, is_atomic
 
-from .known_states import KnownObjects
+from .known_states import MAX_KNOWN_CALLS, KnownObjects, is_known
 from .live_nodes import LiveState
 from .networks import NetworkExecutor
 
@@ -42,6 +43,9 @@ Append = tuple[int, Callable[[Any, Any], Any], tuple[Any, ...]]
 # What a call does: the node's next state, or None if it defers, and its sends. The last item keeps
 # the call's argument alive, whose address is in the key.
 Reaction = tuple[NodeState | None, Sequence[Append], object]
+# What a compiled step does: the values that it changes by slot, or None if it is disabled. The last
+# item keeps the outcomes of its first call alive, whose address is in the key.
+Firing = tuple[list[tuple[int, object]] | None, object]
 
 # These leave a handler's step as it is, unless a flag of its channel is set.
 PASSIVE_FAULTS = (Capacity, Crashes, Disconnects, Partitions, TimerResets)
@@ -90,6 +94,8 @@ class DirectExecutor(NetworkExecutor):
         self.deferred: dict[Hashable, Reaction] = {}
         self.has_deferred = False
         self.has_chosen = False  # in the latest call
+        self.touched = [*map(slots_of, self.model.steps)]
+        self.firings: dict[Hashable, Firing] = {}
 
     def make_objects(self, classes: ClassNodes) -> KnownObjects:
         return KnownObjects(classes, self.scripts.choose)
@@ -156,8 +162,39 @@ class DirectExecutor(NetworkExecutor):
         shortcut = self.shortcuts.get(index)
         return self.fire(state, index) if shortcut is None else shortcut(state)
 
-    def fire(self, state: State, index: int) -> State | None:
-        return super().take(state, index)
+    def fire(self, state: Any, index: int) -> State | None:
+        """Take the compiled step, or repeat what it has done to the same values without a choice.
+
+        Otherwise a model would be several times slower than on the graph if many of its steps lack
+        a shortcut, as those do that tell a monitor something, or that reach a crashed node.
+        """
+        slots = self.touched[index]
+        if slots is None or not self.objects.states or not self.are_known(state, slots):
+            return super().take(state, index)
+        answer = self.layout.answered and self.layout.answered[1]
+        if answer and self.has_chosen:  # no later call returns the same object
+            return super().take(state, index)
+        key = index, id(answer), ExactTuple([state[slot] for slot in slots])
+        if (firing := self.firings.get(key)) is None:
+            after: Any = super().take(state, index)
+            if not self.scripts.taken and (after is None or self.are_known(after, slots)):
+                if len(self.firings) >= MAX_KNOWN_CALLS:
+                    self.firings.clear()
+                changes = after and [(s, after[s]) for s in slots if after[s] is not state[s]]
+                self.firings[key] = changes, answer
+            return after  # type: ignore[no-any-return]
+        next(self.scripts.runs())  # draws what the step would, so a seed means the same either way
+        if firing[0] is None:
+            return None
+        after = [*state]
+        for slot, value in firing[0]:
+            after[slot] = value
+        return tuple(after)
+
+    def are_known(self, state: Any, slots: Sequence[int]) -> bool:
+        """Return whether other executions share the states of all nodes in these slots."""
+        count = len(self.names)
+        return all(is_known(state[slot].node) for slot in slots if slot < count)
 
     def deliver(
         self,
@@ -236,7 +273,7 @@ class DirectExecutor(NetworkExecutor):
             arguments = (argument,) if sender is None else (sender, argument)
             call = HandlerCall(self.names[slot], event, arguments)
             self.has_chosen = False
-            outcomes = outcomes_of(node, call, self.choose)
+            outcomes = node.recalled(outcomes_of, call, self.choose)
             if outcomes:
                 reaction = self.reaction(slot, before.links, outcomes[0], argument)
                 if reaction is None:
@@ -290,6 +327,15 @@ class DirectExecutor(NetworkExecutor):
     def choose(self, options: Sequence[Any]) -> int:
         self.has_chosen = True
         return self.rng.randrange(len(options))
+
+
+def slots_of(step: Step) -> list[int] | None:
+    """Return all slots that `fire` reads or changes; None if it also asks about other steps."""
+    if step.constraints or step.only_when_quiescent:
+        return None
+    footprint = step.footprint
+    slots = {*footprint.reads, *footprint.appends, footprint.takes, step.cost and step.cost[0]}
+    return sorted(slot for slot in slots if slot is not None)
 
 
 def offers(event: str, state: LiveState) -> bool:

@@ -10,19 +10,21 @@ is needed again is another one thawed. Where states hardly ever repeat, the free
 
 from __future__ import annotations
 
-from collections.abc import Hashable
+from collections.abc import Callable, Hashable, Sequence
 from typing import Any
 
 from roamcheck.model.classes.live import Chooser, InputLog, LiveNode
 from roamcheck.model.classes.lowering import ClassNodes
 from roamcheck.nodes.objects.freezing import Form, UnsupportedState, freeze
 from roamcheck.nodes.objects.thawing import thaw
+from roamcheck.nodes.outcomes import HandlerCall, Outcome
 from roamcheck.nodes.values.identity import is_atomic
 
 from .executor import Unrepeatable
 from .live_nodes import LiveObjects, LiveState
 
 MAX_KNOWN_STATES = 50_000  # bounds the memory
+MAX_KNOWN_CALLS = 100_000  # likewise, of handlers and of compiled steps
 GRACE_STATES = 3_000  # at first, all states are new in any model
 
 
@@ -32,6 +34,7 @@ class SampledState(LiveState):
     It is *known* if it has a `number`. Then all executions share it, and it has the tables below.
     """
 
+    objects: KnownObjects
     offered: list[int] | None = None  # the steps that its timers and actions may enable
     number: int | None = None
     reactions: dict[Hashable, Any] | None = None
@@ -43,6 +46,37 @@ class SampledState(LiveState):
         self.number = number
         self.reactions = {}
         self.sole_options = {}
+
+    def outcomes(self, call: HandlerCall, choose: Chooser | None = None) -> list[Outcome]:
+        return self.recalled(LiveState.outcomes, call, choose or self.objects.choose)
+
+    def recalled(
+        self,
+        handle: Callable[[LiveState, HandlerCall, Chooser], list[Outcome]],
+        call: HandlerCall,
+        choose: Chooser,
+    ) -> list[Outcome]:
+        """Return the outcomes from `handle`, or from an earlier such call that made no choice."""
+        if self.number is None:
+            return handle(self, call, choose)
+        calls = self.objects.calls
+        key = self, call.event, call.connection, call.cut, *map(id, call.arguments)
+        if key in calls:
+            self.objects.hits += 1
+            return calls[key][0]
+        has_chosen = False
+
+        def choose_noted(options: Sequence[Any]) -> int:
+            nonlocal has_chosen
+            has_chosen = True
+            return choose(options)
+
+        outcomes = handle(self, call, choose_noted)
+        if not has_chosen and all(is_known(target) for target, _ in outcomes):
+            if len(calls) >= MAX_KNOWN_CALLS:
+                calls.clear()
+            calls[key] = outcomes, call
+        return outcomes
 
     def rebuild(self, handled: InputLog | None = None) -> None:
         if self.number is None:
@@ -64,6 +98,8 @@ class KnownObjects(LiveObjects):
     def __init__(self, classes: ClassNodes, choose: Chooser) -> None:
         super().__init__(classes, choose, compares_copies=False)
         self.states: dict[Hashable, SampledState] = {}
+        # The outcomes of a call, and the call, which keeps the addresses in its key in use.
+        self.calls: dict[Hashable, tuple[list[Outcome], HandlerCall]] = {}
         self.messages: dict[str, Any] = {}  # the atomic ones, by their `repr`
         self.hits = 0  # handler calls that a known reaction has saved
 
@@ -94,3 +130,7 @@ class KnownObjects(LiveObjects):
         The packer does that for all but atomic ones.
         """
         return self.messages.setdefault(repr(message), message) if is_atomic(message) else message
+
+
+def is_known(node: object) -> bool:
+    return isinstance(node, SampledState) and node.number is not None

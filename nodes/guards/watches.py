@@ -146,6 +146,8 @@ class Watch:
     def is_untouched(self) -> bool:
         """Quickly test that all members are the recorded objects. If not, `changes` decides."""
         current = tuple(self.read(self.target))
+        if self.read is read_opaque:  # it makes new atoms each time, and is too slow to repeat
+            return is_same(current, self.recorded)
         return len(current) == len(self.recorded) and all(map(is_, current, self.recorded))
 
     def changes(self) -> Iterator[Change]:
@@ -167,6 +169,16 @@ class Watch:
                 yield f"{self.path}[{reprlib.repr(self.recorded[index - half])}]", member
             else:
                 yield f"{self.path}[{index}]" if self.show is list else self.path, member
+
+
+class CellWatch(Watch):
+    """Watches a closure's variable. Libraries have hundreds, so it has a quicker test."""
+
+    def is_untouched(self) -> bool:
+        try:
+            return self.target.cell_contents is self.recorded[0]
+        except ValueError:
+            return self.recorded[0] is UNSET
 
 
 class AttributeWatch(Watch):
@@ -311,8 +323,10 @@ def read_slots(slots: list[MemberDescriptorType], owner: object) -> dict[str, An
     """Return the values of those slots that are set, by name."""
     values = {}
     for slot in slots:
-        with suppress(AttributeError):
+        try:
             values[slot.__name__] = slot.__get__(owner)
+        except AttributeError:  # `suppress` would take longer than all the rest
+            continue
     return values
 
 
@@ -398,7 +412,7 @@ def native_watch(path: str, value: Any, base: Any) -> Watch:
     if issubclass(base, list | tuple | deque | set | frozenset):
         return Watch(path, value, base.__iter__, set if base in (set, frozenset) else list)
     if base is CellType:
-        return Watch(path, value, read_cell, first)
+        return CellWatch(path, value, read_cell, first)
     if base is ContextVar:
         return Watch(path, value, lambda variable: (variable.get(UNSET),), first)
     if base is itertools.count:

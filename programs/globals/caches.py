@@ -48,8 +48,11 @@ def read_entries(cache: Any) -> Entries:
 
     An unbounded cache has them in a dict. A bounded one has a ring of links, in order of eviction.
     """
+    info = cache.cache_info()
+    if not info.currsize:  # as most are, between steps and in most programs
+        return ()
     fields = words(cache)
-    if cache.cache_info().maxsize is None:
+    if info.maxsize is None:
         return tuple(object_at(fields[TABLE]).items())
     entries = []
     while fields[NEXT] != id(cache):
@@ -64,6 +67,8 @@ def write_entries(cache: Any, entries: Entries) -> None:
     Call the cache with each key, while it wraps a function that returns the results in turn.
     """
     cache.cache_clear()
+    if not entries:
+        return
     results = (result for _, result in entries)
 
     def supply(*_: object) -> object:

@@ -31,7 +31,7 @@ from roamcheck.nodes.inspection import is_a
 from roamcheck.nodes.overriding import override
 from roamcheck.nodes.snapshot import PropertyCall
 from roamcheck.nodes.values.identity import attributes
-from roamcheck.programs.kinds import is_program_class
+from roamcheck.programs.kinds import is_program_type
 from roamcheck.programs.runtime.discarded import COPIES
 
 from .ownership import OwnGlobals, ProgramNode
@@ -357,7 +357,7 @@ def has_globals(found: Found) -> bool:
 
 
 def is_program(node: object) -> bool:
-    return isinstance(node, Node) and is_program_class(type(node))
+    return isinstance(node, Node) and is_program_type(type(node))
 
 
 def shown(owned: Global) -> str:

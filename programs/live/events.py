@@ -7,9 +7,11 @@ node, and one `relink` step for all its dials. So an *event* is a step with its 
 from __future__ import annotations
 
 from collections import defaultdict, deque
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from enum import IntEnum
+from functools import partial
 from itertools import count
+from operator import is_
 from typing import Any, NamedTuple
 
 from roamcheck.checker.core.live.networks import TIMEOUTS
@@ -71,6 +73,10 @@ class Event(NamedTuple):
     is_unordered: bool = False  # whether later messages of its source can overtake it
 
 
+# Turns the draft of a step's events into those that it has in a state, at a time.
+Completion = Callable[[Event, Any, int], Iterable[Event]]
+
+
 class EventLister:
     """Lists the events of each state of one run in turn, and remembers since when they wait."""
 
@@ -85,6 +91,8 @@ class EventLister:
         self.short_waits = [i for i, step in steps if step.action == WAIT and i != executor.tick]
         # This is no event of the network, so it is not listed either.
         self.renewal = executor.indices.get((RENEW, ()))
+        self.unlisted = {*self.short_waits, self.renewal}
+        self.drafts: dict[int, tuple[Event, Completion]] = {}  # by step
         self.counter = count(1)
         # By queue and then by serial, what waits in this state, and what did in the previous one.
         self.waiting: dict[Source, dict[int, object]] = {}
@@ -97,18 +105,29 @@ class EventLister:
         if taken is not None:
             for items in self.earlier.values():
                 items.pop(taken.serial, None)
-        unlisted = {*self.short_waits, self.renewal}
-        steps = sorted({*self.executor.candidates(state), *self.timeout_steps} - unlisted)
-        return [event for index in steps for event in self.events_of(index, state, now)]
+        steps = sorted({*self.executor.candidates(state), *self.timeout_steps} - self.unlisted)
+        events: list[Event] = []
+        for index in steps:
+            if index not in self.drafts:
+                self.drafts[index] = self.draft(index)
+            event, complete = self.drafts[index]
+            events += complete(event, state, now)
+        return events
 
     def serials(self, queue: Source, items: Sequence[object] = (None,)) -> list[int]:
         """Number the items of a queue in the order in which the run has first seen them."""
         if queue not in self.waiting:
+            earlier = self.earlier.get(queue, {})
+            payloads = [*map(payload, items)]
+            # Most steps leave most queues as they are.
+            if len(payloads) == len(earlier) and all(map(is_, payloads, earlier.values())):
+                self.waiting[queue] = earlier
+                return [*earlier]
             known: defaultdict[int, deque[int]] = defaultdict(deque)
-            for serial, item in self.earlier.get(queue, {}).items():
+            for serial, item in earlier.items():
                 known[id(item)].append(serial)
             numbered = self.waiting[queue] = {}
-            for item in map(payload, items):
+            for item in payloads:
                 same = known.get(id(item))
                 numbered[same.popleft() if same else next(self.counter)] = item
         return [*self.waiting[queue]]
@@ -117,51 +136,60 @@ class EventLister:
         """Return the serials of what waits in a source's own queue."""
         return frozenset(self.waiting.get(source, ()))
 
-    def events_of(self, index: int, state: State, now: int) -> Iterator[Event]:
+    def draft(self, index: int) -> tuple[Event, Completion]:
+        """Return what a step's events have in common in all states, and what completes that."""
         step = self.executor.model.steps[index]
-        if CUTTING in step.arguments:  # a variant of another step
-            return
         named = dict(step.arguments)
         key = EventKey(step.action, step.arguments)
         node = named.get("to", named.get("node"))
         event = Event(Rank.MESSAGE, key, step=index, source=key, node=node)
         if not step.kind.is_fair or step.action == DELIVER_TOGETHER:
             event = event._replace(rank=Rank.OPTIONAL)
+        if CUTTING in step.arguments:  # a variant of another step
+            return event, lambda *_: ()
         if index == self.executor.tick:
-            if wait := round(seconds_taken(step, state) * MICROSECONDS):
-                yield event._replace(rank=Rank.TIME, wait=wait)
-        elif step.action in TIMEOUTS and node is not None:
-            yield from self.timeouts(event, node, state, now)
-        elif event.rank is Rank.OPTIONAL:
-            yield event
-        elif not step.kind.is_node_step:
-            yield event._replace(rank=Rank.ENVIRONMENT, source=ENVIRONMENT, node=None)
-        elif step.action == "connection timeout":
-            yield event._replace(rank=Rank.EXPIRY, source=ENVIRONMENT)
-        elif step.action == "relink" and node is not None and node in self.layout.diallers:
-            yield from self.requests(event, node, state)
-        elif step.action in ("deliver", "deliver ended") and step.serves is not None:
-            yield from self.deliveries(event, named, state)
-        else:
-            if step.action == "notice" and "connection" in named:
-                event = event._replace(source=(named["of"], node, int(named["connection"])))
-            yield event._replace(serial=self.serials(key)[0])
+            return event._replace(rank=Rank.TIME), self.waits
+        if step.action in TIMEOUTS and node is not None:
+            return event, partial(self.timeouts, node)
+        if event.rank is Rank.OPTIONAL:
+            return event, unchanged
+        if not step.kind.is_node_step:
+            return event._replace(rank=Rank.ENVIRONMENT, source=ENVIRONMENT, node=None), unchanged
+        if step.action == "connection timeout":
+            return event._replace(rank=Rank.EXPIRY, source=ENVIRONMENT), unchanged
+        if step.action == "relink" and node is not None and node in self.layout.diallers:
+            return event, partial(self.requests, node)
+        if step.action in ("deliver", "deliver ended") and step.serves is not None:
+            return event, partial(self.deliveries, named)
+        if step.action == "notice" and "connection" in named:
+            event = event._replace(source=(named["of"], node, int(named["connection"])))
+        return event, self.numbered
 
-    def timeouts(self, event: Event, node: str, state: State, now: int) -> Iterator[Event]:
+    def numbered(self, event: Event, _state: State, _now: int) -> Iterator[Event]:
+        yield event._replace(serial=self.serials(event.key)[0])
+
+    def waits(self, event: Event, state: State, _now: int) -> Iterator[Event]:
+        step = self.executor.model.steps[event.step]
+        if wait := round(seconds_taken(step, state) * MICROSECONDS):
+            yield event._replace(wait=wait)
+
+    def timeouts(self, node: str, event: Event, state: State, now: int) -> Iterator[Event]:
         value = state[self.layout.slot[node]]
         names = self.layout.timers(value)
         for position, name in enumerate(names):
-            key = event.key._replace(timer=name)
-            yield event._replace(
+            key = EventKey(event.key.action, event.key.arguments, timer=name)
+            yield Event(
                 rank=event.rank if event.rank is Rank.OPTIONAL else rank_of_timer(name),
                 key=key,
+                step=event.step,
                 source=key,
+                node=node,
                 script=(position,) if len(names) > 1 else (),
                 wait=self.timers.time_left(node, value, name, now),
                 serial=self.serials(key)[0],
             )
 
-    def requests(self, event: Event, node: str, state: Any) -> Iterator[Event]:
+    def requests(self, node: str, event: Event, state: Any, _now: int) -> Iterator[Event]:
         """Yield a program's dials and datagrams up to its first close, which none overtakes."""
         queue = state[self.layout.slot["wish", node, ""]]
         for position, serial in enumerate(self.serials(event.key, queue)):
@@ -180,7 +208,9 @@ class EventLister:
             if segment is None:
                 return
 
-    def deliveries(self, event: Event, named: dict[str, str], state: Any) -> Iterator[Event]:
+    def deliveries(
+        self, named: dict[str, str], event: Event, state: Any, _now: int
+    ) -> Iterator[Event]:
         """Yield the delivery of a step's message, if it has one."""
         channel = named["from"], named["to"]
         number = int(named["connection"]) if "connection" in named else None
@@ -200,6 +230,10 @@ class EventLister:
             message=payload(item),
             is_unordered=not self.layout.policy.is_fifo,
         )
+
+
+def unchanged(event: Event, _state: State, _now: int) -> tuple[Event]:
+    return (event,)
 
 
 def rank_of_timer(name: str) -> Rank:

@@ -35,7 +35,7 @@ from roamcheck.nodes.values.identity import ExactTuple
 from roamcheck.programs.kinds import is_program_class
 from roamcheck.programs.timing import PATIENT_CLOCK
 
-from .network import ProgramExecutor, ProgramState, ProgramWire, is_program
+from .network import ProgramExecutor, ProgramState, ProgramWire
 from .scripts import OrderedScripts
 from .set_orders import OrderChoosingNode
 
@@ -54,8 +54,13 @@ class UnfrozenState(ProgramState, SampledState):
 
     @override
     def outcomes(self, call: HandlerCall, choose: Chooser | None = None) -> list[Outcome]:
-        with self.objects.scripts.calling(call, is_program(self)):
+        scripts = self.objects.scripts
+        scripts.call = call
+        scripts.is_program = self.is_program
+        try:
             return super().outcomes(call, choose)
+        finally:
+            scripts.call = None
 
     @override
     def rebuild(self, handled: InputLog | None = None) -> None:

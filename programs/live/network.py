@@ -22,13 +22,13 @@ from roamcheck.nodes.outcomes import HandlerCall
 from roamcheck.nodes.overriding import override
 from roamcheck.nodes.snapshot import node_class
 from roamcheck.nodes.values.sets import CHOICE_SETS
-from roamcheck.programs.kinds import is_program_class
+from roamcheck.programs.kinds import is_program_type
 from roamcheck.programs.segments import Segment
 
 
 def is_program(node: object) -> bool:
     """Tell a program, or a state of one, from the plain nodes of its network."""
-    return is_program_class(node_class(node))
+    return is_program_type(node_class(node))
 
 
 class ProgramState(LiveState):
@@ -38,9 +38,10 @@ class ProgramState(LiveState):
         A plain node must be asked, because its `timers` method may list more than it has set.
         """
         super().__init__(objects, live)
+        self.is_program = is_program_type(self.kind)
         # The base class answers from `running_timers` if that is set.
-        if is_program(self):
-            self.running_timers = live.timers
+        if self.is_program:
+            self.running_timers = dict(sorted(live.timers.items()))
 
 
 class ProgramWire(Wire):
@@ -80,6 +81,14 @@ class ProgramCompiler(LiveCompiler):
             # One outcome, with no sends. As after a real call, the timers' countdowns are left off.
             return ((state.with_clocks(), ()),)
         return super().respond(state, call)
+
+    @override
+    def timers(self, state: Any) -> Mapping[str, float]:
+        """Each step asks several times, and a program's state has them sorted already."""
+        node = state.node
+        if state.up and isinstance(node, ProgramState) and node.is_program:
+            return node.timers()
+        return super().timers(state)
 
 
 class ProgramStepProperty(DirectStepProperty):

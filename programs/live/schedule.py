@@ -31,6 +31,8 @@ class Schedule:
         self.now = 0  # in microseconds
         self.busy_steps = 0  # since the network last waited for a timer
         self.lag = 0  # the time that those have taken, and that no clock shows yet
+        self.probed_state = run.state
+        self.probed: dict[tuple[int, Script], bool] = {}  # the answers of `may_take` in that state
         self.timers = PendingTimers(self.executor.layout)
         self.timers.update(run.state, self.now)
         self.lister = EventLister(self.executor, self.timers)
@@ -105,6 +107,15 @@ class Schedule:
         """
         if event.node is not None and not is_program(self.run.node(event.node).node):
             return True
+        if self.probed_state is not self.run.state:
+            self.probed_state = self.run.state
+            self.probed = {}
+        key = event.step, event.script
+        if key not in self.probed:
+            self.probed[key] = self.probe(event)
+        return self.probed[key]
+
+    def probe(self, event: Event) -> bool:
         with self.executor.probing():
             try:
                 outcomes = self.executor.successors(self.run.state, event.step, event.script)

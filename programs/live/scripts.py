@@ -7,7 +7,6 @@ case: a write arrives whole, and a busy loop does not pause.
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from contextlib import contextmanager
 from typing import NamedTuple
 
 from roamcheck.model.classes.calls import Script
@@ -42,15 +41,6 @@ class OrderedScripts(RandomScripts):
         self.call: HandlerCall | None = None  # that is running
         self.is_program = False  # whether that is a program's
         self.is_cutting = False  # whether a crash cuts the step short
-
-    @contextmanager
-    def calling(self, call: HandlerCall, is_program: bool) -> Iterator[None]:
-        self.call = call
-        self.is_program = is_program
-        try:
-            yield
-        finally:
-            self.call = None
 
     @override
     def runs(self, first: Script = ()) -> Iterator[None]:

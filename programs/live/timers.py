@@ -58,13 +58,12 @@ class PendingTimers:
             value = state[self.layout.slot[name]]
             if self.read_from.get(name) is not value:
                 self.read_from[name] = value
-                self.by_node[name] = {
-                    key: known.get(key, timer) for key, timer in self.read(name, value, now)
-                }
-                self.ended += [known[key] for key in known if key not in self.by_node[name]]
+                timers = {key: known.get(key, new) for key, new in self.read(name, value, now)}
+                self.by_node[name] = timers
+                self.ended += [timer for key, timer in known.items() if key not in timers]
 
     def read(self, node: str, value: Any, now: int) -> Iterator[tuple[Hashable, Timer]]:
-        """Yield each timer of a node as if it were new, with a key that outlasts a step."""
+        """Yield each timer of a node, with a key that outlasts a step."""
         timers = self.layout.timers(value)
         has_common_clock = self.layout.learned.has_common_clock
         if CLOCK in timers or PATIENT_CLOCK in timers:
@@ -73,8 +72,11 @@ class PendingTimers:
                 # A timeout that is renewed while the clock stands still differs only in its *era*,
                 # which numbers the input that led to it.
                 site = timer.place, *timer.functions
-                wait = ceil((timer.deadline - clock.time.now) / MICROSECOND)
                 key = timer.deadline, timer.era, site
+                if key in self.by_node[node]:  # to classify a timer is slow
+                    yield key, self.by_node[node][key]
+                    continue
+                wait = ceil((timer.deadline - clock.time.now) / MICROSECOND)
                 is_own = is_users(timer.functions)
                 may_poll = clock.is_read() and is_own
                 is_of_library = calls_library(timer.handle)

@@ -63,6 +63,7 @@ def family_of(host: str) -> socket.AddressFamily:
     return socket.AF_INET6 if ":" in host else socket.AF_INET
 
 
+@lru_cache(1_000)
 def ip_version(host: str) -> int:
     """Return the version of the packets for a numeric address: 4 for "::ffff:10.0.0.1"."""
     return 6 if isinstance(parsed(host), IPv6Address) else 4
@@ -122,8 +123,10 @@ class Resolver:
 
     def _address_in(self, node: str, version: int) -> str:
         """Prefer the node's main address, then one from `hosts`, and else make one up."""
+        if ip_version(self.addresses[node]) == version:  # the usual case, asked for each datagram
+            return self.addresses[node]
         second = str(SECOND_ADDRESSES[version] + [*self.addresses].index(node))
-        candidates = self.addresses[node], *self._given(node), second
+        candidates = *self._given(node), second
         return next(each for each in candidates if ip_version(each) == version)
 
     def numeric(self, host: str | bytes | None, family: int = socket.AF_INET) -> str:

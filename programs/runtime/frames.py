@@ -114,8 +114,8 @@ def running_functions(frame: FrameType | None) -> tuple[str, ...]:
     """
     names = []
     # An eager task begins inside its creator's call, but is no part of it.
-    while frame is not None and frame.f_code.co_qualname not in ENTRANCES:
-        if name := timer_function(str(frame.f_globals.get("__name__")), frame.f_code.co_qualname):
+    while frame is not None and (function := frame.f_code.co_qualname) not in ENTRANCES:
+        if name := timer_function(str(frame.f_globals.get("__name__")), function):
             names.append(name)
         frame = frame.f_back
     return tuple(names)

@@ -20,14 +20,14 @@ from collections.abc import Callable, Coroutine, Iterator, Mapping
 from contextlib import contextmanager, nullcontext
 from contextvars import Context
 from functools import partial
-from operator import attrgetter
+from operator import attrgetter, methodcaller
 from typing import TYPE_CHECKING, Any, Literal
 
 from roamcheck.nodes.class_node import CURRENT, refers_to
 from roamcheck.nodes.overriding import override
 
 from .describe import note_timer
-from .discarded import COPIES
+from .discarded import COPIES, address_of
 from .ending import ENDED, wind_down
 from .environment import own_finalizers
 from .hang_ups import excuse, is_excused, is_hang_up, note_handler
@@ -39,7 +39,7 @@ from .sockets.kernel import Kernel
 from .thread_locals import PoolThread
 from .time.clock import Clock
 from .time.decisions import watching_decisions
-from .time.detection import watchable
+from .time.detection import Watchable
 
 if TYPE_CHECKING:  # the stubs of asyncio omit the private methods that a loop must override
     SelectorLoop = Any
@@ -48,6 +48,7 @@ else:
 
 
 read_stood_in = attrgetter(*STAND_INS)
+is_done = methodcaller("done")
 ALWAYS_FATAL = (AssertionError, MemoryError)  # in a task, even if the program retrieves them
 
 
@@ -136,7 +137,7 @@ class Loop(RefusingLoop, SelectorLoop):  # type: ignore[misc]
                 refusing(effects),
                 own_finalizers(self.finalizers),  # gives `weakref.finalize` this program's registry
                 watching_decisions(self.clock.precision) if is_new else nullcontext(),
-                watchable() if is_new else nullcontext(),
+                Watchable() if is_new else nullcontext(),
             ):
                 # The program may still hold a stand-in for a float from an earlier step. So watch
                 # at once for code that could tell the difference, as with `type(t)`.
@@ -212,7 +213,8 @@ class Loop(RefusingLoop, SelectorLoop):  # type: ignore[misc]
         in turn waits for the next iteration. `sys.exit(0)` begins the shutdown, if the process may
         end.
         """
-        self._process_events(self.kernel.select())
+        if events := self.kernel.select():
+            self._process_events(events)
         self._ready.extend(self.clock.begin_iteration())
         for _ in range(len(self._ready)):
             if not (handle := self._ready.popleft()).cancelled():
@@ -300,7 +302,7 @@ class Loop(RefusingLoop, SelectorLoop):  # type: ignore[misc]
 
     def watch(self, task: asyncio.Task[Any]) -> None:
         """Keep a task alive until it ends, when its exception is inspected."""
-        self.unfinished_tasks()[id(task)] = task
+        self.unfinished_tasks()[address_of(task)] = task
 
     def unfinished_tasks(self) -> dict[int, asyncio.Task[Any]]:
         """Return the live table of tasks, by address. It is kept outside the program's state."""
@@ -323,8 +325,8 @@ class Loop(RefusingLoop, SelectorLoop):  # type: ignore[misc]
         This polls, because a done callback would add an iteration that real asyncio does not make.
         """
         tasks = self.unfinished_tasks()
-        for task in [task for task in tasks.values() if task.done()]:
-            del tasks[id(task)]
+        for task in [*filter(is_done, tasks.values())]:
+            del tasks[address_of(task)]
             error = task._exception  # unlike `exception()`, this does not retrieve it
             if task is self.main:
                 self.main = None

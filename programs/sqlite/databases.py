@@ -216,10 +216,12 @@ class Connection(Shortcuts, Mirror, sqlite3.Connection):
         session.is_closed = True
         after_statement(self)  # gives up the locks and the log, unless a cursor has rows left
 
+    def _may_wait(self) -> bool:
+        """Return whether SQLite would wait for a lock. A reader never does: it could deadlock."""
+        return not self._session.is_closed and self._session.held_lock() != READING
+
     def _busy_timeout(self) -> float:
-        """Return how long SQLite would wait for a lock. A reader never waits: it could deadlock."""
-        if self._session.is_closed or self._session.held_lock() == READING:
-            return 0
+        """Return for how many seconds. This takes a query, so ask only on meeting a lock."""
         return pragma(self, "busy_timeout") / 1000
 
     @override

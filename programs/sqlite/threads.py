@@ -47,16 +47,19 @@ class Statement(Job):
 
     @override
     def run(self, may_sleep: bool = True) -> None:
-        """Try the call. `patience` is how long it may wait for a lock; 0 on its last try."""
+        """Try the call. On its last try, it may not wait for a lock."""
         database = self.executor.database
         # Only a connection to a file has that method. A job that runs while blocked is overdue.
-        can_wait = hasattr(database, "_busy_timeout") and not self.is_blocked
-        self.patience = database._busy_timeout() if can_wait else 0
+        can_wait = hasattr(database, "_may_wait") and not self.is_blocked
+        self.may_wait = can_wait and database._may_wait()
         # A batch cannot be tried twice, so it waits beforehand.
-        if self.patience and self.is_batch() and self.may_meet_lock(database):
+        if self.may_wait and self.is_batch() and self.may_meet_lock(database) and self.patience():
             self.wait()
         else:
             super().run(may_sleep)
+
+    def patience(self) -> float:
+        return float(self.executor.database._busy_timeout())
 
     def is_batch(self) -> bool:
         return getattr(getattr(self.call, "func", None), "__name__", "") in BATCHES
@@ -77,7 +80,7 @@ class Statement(Job):
         # The timeout counts from the first wait. An empty context keeps the caller's out of the
         # state.
         if self.timer is None:
-            self.timer = self.loop.call_later(self.patience, self.expire, context=Context())
+            self.timer = self.loop.call_later(self.patience(), self.expire, context=Context())
 
     def expire(self) -> None:
         self.is_overdue = True
@@ -87,7 +90,7 @@ class Statement(Job):
         """Wait if the call met a lock. Otherwise reply, and let all blocked calls try again."""
         outcome = getattr(settle, "args", [None])[0]
         is_locked = getattr(outcome, "sqlite_errorname", None) == "SQLITE_BUSY"
-        if is_locked and self.patience and not self.is_batch():
+        if is_locked and self.may_wait and not self.is_batch() and self.patience():
             self.wait()
             return
         super().finish(settle)

@@ -138,7 +138,7 @@ class Kernel(selectors._BaseSelectorImpl):
         steps.
         """
         keys = self._fd_to_key
-        order = dict.fromkeys([*self.woken, *sorted(keys)])
+        order = dict.fromkeys([*self.woken, *sorted(keys)]) if self.woken else sorted(keys)
         self.woken = []
         return [
             (keys[fd], events) for fd in order if fd in keys and (events := self._ready_events(fd))

@@ -18,7 +18,7 @@ import dis
 import re
 import sys
 from collections.abc import Callable, Iterator, Sequence
-from contextlib import contextmanager
+from contextlib import AbstractContextManager, contextmanager, nullcontext
 from functools import cache
 from types import (
     BuiltinFunctionType,
@@ -199,12 +199,15 @@ class DecisionWatch:
         note_decision(self.precision, frame)
 
 
-@contextmanager
-def watching_decisions(precision: Precision) -> Iterator[None]:
+def watching_decisions(precision: Precision) -> AbstractContextManager[None]:
     """Run a step or a property, and watch it if the model is known to have inexact dates."""
     if not precision.watches_dates or precision.date_decision:
-        yield
-        return
+        return nullcontext()
+    return decisions_traced(precision)
+
+
+@contextmanager
+def decisions_traced(precision: Precision) -> Iterator[None]:
     watch = DecisionWatch(precision)
     outer = WATCH.set(watch)
     try:

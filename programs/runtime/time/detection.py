@@ -17,14 +17,14 @@ import asyncio
 import re
 import sys
 import threading
-from collections.abc import Iterator
-from contextlib import ExitStack, contextmanager
+from contextlib import ExitStack
 from dis import opmap
 from functools import cache, partial
 from json import JSONDecodeError
 from types import CodeType, FrameType, TracebackType
-from typing import Any
+from typing import Any, Self
 
+from roamcheck.nodes.overriding import override
 from roamcheck.nodes.recording import MONITORING, claim_tool
 
 from .stand_ins import INDIFFERENT, STAND_INS, Source
@@ -57,18 +57,22 @@ class Watched(threading.local):
 WATCHED = Watched()
 
 
-@contextmanager
-def watchable() -> Iterator[None]:
-    """Run a step, in which `watch` may be called.
+class Watchable(ExitStack):
+    """Encloses a step, in which `watch` may be called.
 
     Watching is slow, so it begins only on demand. The stack collects what must be undone at the
     end.
     """
-    with ExitStack() as WATCHED.step:
-        try:
-            yield
-        finally:
-            WATCHED.step = WATCHED.clock = None
+
+    @override
+    def __enter__(self) -> Self:
+        WATCHED.step = self
+        return self
+
+    @override
+    def __exit__(self, *error: Any) -> None:
+        WATCHED.step = WATCHED.clock = None
+        super().__exit__(*error)
 
 
 def watch(clock: Source) -> None:

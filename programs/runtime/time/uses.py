@@ -18,6 +18,7 @@ import struct
 import sys
 import time
 from collections.abc import Iterable
+from functools import lru_cache
 from types import FrameType
 
 from roamcheck.nodes.analysis.origins import GENERAL_PACKAGES, Origin, location, origin_of
@@ -58,16 +59,19 @@ def place_of(frame: FrameType) -> str:
     """Return the innermost file and line outside the checker and general libraries."""
     outer: FrameType | None = frame
     # Beyond the callback that the loop is running, the stack is that of the checker's caller.
-    while outer is not None and outer.f_code.co_qualname != "Handle._run":
-        module = module_of(outer)
-        if (
-            not module.startswith((*CHECKER, "anyio.", "sqlalchemy."))
-            and module.partition(".")[0] not in STANDARD_PACKAGES
-            and outer.f_code.co_filename != "<string>"  # as the `__init__` of a dataclass
-        ):
-            return location(outer.f_code, outer.f_lineno)
+    while outer is not None and (code := outer.f_code).co_qualname != "Handle._run":
+        # The `__init__` of a dataclass has no file.
+        if not is_general(module_of(outer)) and code.co_filename != "<string>":
+            return location(code, outer.f_lineno)
         outer = outer.f_back
     return "a task of asyncio"
+
+
+@lru_cache(10_000)
+def is_general(module: str) -> bool:
+    """Return whether a result of `module_of` names the checker or a general library."""
+    is_standard = module.partition(".")[0] in STANDARD_PACKAGES
+    return is_standard or module.startswith((*CHECKER, "anyio.", "sqlalchemy."))
 
 
 def is_harmless(frame: FrameType) -> bool:

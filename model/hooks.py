@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
 from roamcheck.nodes.runtime import Hooks
@@ -10,6 +11,7 @@ if TYPE_CHECKING:
     from .classes.lowering import ClassNodes
     from .compiler.faults.base import Fault
     from .compiler.timers import UntimedTimeouts
+    from .interface import State, Step
     from .network import Network
 
 
@@ -19,6 +21,10 @@ class ModelHooks(Hooks):
         from .classes.lowering import ClassNodes
 
         return ClassNodes(network, merges_dicts)
+
+    def can_repeat(self, steps: Sequence[Step], first: State, last: State) -> bool:
+        """Return whether steps between two unequal states can be taken for ever; see `Model`."""
+        return False
 
     def timeouts(self) -> type[UntimedTimeouts]:
         """Return what makes the steps that fire a node's timers, if the network has no time."""

@@ -416,7 +416,7 @@ class Model:
     unfair_slots: frozenset[Slot] = frozenset()
     constraints: tuple[Predicate, ...] = ()  # states that violate one are not expanded
     # Whether steps that lead from one state to another can be taken for ever, since the two differ
-    # only in the size of numbers that the steps merely compare.
+    # only in the size of numbers that the steps merely compare, or in a time that they never use.
     can_repeat: Callable[[Sequence[Step], State, State], bool] = field(
         default=lambda steps, first, last: False, compare=False, repr=False, kw_only=True
     )

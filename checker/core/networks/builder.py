@@ -24,7 +24,7 @@ from roamcheck.checker.core.system.system import (
 from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION, UserCodeError, format_error
 from roamcheck.model.compiler.bounds import OUTSIDE_CONSTRAINT, StateConstraints
 from roamcheck.model.compiler.guards import NetworkGuards
-from roamcheck.model.compiler.layout import NodeLayout
+from roamcheck.model.compiler.layout import NodeLayout, state_runtime
 from roamcheck.model.compiler.network_compiler import NetworkCompiler
 from roamcheck.model.compiler.predicates.properties import (
     compile_constraint,
@@ -32,7 +32,8 @@ from roamcheck.model.compiler.predicates.properties import (
     function_label,
 )
 from roamcheck.model.effects import BranchLimitExceeded
-from roamcheck.model.interface import Layout, Model, Predicate, Step, StepContext, StepKind
+from roamcheck.model.hooks import ModelHooks
+from roamcheck.model.interface import Layout, Model, Predicate, State, Step, StepContext, StepKind
 from roamcheck.model.network import ALL, Network
 from roamcheck.nodes.errors import (
     HandlerError,
@@ -338,6 +339,10 @@ def compile_bounds(compiler: NetworkCompiler, excluded_failures: Sequence[str]) 
     return bounds
 
 
+def can_repeat(steps: Sequence[Step], first: State, last: State) -> bool:
+    return ModelHooks.of(state_runtime(first)).can_repeat(steps, first, last)
+
+
 def compile_model(
     compiler: NetworkCompiler, name: str, excluded_failures: Sequence[str] = ()
 ) -> Model:
@@ -357,6 +362,7 @@ def compile_model(
             constraints=tuple(bounds.predicates),
             describe_bounds=bounds.describe,
             exceeded_bounds=bounds.exceeded,
+            can_repeat=can_repeat,
         )
     except HandlerError as error:
         failure = error

@@ -142,6 +142,13 @@ class Run:
             self.take(step, target)
         return target is not None
 
+    def close_cycle(self, loop: int) -> None:
+        """Record what is violated if `steps[loop:]` repeat, although no state has; see `Model`."""
+        for index, prop in self._liveness:
+            violations = find_violations(self.graph, prop, self.steps, self.nodes, loop)
+            if not isinstance(violations, str):
+                self.violations[index] = violations[0], loop
+
     def counterexample(self, property_index: int) -> Counterexample:
         """Return this run as a counterexample to a property that it violates."""
         violation, loop = self.violations[property_index]

@@ -35,6 +35,7 @@ from roamcheck.programs.live.replays import LiveRun
 
 from .chosen_outcomes import ChosenOutcomes
 from .following import Diverges, StepFollower
+from .lassos import extend_to_cycle
 from .leads import Effort, Lead, Leads
 from .stored_leads import encode_lead
 
@@ -206,25 +207,27 @@ class Confirmer:
         if not indices:
             return None
         # `length` leaves out the calm phase, which only a suspicion (`lead.calm`) has.
-        live, length = self.live.guarded(self.replayed, lead)
+        live, length, loop = self.live.guarded(self.replayed, lead)
         fails = name in live.failures or lead.calm is not None
         if not fails and lead.layout is not ledger.model.layout:
             return None  # it relied on an assumption that a rebuild has dropped
         # Any step may also raise on the way.
         sought = indices | (ledger.pending & {EXCEPTION})
-        on_step = partial(self.on_confirmed_step, len(live.taken))
+        steps = len(live.taken) if loop is not None else min(len(live.taken), length + CYCLE_STEPS)
+        on_step = partial(self.on_confirmed_step, steps)
         chosen = None if self.leads.needs_all_outcomes else self.chosen
         follower = StepFollower(self.lockstep, ledger.graph, sought, on_step=on_step, chosen=chosen)
         try:
-            run = follower.follow(live, checked_from=length)
+            run = follower.follow(live, steps, checked_from=length)
         except Diverges as diverges:
             return self.reject(name, live, str(diverges))
         if name != NO_EXCEPTION and EXCEPTION in run.violations:  # in another outcome of a step
             ledger.record(run)
             # The exception has its trace now, so a second try does not stop at it.
             return self.confirm(lead)
-        # `loop` is where the cycle of a liveness violation begins.
-        if any(loop is not None for _, loop in run.violations.values()):
+        if loop is not None and not run.is_over and len(run.steps) == steps:
+            run.close_cycle(loop)
+        if any(start is not None for _, start in run.violations.values()):
             self.require_all_outcomes()  # fairness depends on them
         if run.violations:
             ledger.record(run, lead.found_length, lead.deviations)
@@ -258,14 +261,20 @@ class Confirmer:
         prop = self.properties.get(name)
         return live.raising_step is not None or (prop is not None and prop.kind in STATE_KINDS)
 
-    def replayed(self, lead: Lead) -> tuple[LiveRun, int]:
-        """Return the run of a lead, and its length before the calm phase."""
+    def replayed(self, lead: Lead) -> tuple[LiveRun, int, int | None]:
+        """Return the run of a lead, its length before the calm phase, and where a cycle begins.
+
+        That is known only on the common clock. Otherwise the guarded model notices cycles itself.
+        """
         live = LiveRun.replay(self.live.observer, lead.origin, lead.turns, lead.name)
         length = len(live.taken)
         # For a suspicion, add calm steps in which the guarded model may find a cycle.
-        if lead.calm is not None:
+        loop = None
+        if lead.calm is not None and self.executor.layout.learned.has_common_clock:
+            loop = extend_to_cycle(CalmPhase(live))
+        elif lead.calm is not None:
             CalmPhase(live).extend(CYCLE_STEPS)
-        return live, length
+        return live, length, loop
 
     def false_at(self, run: Run, name: str, calm_start: int) -> int | None:
         """Return the length for the trace of a suspicion, which ends where the property fails.

@@ -49,6 +49,9 @@ class Fingerprint(NamedTuple):
     exact: str  # the timed one, with no clock set back
     timed: str
     timeless: str | None  # None if the time matters even without a reading
+    # The timeless one in two parts: the microseconds until each deadline, and all else.
+    waits: tuple[int, ...]
+    pattern: str | None
     readers: tuple[str, ...]  # the programs that have read their clocks
     assumptions: tuple[tuple[str, str], ...]  # on which it relies, each with its node
 
@@ -62,7 +65,7 @@ class Reading(NamedTuple):
 
 
 class Fingerprints:
-    """Takes those of one run. `context` is whatever else the caller's future depends on."""
+    """Takes those of one run."""
 
     def __init__(self, schedule: Schedule) -> None:
         self.schedule = schedule
@@ -70,6 +73,7 @@ class Fingerprints:
         objects = schedule.executor.objects
         assert objects is not None
         self.references = with_readers(objects.classes.references)
+        self.scan = objects.classes.guards.shared.scan  # of the code that programs can reach
         self.size = 0  # the objects that the latest one has read
 
     def clocks(self) -> Iterator[Clock]:
@@ -79,15 +83,24 @@ class Fingerprints:
 
     def clock_uses(self) -> list[object]:
         """Return a value that changes whenever a program may have learned the time."""
-        return [clock.readings.time_uses() for clock in self.clocks()]
+        uses: list[object] = [clock.readings.time_uses() for clock in self.clocks()]
+        # No clock notices if code asks a timer `when()` it is due.
+        if "when" in self.scan.attributes:
+            uses.append(self.schedule.now)
+        return uses
 
     def take(self, context: object) -> Fingerprint | None:
+        """`context` is whatever else the run's future depends on."""
         schedule = self.schedule
         clocks = {clock.name: clock for clock in self.clocks()}
         drifts = {name: clock.readings.drift // MICROSECOND for name, clock in clocks.items()}
         readers = tuple(name for name, drift in drifts.items() if drift)
         setback = min((drifts[name] for name in readers), default=0)
         shapes, exact, timed, timeless = [], [], [], []
+        waits = [timer.due - schedule.now for timer in schedule.timers]
+        # The schedule has one timer for all with a site and deadline. A restart drops them all.
+        for clock in (clock for name, clock in clocks.items() if schedule.run.node(name).up):
+            waits += waits_of(clock)
         assumptions: list[tuple[str, str]] = []
         self.size = 0
         for name, value in self.parts(context):
@@ -99,22 +112,23 @@ class Fingerprints:
             drift = drifts.get(name, 0)
             # A program that has never read its clock has no drift to lose.
             own_setback = setback if drift else 0
-            now = schedule.now + drift
             shapes.append(shape.form)
             exact.append((drift, [each.bits for each in shape.readings]))
             if own_setback:
                 timed.append((drift - setback, [r.microseconds - setback for r in shape.readings]))
             else:
                 timed.append(exact[-1])
-            ages = (r.microseconds - now if r.is_deadline else r.bits for r in shape.readings)
-            timeless.append([*ages])
+            timeless.append(shape.timeless())
             assumptions += [(name, text) for text in sorted(shape.assumptions)]
         common = digest((shapes, readers))
-        is_time_seen = any(c.tick is not None or c.precision.is_observed for c in clocks.values())
+        is_time_seen = any(clock.has_idle_stops for clock in clocks.values())
+        pattern = None if is_time_seen else digest((common, timeless))
         return Fingerprint(
-            exact=digest((common, schedule.now, exact)),
-            timed=digest((common, schedule.now, timed)),
-            timeless=None if is_time_seen else digest((common, timeless)),
+            exact=digest((common, schedule.now, waits, exact)),
+            timed=digest((common, schedule.now, waits, timed)),
+            timeless=pattern and digest((pattern, waits)),
+            waits=tuple(waits),
+            pattern=pattern,
             readers=readers,
             assumptions=tuple(assumptions),
         )
@@ -128,12 +142,15 @@ class Fingerprints:
             state = run.node(name)
             is_live = is_snapshot(state.node)
             yield name, state.node.restore() if is_live else state.node
-            timers = [*state.node.live.timers.items()] if is_live else None
-            surroundings.append((sorted(state.links), state.up, state.clocks, timers))
+            timers = [*state.node.live.timers.items()] if is_live else []
+            clocks = [(timer, *rest) for timer, _wait, *rest in state.clocks]
+            if is_program(state.node):  # its clock decides when these are due
+                timers, clocks = [(timer,) for timer, _ in timers], []
+            surroundings.append((sorted(state.links), state.up, clocks, timers))
         queues = schedule.lister.waiting.items()
         waiting = sorted((serial, repr(queue)) for queue, items in queues for serial in items)
         order = [queue for _, queue in waiting]
-        sites = [(t.node, t.site, t.due - schedule.now, t.duration) for t in schedule.timers]
+        sites = [(t.node, t.site, t.duration) for t in schedule.timers]
         network = run.state[len(self.names) :]
         yield "", (surroundings, network, order, sites, sorted(run.observer.awaiting), context)
 
@@ -150,6 +167,10 @@ class Shape:
         self.assumptions: set[str] = set()
         self.numbered_names: set[str] = set()
         self.form = self.blanked(form)
+
+    def timeless(self) -> list[bytes | None]:
+        """Only a pending timer's deadline matters, and `waits_of` has that."""
+        return [None if each.is_deadline else each.bits for each in self.readings]
 
     def blanked(self, terms: Sequence[Term]) -> tuple[Term, ...]:
         return tuple([self.term(each) if type(each) is tuple and each else each for each in terms])
@@ -183,6 +204,22 @@ class Shape:
                 self.readings.append(Reading(term[1], microseconds, is_deadline))
                 return FLOAT, origin
         return term
+
+
+def waits_of(clock: Clock) -> list[int]:
+    """Return the microseconds until each pending timer is due."""
+    ahead = (timer.deadline - clock.time.now for timer in clock.timers.pending)
+    return [round(wait / MICROSECOND) for wait in ahead]
+
+
+def timeless_program(program: Any, references: References) -> str | None:
+    """Return one program's part of a timeless fingerprint, if it has one."""
+    clock = program._loop.clock
+    frozen = freeze(program, with_readers(references), lenient=True)
+    if frozen.unreadable or clock.has_idle_stops:
+        return None
+    shape = Shape(frozen.form)
+    return digest((shape.form, shape.timeless(), waits_of(clock)))
 
 
 def with_readers(references: References) -> References:

@@ -120,15 +120,11 @@ class Lookout:
         return Leg(
             steps=after.steps - before.steps,
             unmet_for=max(0, self.unmet_until() - before.steps),
-            uses_time=after.clock_uses != before.clock_uses or self.may_read_deadlines(),
+            uses_time=after.clock_uses != before.clock_uses,
             notices_delay=reactions.last_reading > before.steps,
             has_branches=after.branches != before.branches,
             fired=frozenset((timer.node, timer.site) for timer in reactions.fired[before.fired :]),
         )
-
-    def may_read_deadlines(self) -> bool:
-        """Return whether any code may ask a timer `when()` it is due, which no clock notices."""
-        return "when" in self.execution.watch.shared.scan.attributes
 
     def cycle(self) -> Leg | None:
         """Return the leg from an earlier visit of this state, if that can only lead to calm."""

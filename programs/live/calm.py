@@ -23,9 +23,7 @@ from .ending import EXECUTION, LAST_QUARTER, SETTLING, seconds_to_outlast
 from .replays import LiveRun
 from .schedule import Schedule
 
-MIN_STEPS = EXECUTION.least_steps
-MAX_CALM_STEPS = SETTLING.steps
-MANY_CALM_STEPS = SETTLING.least_steps
+MIN_STEPS = EXECUTION.least_steps  # before a property counts as settled
 # A property counts as settled once it has been true for twice as long as it took to become so.
 SETTLED_FACTOR = 3
 

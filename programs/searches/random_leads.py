@@ -18,8 +18,6 @@ from roamcheck.model.interface import Property
 from roamcheck.nodes.analysis.none_results import TruthyResult
 from roamcheck.nodes.errors import HandlerError
 from roamcheck.programs.live.calm import (
-    MANY_CALM_STEPS,
-    MAX_CALM_STEPS,
     MIN_STEPS,
     Calm,
     CalmPhase,
@@ -29,7 +27,7 @@ from roamcheck.programs.live.calm import (
     refuse_results,
 )
 from roamcheck.programs.live.confirmation.leads import Effort, Lead, Leads
-from roamcheck.programs.live.ending import LAST_QUARTER
+from roamcheck.programs.live.ending import LAST_QUARTER, SETTLING
 from roamcheck.programs.live.model import LiveModel
 from roamcheck.programs.live.replays import Attempt, LiveRun, LiveShrinker, Turn
 
@@ -107,7 +105,7 @@ class RandomLeads:
         # Only a quiescent end can still improve on a suspicion.
         phase.properties = [p for p in phase.properties if p.name not in ledger.suspicions]
         # A protocol that is merely slow would otherwise take nearly all steps of the search.
-        if not phase.unsettled() or 2 * self.lengthened > ledger.steps + 4 * MAX_CALM_STEPS:
+        if not phase.unsettled() or 2 * self.lengthened > ledger.steps + 4 * SETTLING.steps:
             return []
         unsettled = lengthen(phase)
         self.lengthened += phase.length - MIN_STEPS
@@ -186,7 +184,7 @@ class RandomLeads:
         unsettled too. Otherwise shrinking starts again, with phases at least twice as long.
         """
         length = MIN_STEPS
-        while length <= MANY_CALM_STEPS:
+        while length <= SETTLING.least_steps:
             attempt = partial(self.live.guarded, self.unsettling, lead, length)
             shrinker = LiveShrinker(lead.turns, attempt, self.nodes_of)
             shrinker.shrink()

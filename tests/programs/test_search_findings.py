@@ -24,9 +24,7 @@ STARTS = []
 @pytest.fixture(autouse=True)
 def short_phases(monkeypatch):
     monkeypatch.setattr(ending.SETTLING, "steps", 400)
-    monkeypatch.setattr(random_leads, "MAX_CALM_STEPS", 400)
     monkeypatch.setattr(ending.SETTLING, "least_steps", 400)
-    monkeypatch.setattr(random_leads, "MANY_CALM_STEPS", 400)
     monkeypatch.setattr(replays, "PATIENCE", 600)
     monkeypatch.setattr(confirmer, "CYCLE_STEPS", 25)
 

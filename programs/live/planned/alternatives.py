@@ -7,7 +7,7 @@ of two nodes commute unless a property sees both, and a delay of the first reord
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from typing import Any
 
 from roamcheck.checker.core.verdicts.deviation import DeviationKind
@@ -23,7 +23,7 @@ from roamcheck.programs.runtime.sockets.endpoint import END_OF_FILE, NO_SPLIT
 from .holds import Hold
 from .landings import INPUTS
 from .lengths import Lengthening
-from .plans import Delay, Move, Plan, Point, Take
+from .plans import Delay, Fork, IdleState, Move, Plan, Point, Take
 from .start_up import StartUp
 
 FREE = 0  # another form of the deviation that the plan has already
@@ -34,7 +34,15 @@ UNLIKELY = 2
 class Alternatives:
     """Collects in `plans` those up to the level `limit`, and the delays that await a length."""
 
-    def __init__(self, plan: Plan, limit: int, schedule: Schedule, start_up: StartUp) -> None:
+    def __init__(
+        self,
+        plan: Plan,
+        limit: int,
+        schedule: Schedule,
+        start_up: StartUp,
+        idle_state: Callable[[], IdleState | None],
+    ) -> None:
+        self.idle_state = idle_state
         self.plan = plan
         self.limit = limit
         self.schedule = schedule
@@ -116,6 +124,9 @@ class Alternatives:
         endings = [move for move in self.plan.moves if move.point.number > hold.move.point.number]
         plan = self.extended(hold.move, *endings, cost=cost)
         if plan.level <= self.limit:
+            if plan.cost == self.limit and (state := self.idle_state()) is not None:
+                elapsed = self.schedule.now - hold.began
+                plan = plan._replace(fork=Fork(state, hold.held(self.schedule), elapsed))
             position = len(self.schedule.run.taken)
             times = hold.began, self.schedule.now
             self.plans.append(Lengthening(plan, position, *times, *hold.longer(self.schedule)))

@@ -26,6 +26,7 @@ from roamcheck.programs.live.scripts import ScriptedStart
 from roamcheck.programs.live.timers import Timer
 
 from .alternatives import FREE, USUAL, Alternatives
+from .cycles import Repeats
 from .goals import Goals
 from .holds import Hold
 from .known_states import KnownStates, Trail
@@ -33,7 +34,7 @@ from .landings import followers, landings, may_overlap, merges
 from .lengths import Reactions
 from .log import DeviationLog
 from .lookout import Lookout
-from .plans import START, Delay, Habits, Move, Plan, Point, Prolong, Take, checksum
+from .plans import START, Delay, Habits, IdleState, Move, Plan, Point, Prolong, Take, checksum
 from .routine import Routine
 from .start_up import StartUp
 
@@ -96,7 +97,8 @@ class Execution:
         self.routine = Routine(self.schedule, plan.habits)
         self.goals = Goals(self.schedule, liveness)
         self.log = DeviationLog(self.schedule, start.kinds)
-        self.alternatives = Alternatives(plan, limit, self.schedule, self.start_up)
+        self.repeats = Repeats(plan, limit, self.schedule, self.start_up)
+        self.alternatives = Alternatives(plan, limit, self.schedule, self.start_up, self.idle_state)
         self.reactions = Reactions(self.schedule)
         self.holds: list[Hold] = []
         self.released: Hold | None = None  # whose first event has yet to be taken
@@ -186,7 +188,8 @@ class Execution:
         if self.released_at is not None:
             plans += self.reactions.bisections(self.plan, self.released_at)
         limit = self.alternatives.limit
-        return [plan._replace(habits=habits) for plan in plans if plan and plan.level <= limit]
+        kept = [plan._replace(habits=habits) for plan in plans if plan and plan.level <= limit]
+        return self.repeats.with_echoes(kept)
 
     # ---- the natural schedule --------------------------------------------------------------------
 
@@ -206,11 +209,14 @@ class Execution:
                 self.run.check_rest()
                 if self.mishap():
                     return None
+            is_idle = self.is_idle(event)
+            self.repeats.note(self.point, is_idle or event is None, self.routine.is_repeating)
             if event is not None and (end := self.calm_end(event)):
                 self.alternatives.surcharge = 0
                 self.alternatives.offer(Prolong(self.point), cost=USUAL)
                 return end
-            if self.lookout and self.is_idle(event) and (end := self.lookout.look(calm=End.CALM)):
+            may_join = is_idle and not self.repeats.must_go_on
+            if self.lookout and may_join and (end := self.lookout.look(calm=End.CALM)):
                 self.is_foreseen = True
                 return end
         return self.go_on(event)
@@ -220,6 +226,10 @@ class Execution:
         if event is None or event.rank is not Rank.TIME or event.wait <= self.schedule.lag:
             return False
         return not (self.holds or self.released or self.refused or self.start_up.early)
+
+    def idle_state(self) -> IdleState | None:
+        """Return the state in which a delay could end, unless another is in progress too."""
+        return None if self.holds else self.repeats.states.read()
 
     def natural_event(self) -> Event | None:
         early = None
@@ -321,6 +331,7 @@ class Execution:
     def make(self, move: Move, natural: Event | None) -> End | None:
         if move.point.history not in (None, self.point.history):
             return End.LOST
+        self.repeats.note_deviation()
         if isinstance(move, Delay):
             if natural is None:
                 return End.LOST

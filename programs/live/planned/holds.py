@@ -8,6 +8,7 @@ those between two deadlines.
 from __future__ import annotations
 
 from collections import Counter
+from collections.abc import Hashable
 from dataclasses import dataclass, field
 
 from roamcheck.model.compiler.faults.common_clock import MARGIN
@@ -54,6 +55,17 @@ class Hold:
 
     def covers(self, event: Event) -> bool:
         return event.source == self.source and self.serial in (None, event.serial)
+
+    def held(self, schedule: Schedule) -> Hashable:
+        """Return all that decides, besides the state, in which ways this hold can end later on."""
+        events = [event for event in schedule.events if self.covers(event)]
+        ranks = [rank for rank, event in enumerate(schedule.events) if event in events]
+        newer = [
+            serial not in self.queued for serial in sorted(schedule.lister.queued(self.source))
+        ]
+        followers = [event.serial not in self.queued for event in events]
+        is_whole = self.serial is None
+        return self.source, is_whole, self.has_been_passed, (*ranks,), (*newer,), (*followers,)
 
     def note_time(self, schedule: Schedule, habits: Habits) -> None:
         """Record the deadlines that the time has just reached."""

@@ -8,6 +8,7 @@ All times are in microseconds.
 
 from __future__ import annotations
 
+from collections.abc import Hashable
 from typing import NamedTuple
 from zlib import crc32
 
@@ -96,11 +97,65 @@ class Span(NamedTuple):
     forks: int = 0  # how often the bisection has gone on in both halves
 
 
+class Cycle(NamedTuple):
+    """Rounds of the natural run that differ only in how near some deadlines are."""
+
+    began: int
+    period: int
+    fixed: frozenset[int]  # those deadlines
+    until: int  # the first of them
+
+
+class Echo(NamedTuple):
+    """The plans of one `family` make the same deviation, each in another round of a cycle."""
+
+    family: int
+    cycle: Cycle
+    first: int  # the time of the deviation in the first of those rounds
+    last: int
+    shift: int  # from the first round to this plan's
+
+
+class IdleState(NamedTuple):
+    """The fingerprints of a state from which time is about to pass."""
+
+    now: int
+    exact: str
+    pattern: str | None  # without the time and the deadlines; None if the time matters anyway
+    deadlines: tuple[int, ...]
+    timers: tuple[tuple[int, int], ...]  # when each was set, and when it is due
+
+    @property
+    def timeless(self) -> Hashable:
+        return self.pattern, *(deadline - self.now for deadline in self.deadlines)
+
+    def rhythm(self, cycle: Cycle) -> Hashable | None:
+        """Return what stays the same from round to round. None if the state is beyond the cycle."""
+        # A new timer that happens to share a fixed deadline would not do so in another round.
+        is_new = any(since > cycle.began and due in cycle.fixed for since, due in self.timers)
+        if self.pattern is None or self.now >= cycle.until or is_new:
+            return None
+        waits = [
+            ("at", each) if each in cycle.fixed else each - self.now for each in self.deadlines
+        ]
+        return self.pattern, *waits
+
+
+class Fork(NamedTuple):
+    """Where a plan leaves the one with the next shorter delay: that ends, and this one goes on."""
+
+    state: IdleState
+    held: Hashable  # what the delay holds back there
+    elapsed: int  # of the delay
+
+
 class Plan(NamedTuple):
     moves: tuple[Move, ...] = ()
     cost: int = 0  # without what long delays add
     habits: Habits = Habits()
     span: Span | None = None  # around the length of the last deviation
+    fork: Fork | None = None
+    echo: Echo | None = None
 
     @property
     def last(self) -> Move:
@@ -117,7 +172,7 @@ class Plan(NamedTuple):
         last = self.last
         assert not isinstance(last, Prolong)
         moves = (last._replace(length=length) if move is last else move for move in self.moves)
-        return self._replace(moves=(*moves,), span=span)
+        return self._replace(moves=(*moves,), span=span, fork=None if span else self.fork)
 
     @property
     def delays(self) -> list[int]:
@@ -132,4 +187,4 @@ class Plan(NamedTuple):
     def extended(self, *moves: Move, cost: int) -> Plan:
         """Return the plan with more moves. One at the point of the last move replaces that."""
         kept = [move for move in self.moves if move.point.number < moves[0].point.number]
-        return Plan((*kept, *moves), self.cost + cost, self.habits)
+        return Plan((*kept, *moves), self.cost + cost, self.habits, echo=self.echo)

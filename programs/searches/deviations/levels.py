@@ -17,6 +17,7 @@ from roamcheck.programs.live.planned.execution import End
 from roamcheck.programs.live.planned.plans import TOLERANCE, Plan
 
 from .outcomes import PlanOutcome
+from .repetitions import Repetitions
 
 
 class DeviationSearch:
@@ -37,6 +38,7 @@ class DeviationSearch:
         # An execution that fails is run again, to go on beyond the `ignored` failures.
         self.counted: PlanOutcome | None = None
         self.ignored: set[str] = set()
+        self.repetitions = Repetitions(limit)
 
     @property
     def is_finished(self) -> bool:
@@ -63,7 +65,8 @@ class DeviationSearch:
         """Be done with the next plan, whose execution has no lead left."""
         self.doubts = outcome.doubts | self.doubts
         self.bounds.update(outcome.bounds)
-        self.branch(outcome.branches)
+        is_last_level = self.level == self.limit
+        self.branch(self.repetitions.sift(outcome) if is_last_level else outcome.branches)
 
     def branch(self, branches: list[Plan]) -> None:
         """Replace a plan by those of its branches that this level needs."""
@@ -75,6 +78,9 @@ class DeviationSearch:
         if plan.level == self.level:
             self.known.update(each.level for each in branches)
         self.stack += [each for each in reversed(branches) if each.level <= self.level]
+        if not self.stack:
+            self.stack = self.repetitions.remaining()
+            self.known[self.level] += len(self.stack)
         self.stack.sort(key=urgency)
         if not self.stack:
             self.known[self.level] = self.done[self.level]

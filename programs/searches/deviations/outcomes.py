@@ -8,7 +8,7 @@ from typing import NamedTuple
 from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
 from roamcheck.model.compiler.predicates.properties import function_label
 from roamcheck.programs.live.model import LiveModel
-from roamcheck.programs.live.planned.execution import End, Execution
+from roamcheck.programs.live.planned.execution import PASSING, End, Execution
 from roamcheck.programs.live.planned.known_states import Trail
 from roamcheck.programs.live.planned.plans import Plan
 
@@ -33,19 +33,37 @@ class PlanOutcome(NamedTuple):
     doubts: dict[str, str]  # by property
     bounds: list[str]  # of the model, that have cut the execution off
     marks: Trail | None = None  # for `KnownStates`
+    uses_time: bool = True  # whether a program may have learned the time after a deviation
+    steady_since: int | None = None  # see `cycles.py`
     news: frozenset[Hashable] = frozenset()  # what a worker has added to its `knowledge`
 
 
 def outcome_of(execution: Execution, live: LiveModel) -> PlanOutcome:
+    branches = execution.branches
     return PlanOutcome(
         plan=execution.plan,
         end=execution.end,
         steps=len(execution.run.taken),
-        branches=execution.branches,
+        branches=branches,
+        uses_time=uses_time(execution),
+        steady_since=steady_since(execution, branches),
         doubts=doubts_of(execution, [NO_EXCEPTION, *live.properties]),
         bounds=exceeded_bounds(live) if execution.end is End.CUT_OFF else [],
         marks=execution.marks,
     )
+
+
+def uses_time(execution: Execution) -> bool:
+    if execution.end not in PASSING:  # its programs may be beyond its last state
+        return execution.end is not End.IMPOSSIBLE
+    return execution.repeats.has_used_time()
+
+
+def steady_since(execution: Execution, branches: list[Plan]) -> int | None:
+    if execution.end not in PASSING:
+        return 0 if execution.end is End.IMPOSSIBLE else None
+    has_longest_delay = execution.released_at is not None and not any(b.fork for b in branches)
+    return execution.repeats.steady_since(has_longest_delay)
 
 
 def doubts_of(execution: Execution, properties: list[str]) -> dict[str, str]:

@@ -345,7 +345,7 @@ def to_engine_options(options: CheckOptions) -> EngineOptions:
         # `--counts` reports on every transition, and a reduction would skip some.
         reduce=not options["no_reduction"] and not options["counts"],
         workers=workers,
-        takes_all_cores=not given_options(["workers"]),
+        takes_all_cores=options["deviations"] is not None and not given_options(["workers"]),
         fingerprint_bits=bits,
         max_memory=options["max_memory"],
         checkpoint=options["checkpoint"],

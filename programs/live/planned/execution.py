@@ -41,7 +41,7 @@ from .start_up import StartUp
 
 class End(StrEnum):
     REST = "rest"
-    CALM = "calm"  # only endless timers are left
+    CALM = "calm"  # its calm phase has reached the QUIET bound of `ending.py`
     STEP_BOUND = "step bound"
     FAILURE = "failure"
     EXCEPTION = "exception"  # when `no_exception` has its trace already
@@ -248,7 +248,7 @@ class Execution:
     def calm_end(self, event: Event) -> End | None:
         if self.routine.is_at_bound():
             return End.STEP_BOUND
-        return End.CALM if not self.holds and self.routine.is_calm(event) else None
+        return End.CALM if not self.holds and self.routine.only_repeats(event) else None
 
     def go_on(self, event: Event | None) -> End | None:
         """Take the natural event, and offer what could happen instead."""

@@ -63,7 +63,7 @@ class Delay(NamedTuple):
 
 
 class Prolong(NamedTuple):
-    """Go on although the execution is calm. Thus no round of a heartbeat is beyond all levels."""
+    """Go on although only endless loops are left. Thus none of their rounds is beyond all levels."""
 
     point: Point
 

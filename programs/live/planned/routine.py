@@ -109,7 +109,7 @@ class Routine:
     def is_routine(self, timer: Timer) -> bool:
         return timer.site in self.habits.endless and self.quiet.has_repeated(timer)
 
-    def is_calm(self, event: Event) -> bool:
+    def only_repeats(self, event: Event) -> bool:
         """Return whether the execution may end instead of taking this event."""
         schedule = self.schedule
         bound = quiet_bound(may_poll=any(timer.may_poll for timer in schedule.timers))

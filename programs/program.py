@@ -7,7 +7,8 @@ is idle, and turns what the program wrote and scheduled into sends and timers.
 from __future__ import annotations
 
 import sys
-from collections.abc import Callable, Collection, Mapping
+from collections.abc import Callable, Collection, Iterator, Mapping
+from contextlib import contextmanager
 from functools import partial
 from inspect import iscoroutinefunction
 from typing import Any, ClassVar, TypeVar
@@ -133,14 +134,7 @@ class Program(Node):
         if crashed is not None and crashed["_loop"].disk:
             loop.disk = crashed["_loop"].disk
             loop.disk.crash()  # keeps the files, and loses buffers and locks
-        # As in a step, `__init__` gets its own loop, hashes, globals, files and randomness.
-        with (
-            loop.running(effects),
-            effects.references.hashes.applied(loop),
-            effects.references.globals.applied(self),
-            mounted(effects),
-            own_entropy(effects),
-        ):
+        with OwnProcess(self, effects):
             result = loop.context.run(run_init)
         self._require_own(effects, _loop=loop, _settings=None, _overlaps=None)
         for error in setting_errors(self):
@@ -243,14 +237,8 @@ class Program(Node):
         effects = handler_effects("step")
         had_jobs = bool(loop.jobs)
         loop.clock.begin_step(effects)
-        with (
-            loop.running(effects),
-            effects.references.hashes.applied(loop),  # sets iterate alike in every copy
-            effects.references.globals.applied(self),
-            mounted(effects),
-            own_entropy(effects),
-            crash_watch(self, effects),  # handles a crash in the middle of the step
-        ):
+        # The latter handles a crash in the middle of the step.
+        with OwnProcess(self, effects), crash_watch(self, effects):
             had_main = loop.main is not None or effects.event == "start"
             if loop.start_up and finds_port_closed(loop.kernel, segment):
                 # The start was paused for this input, which is for a port that is not open yet.
@@ -296,6 +284,36 @@ class Program(Node):
                 return PAUSED
             loop.iterate()
         return SPINNING if loop.is_busy() else None
+
+
+class OwnProcess:
+    """A context in which a program has its own loop, hashes, globals, files and randomness.
+
+    None of the user's code runs while those are put in place or taken away. So the profile hook is
+    paused meanwhile, under which that would take twice as long.
+    """
+
+    def __init__(self, program: Program, effects: Effects) -> None:
+        self.effects = effects
+        self.patches = self.applied(program, effects)
+
+    def __enter__(self) -> None:
+        self.effects.unguarded(self.patches.__enter__)
+
+    def __exit__(self, *error: Any) -> None:
+        self.effects.unguarded(self.patches.__exit__, *error)
+
+    @staticmethod
+    @contextmanager
+    def applied(program: Program, effects: Effects) -> Iterator[None]:
+        with (
+            program._loop.running(effects),
+            effects.references.hashes.applied(program._loop),  # sets iterate alike in every copy
+            effects.references.globals.applied(program),
+            mounted(effects),
+            own_entropy(effects),
+        ):
+            yield
 
 
 def handle_tick(program: Program, microseconds: int) -> None:

@@ -1,6 +1,7 @@
 """Time `roamcheck search` on a real asyncio library, beside another simulator from PyPI.
 
 pip installs the libraries into a temporary folder. Each figure is that of a whole command.
+`search` gives up to half of its runs to deviations, so the random runs are also timed alone.
 """
 
 from __future__ import annotations
@@ -16,6 +17,18 @@ from libraries import run_module
 MODEL = str(ROOT / "benchmarks" / "raftos_cluster.py")
 # raftos names dependencies that it needs only for encryption.
 PACKAGES = ("raftos==0.2.6", "msgpack", "detangle==0.1.0")
+# No option of the command turns the deviations off.
+RANDOM_RUNS = """
+import sys
+import roamcheck
+from roamcheck.checker.core.support.collector import collect_rarely
+from roamcheck.checker.core.support.options import SamplingOptions
+from roamcheck.checker.explorer.sampling.search import search_system
+
+collect_rarely()
+options = SamplingOptions(examples=500, max_steps=120, deviates=False)
+print(search_system(roamcheck.load(sys.argv[1]), options).stats.transitions)
+"""
 
 
 def main() -> None:
@@ -26,10 +39,13 @@ def main() -> None:
         env = {"PYTHONPATH": folder}
         command = [*ROAMCHECK, "search", MODEL, "--examples=500", "--steps=120", "--json", "-"]
         own = run_timed(command, env=env, exit_code=3)
+        seeded = {**env, "PYTHONHASHSEED": "0"}
+        alone = run_timed([sys.executable, "-c", RANDOM_RUNS, MODEL], env=seeded)
         other = run_timed([sys.executable, MODEL], env=env)
     print("\nraftos 0.2.6, three nodes")
     for tool, steps, run in [
         ("roamcheck", json.loads(own.output)["steps"], own),
+        ("  random runs", int(alone.output), alone),
         ("detangle 0.1.0", int(other.output), other),
     ]:
         print(f"{tool:15}{steps:8,} steps{run.cpu:7.2f} CPU s{steps / run.cpu:8,.0f} per second")

@@ -4,7 +4,7 @@ import sys
 import time
 from collections import OrderedDict, deque
 from functools import cache
-from types import SimpleNamespace
+from types import CellType, SimpleNamespace
 
 import pytest
 
@@ -94,6 +94,8 @@ def all_watches(scope):
                 *("ordered.move_to_end('a')", "kind.n = 1", "kind.m = 0", "del kind.n"),
                 *("module['bound'] = 1", "module['unbound'] = None", "del module['bound']"),
                 *("record.n = 1", "record.__dict__ = {'m': 0}", "del record.n"),
+                *("cell.cell_contents = True", "del cell.cell_contents", "empty.cell_contents = 1"),
+                *("slotted.n = 1", "slotted.m = 0", "del slotted.n"),
             )
         ),
     ],
@@ -102,7 +104,12 @@ def test_the_same_watches_are_touched(change, count):
     kind = type("Kind", (), {"n": 0})
     record = kind()
     record.n = 0
+    slotted = type("Slotted", (), {"__slots__": ("n", "m")})()
+    slotted.n = 0
     data = {
+        "cell": CellType(1),
+        "empty": CellType(),
+        "slotted": slotted,
         "items": [1, 2],
         "table": {"a": 1, "b": 2},
         "members": {1, 2},

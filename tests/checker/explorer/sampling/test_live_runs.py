@@ -6,7 +6,7 @@ import pytest
 from hypothesis.database import DirectoryBasedExampleDatabase
 
 from roamcheck import LATER, Network, Node, check, search
-from roamcheck.checker.core.live import known_states
+from roamcheck.checker.core.live import known_states, networks
 from roamcheck.checker.core.live.observer import Observer
 from roamcheck.checker.core.support.options import STRATEGIES
 from roamcheck.checker.explorer.sampling import live_runs
@@ -251,7 +251,29 @@ class Sleeper(Receiver):
         self.got.append(name)
 
 
+class Reporter(Sender):
+    def act(self, action):
+        self.count += 1
+        self.note("b", self.count)
+
+
+class Gambler(Sender):
+    def act(self, action):
+        self.count += 1
+        self.note("b", self.choose([1, True]))
+
+
+class Monitor(Node):
+    def __init__(self):
+        self.got = []
+
+    def noted(self, word):
+        self.got.append(word)
+
+
 MORE_CASES = {
+    "monitor": Network({"a": Reporter(), "b": Monitor(), "c": Reporter()}, crashes={"a": 1}),
+    "equal notes": Network({"a": Gambler(), "b": Monitor()}),
     "equal messages": Network({"a": Typist(), "b": Receiver()}),
     "generator": network(Counter, always=[in_order], crashes=1),
     "timers": network(Sleeper, crashes=1),
@@ -296,6 +318,17 @@ def test_a_handler_is_called_once_for_each_state_and_message(monkeypatch):
     stats = search(network(always=[in_order]), strategy="random", examples=50).stats
     assert stats.transitions == 50 * 6
     assert len(calls) == 2 + 6  # the constructors, and the steps of one run
+
+
+@pytest.mark.usefixtures("no_spot_checks")
+def test_a_step_without_a_shortcut_is_computed_once(monkeypatch):
+    fired = []
+    fire = networks.fire
+    monkeypatch.setattr(networks, "fire", lambda *all: fired.append(1) or fire(*all))
+    model = Network({"a": Reporter(), "b": Monitor()}, always=[in_order])
+    stats = search(model, strategy="random", examples=50).stats
+    assert (stats.live_examples, stats.transitions) == (50, 50 * 3)
+    assert len(fired) == 3
 
 
 @pytest.mark.integration

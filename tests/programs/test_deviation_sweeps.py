@@ -143,6 +143,19 @@ def test_a_resumed_sweep_runs_only_the_missing_jobs_of_the_same_model(monkeypatc
 
 
 @pytest.mark.integration
+def test_the_outcomes_of_an_executor_with_a_copy_of_the_files_are_used(monkeypatch):
+    call = cluster.PlanJobs.__call__
+
+    def call_elsewhere(jobs, job):
+        monkeypatch.setattr("roamcheck.checker.cluster.workspace.DRIVER_ID", "another")
+        return call(jobs, job)
+
+    monkeypatch.setattr(cluster.PlanJobs, "__call__", call_elsewhere)
+    done = roamcheck("sweep", *TOSSING, *HERE, "--set=tosses=3")
+    assert "supplied 9 executions, and left 0" in " ".join(done.stderr.split())
+
+
+@pytest.mark.integration
 def test_a_job_that_dies_is_an_error_until_it_is_resumed(monkeypatch):
     command = "sweep", *TOSSING, *HERE, "--set=tosses=2"
     with monkeypatch.context() as patch:

@@ -57,7 +57,7 @@ from .workers import (
 
 FIRST_ROUND = 32  # jobs for each slot; enough to be worth loading the model anew
 LARGEST_ROUND = 4_096  # jobs in all, whose outcomes the main process must hold at once
-GROWTH = 4
+GROWTH = 2
 MAX_MARKS_SENT = 5_000  # they travel with each task; the first ones are the most often met
 SECONDS_PER_JOB = 1.0  # errs on the long side, so that the first tasks leave no slot idle
 JOB_SECONDS = MAX_TASK_SECONDS / 2  # after which a job leaves its open plans to later ones

@@ -82,7 +82,9 @@ def knowledge(runner: PlanRunner) -> frozenset[Hashable]:
         "dropped": layout.dials_dropped_here,
     }
     facts = (fact for name, value in records.items() for fact in facts_in((name,), value))
-    return frozenset([*facts, *map(code_name, guards.executed.values())])
+    # Only code under test is scanned. Which of the checker's own has run depends on its caches.
+    ran = (code for key, code in guards.executed.items() if key in guards.shared.scan.code)
+    return frozenset([*facts, *map(code_name, ran)])
 
 
 def code_name(code: CodeType) -> tuple[str, int, str]:

@@ -9,7 +9,7 @@ from xml.parsers.expat import ParserCreate
 
 import pytest
 
-from roamcheck import Network, Program, check
+from roamcheck import Network, Program, check, replay
 from roamcheck.programs.globals import live_watch
 from roamcheck.programs.live.ending import EXECUTION, QUIET, SETTLING
 from roamcheck.programs.live.planned import lookout
@@ -251,7 +251,7 @@ def service(remember, **options):
     return Network(nodes, transport="tcp", always=[is_content])
 
 
-@pytest.mark.parametrize("reads_clock", [False, True])
+@pytest.mark.parametrize("reads_clock", [False, pytest.param(True, marks=pytest.mark.slow)])
 def test_a_forgotten_deviation_ends_early(reads_clock, monkeypatch):
     quick, plain = compare(lambda: service(forget, reads_clock=reads_clock), monkeypatch)
     assert quick.ok
@@ -263,6 +263,7 @@ def test_a_deviation_that_leaves_a_trace_is_followed(remember):
     assert check(service(remember), deviations=1, first=True).properties["is_content"].failed
 
 
+@pytest.mark.slow
 def test_the_steps_do_not_depend_on_the_workers():
     alone = check(service(forget), deviations=1)
     together = check(service(forget), deviations=1, workers=2)
@@ -270,19 +271,19 @@ def test_the_steps_do_not_depend_on_the_workers():
     assert alone.stats.transitions == together.stats.transitions
 
 
-def test_only_the_steps_before_a_deviation_are_retraced(monkeypatch):
-    lengths = []
+def test_steps_are_retraced_only_on_the_way_to_a_deviation(monkeypatch):
+    retraced = []
     retrace = live_watch.LiveWatch.retrace
 
     def count(watch, *arguments):
-        lengths.append(len(watch.new_histories))
+        retraced.append(watch)
         return retrace(watch, *arguments)
 
     monkeypatch.setattr(live_watch.LiveWatch, "retrace", count)
     check(service(forget), deviations=0)
-    assert not lengths
+    assert not retraced
     check(service(forget), deviations=1)
-    assert lengths
+    assert retraced
 
 
 class Serving(Program):
@@ -341,7 +342,18 @@ async def giving_up(program):
     await idling(program)
 
 
-@pytest.mark.parametrize("work", [idling, giving_up])
+async def relapsing(program):
+    while True:
+        program.is_wrong = False
+        await asyncio.sleep(1)
+        program.is_wrong = True
+        for _ in range(20):
+            await asyncio.sleep(1)
+
+
+@pytest.mark.parametrize(
+    "work", [idling, relapsing, pytest.param(giving_up, marks=pytest.mark.slow)]
+)
 def test_a_cycle_with_an_unmet_goal_is_a_violation(work):
     result = check(Network({"node": Looping(work)}, eventually_always=[is_done]), deviations=0)
     prop = result.properties["is_done"]
@@ -349,6 +361,14 @@ def test_a_cycle_with_an_unmet_goal_is_a_violation(work):
     assert prop.trace.loop_start is not None
 
 
+def test_a_stored_lasso_replays(tmp_path):
+    network = Network({"node": Looping(idling)}, eventually_always=[is_done])
+    trace = check(network, deviations=0).properties["is_done"].trace
+    trace.save(tmp_path / "lasso.jsonl")
+    assert replay(tmp_path / "lasso.jsonl", network).loop_start == trace.loop_start
+
+
+@pytest.mark.slow
 def test_a_loop_that_reads_its_clock_is_only_suspected():
     async def watching(program):
         while time.time():

@@ -216,9 +216,11 @@ class Execution:
                 self.alternatives.offer(Prolong(self.point), cost=USUAL)
                 return end
             may_join = is_idle and not self.repeats.must_go_on
-            if self.lookout and may_join and (end := self.lookout.look(calm=End.CALM)):
-                self.is_foreseen = True
-                return end
+            if self.lookout is not None and may_join:
+                end = self.lookout.look(calm=End.CALM, unsettled=End.UNSETTLED)
+                self.is_foreseen = end is not None
+                if self.is_foreseen:
+                    return end
         return self.go_on(event)
 
     def is_idle(self, event: Event | None) -> bool:

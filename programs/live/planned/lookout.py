@@ -9,6 +9,10 @@ from __future__ import annotations
 from functools import reduce
 from typing import TYPE_CHECKING, NamedTuple
 
+from roamcheck.model.compiler.durations import MICROSECONDS
+from roamcheck.model.interface import PropertyKind
+from roamcheck.programs.live.calm import Calm
+
 from .fingerprints import Fingerprints
 from .known_states import Age, Future, KnownStates, Leg, Trail, Visit
 from .lengths import Lengthening
@@ -44,16 +48,26 @@ class Lookout:
         self.future: Future | None = None  # of the last visit, once that is known
         self.is_cycle = False
 
-    def look(self, calm: End) -> End | None:
-        """In an idle state, return how the execution ends, if that is known. A cycle is `calm`."""
+    def look(self, *, calm: End, unsettled: End) -> End | None:
+        """In an idle state, return how the execution ends, if that is known.
+
+        After a cycle it is `calm`, or `unsettled` if that violates a property.
+        """
         if (visit := self.visit()) is None:
             return None
         if (mark := self.known.find(visit)) is not None:
             self.future = mark.future
-        elif (cycle := self.cycle()) is not None:
-            self.future = Future(cycle, calm, is_whole=True)
-            self.is_cycle = True
-        return None if self.future is None else self.future.end
+            return mark.future.end
+        if (first := self.cycle_start()) is None:
+            return None
+        if self.suspect(self.visits[first]):
+            return unsettled
+        cycle = reduce(Leg.then, self.legs[first:])
+        if self.amiss_at >= first or not self.leads_to_calm(cycle):
+            return None
+        self.future = Future(cycle, calm, is_whole=True)
+        self.is_cycle = True
+        return calm
 
     def visit(self) -> Visit | None:
         if self.budget <= 0:
@@ -126,21 +140,37 @@ class Lookout:
             fired=frozenset((timer.node, timer.site) for timer in reactions.fired[before.fired :]),
         )
 
-    def cycle(self) -> Leg | None:
-        """Return the leg from an earlier visit of this state, if that can only lead to calm."""
-        *earlier, visit = self.visits
-        states = [each.fingerprint.timeless for each in earlier]
-        state = visit.fingerprint.timeless
-        if state is None or state not in states:
-            return None
-        first = max(index for index, each in enumerate(states) if each == state)
-        leg = reduce(Leg.then, self.legs[first:])
-        if leg.uses_time or leg.unmet_for or self.amiss_at >= first or not visit.can_skip(leg):
-            return None
+    def cycle_start(self) -> int | None:
+        """Return the index of an earlier visit of this state, with no use of the time since."""
+        state = self.visits[-1].fingerprint.timeless
+        for index in reversed(range(len(self.legs))):
+            if state is None or self.legs[index].uses_time:
+                break
+            if self.visits[index].fingerprint.timeless == state:
+                return index
+        return None
+
+    def suspect(self, first: Visit) -> bool:
+        """Give a lead for each `eventually_always` that is unmet in the cycle from that visit on.
+
+        A response that `leads_to` awaits may come in each round, so `Goals` has to judge those.
+        """
+        goals = self.execution.goals
+        last = self.visits[-1]
+        calm = Calm(last.steps - goals.start, last.whole.time / MICROSECONDS, awaited_seconds=0)
+        for prop in goals.unmet_since(first.steps):
+            if prop.kind is PropertyKind.EVENTUALLY_ALWAYS:
+                goals.suspected[prop.name] = calm
+        return bool(goals.suspected)
+
+    def leads_to_calm(self, leg: Leg) -> bool:
+        """Return whether to go on in a cycle would only end the execution, with no new branch."""
+        if leg.unmet_for or not self.visits[-1].can_skip(leg):
+            return False
         # Only the bound makes a timer endless, and the branches inherit that habit.
         timers = {*leg.fired, *((t.node, t.site) for t in self.execution.schedule.timers)}
         endless = self.execution.plan.habits.endless
-        return leg if all(site in endless for _, site in timers) else None
+        return all(site in endless for _, site in timers)
 
     def finish(self, end: End, *, is_at_rest: bool, is_at_bound: bool) -> None:
         """Note the end of an execution that has run all the way."""

@@ -84,7 +84,8 @@ class Redirections:
         """Make the changes, unless `held` keeps them. The empty deque runs the calls from C."""
         self.depth += 1
         # No bytecode runs in between, so no thread or signal handler sees a function half changed.
-        deque(map(call, () if self.is_held else self.make), maxlen=0)
+        if not self.is_held:
+            deque(map(call, self.make), maxlen=0)
 
     def __exit__(self, *_: object) -> None:
         """Undo the changes when the outermost context ends."""

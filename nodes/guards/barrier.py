@@ -389,7 +389,7 @@ def code_of(handler: object) -> CodeType | None:
 
 def find_caller(frame: FrameType | None) -> Caller:
     """Return the nearest line under test and, if that is a library's, the user's behind it."""
-    function = ""
+    standard = None  # the function of the standard library that the line calls
     places: list[str] = []
     namespace = None
     while frame is not None and frame.f_code.co_qualname != "Handle._run":
@@ -401,8 +401,9 @@ def find_caller(frame: FrameType | None) -> Caller:
         if origin is Origin.USER:
             break
         if origin is Origin.STANDARD and not places:
-            function = public_name(frame)
+            standard = frame
         frame = frame.f_back
+    function = "" if standard is None else public_name(standard)
     return Caller(function, f"at {', from '.join(places)}" if places else "in a task or callback")
 
 

@@ -25,7 +25,7 @@ from types import (
     MemberDescriptorType,
     ModuleType,
 )
-from typing import Any, TypeAlias
+from typing import Any, NamedTuple, TypeAlias
 
 from roamcheck import native
 from roamcheck.nodes.class_caches import class_cache
@@ -39,6 +39,7 @@ if native.is_built():
 ATOMS = frozenset({type(None), bool, int, float, complex, str, bytes, range})
 STAND_IN_MODULES: set[str] = set()  # a module that patches classes adds its name
 UNSET = object()
+FEW_ATTRIBUTES = 20  # Python compares so many in the time that it takes to call native code
 # For C objects that cannot be pickled, a method that reveals a change; by module.
 PROBES = {"_queue": "qsize", "_thread": "locked"} | dict.fromkeys(
     ("_hashlib", "_blake2", "_sha3"), "hexdigest"
@@ -181,6 +182,18 @@ class CellWatch(Watch):
             return self.recorded[0] is UNSET
 
 
+class Items(NamedTuple):
+    """Poses as the watch of a dict, for one that native code cannot get from its owner."""
+
+    target: dict[str, Any]
+    recorded: tuple[Any, ...]
+    shape: Shape = Shape.ITEMS
+
+    def is_untouched(self) -> bool:
+        """Native code asks only after it has found a difference."""
+        return False
+
+
 class AttributeWatch(Watch):
     """Watches the attributes of an object, class or module, and names the one that changed.
 
@@ -197,6 +210,8 @@ class AttributeWatch(Watch):
         attributes = self.attributes()
         if 2 * len(attributes) != len(self.recorded):
             return False
+        if len(attributes) > FEW_ATTRIBUTES and type(attributes) is dict and native.is_built():
+            return not extension.touched_watches([Items(attributes, self.recorded)], UNSET)
         return all(map(is_, [*attributes, *attributes.values()], self.recorded))
 
     def restore(self, contents: tuple[Any, ...]) -> None:

@@ -33,7 +33,7 @@ from roamcheck.nodes.errors import ModelError, RebuildModel
 from roamcheck.nodes.guards.external import is_file
 from roamcheck.nodes.guards.purity import Guards
 from roamcheck.nodes.guards.shared_state import COST_PER_CALL, is_boilerplate
-from roamcheck.nodes.guards.watches import Shape, Watch, read_opaque, touched
+from roamcheck.nodes.guards.watches import Watch, read_opaque, touched
 from roamcheck.nodes.learned import NOTHING_LEARNED, RebuildWith
 from roamcheck.nodes.objects.freezing import freeze
 from roamcheck.nodes.outcomes import HandlerCall
@@ -51,7 +51,6 @@ if TYPE_CHECKING:
 T = TypeVar("T")
 STEPS_PER_WATCHED_STEP = 32
 WATCHED_STEPS_PER_INSPECTION = 32
-PYTHON_COST = 4  # a watch that native code cannot compare takes so many times as long
 MIN_WATCHED_STEPS = 300  # of a watched run, after its last new code
 HOOKED_WATCHED_STEPS = 8  # instead, if the hook stays on, and so notices any further new code
 MAX_HISTORIES = 1_000_000  # bounds the memory
@@ -195,9 +194,8 @@ class LiveWatch:
         for watch in self.shared.by_priority():
             # Some readers make new objects each time, so that the quick test always fails.
             is_quick = watch.read is not read_opaque and watch.is_untouched()
-            cost = watch.cost() * (PYTHON_COST if watch.shape is Shape.OTHER else 1)
-            if is_quick and cost <= budget and not is_boilerplate(watch):
-                budget -= cost
+            if is_quick and watch.cost() <= budget and not is_boilerplate(watch):
+                budget -= watch.cost()
                 self.likeliest.append(watch)
 
     # ---- steps -----------------------------------------------------------------------------------

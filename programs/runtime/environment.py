@@ -12,8 +12,7 @@ import os
 import platform
 import sys
 import weakref
-from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from collections.abc import Callable
 from functools import cache
 from importlib import metadata
 from itertools import repeat
@@ -126,19 +125,23 @@ ENVIRONMENT["_frozen_importlib._find_and_load"] = import_unless_missing
 ENVIRONMENT["logging.LogRecord.__init__"] = make_log_record
 
 
-@contextmanager
-def own_finalizers(registry: dict[Any, Any]) -> Iterator[None]:
-    """Keep the `weakref.finalize` objects that are created meanwhile in a node's own `registry`.
+class OwnFinalizers:
+    """Keeps the `weakref.finalize` objects that are created meanwhile in a node's own `registry`.
 
     They are then part of its state. Their callbacks run only in its steps: not when the checker
     discards a copy of the node, and not at exit.
     """
-    finalize: Any = weakref.finalize
-    saved = finalize._registry, finalize._index_iter, finalize._registered_with_atexit
-    finalize._registry = registry
-    finalize._index_iter = repeat(0)  # only for the order at exit
-    finalize._registered_with_atexit = True  # keeps it from installing its exit hook
-    try:
-        yield
-    finally:
-        finalize._registry, finalize._index_iter, finalize._registered_with_atexit = saved
+
+    def __init__(self, registry: dict[Any, Any]) -> None:
+        self.registry = registry
+
+    def __enter__(self) -> None:
+        finalize: Any = weakref.finalize
+        self.saved = finalize._registry, finalize._index_iter, finalize._registered_with_atexit
+        finalize._registry = self.registry
+        finalize._index_iter = repeat(0)  # only for the order at exit
+        finalize._registered_with_atexit = True  # keeps it from installing its exit hook
+
+    def __exit__(self, *_: object) -> None:
+        finalize: Any = weakref.finalize
+        finalize._registry, finalize._index_iter, finalize._registered_with_atexit = self.saved

@@ -29,7 +29,7 @@ from roamcheck.nodes.overriding import override
 from .describe import note_timer
 from .discarded import COPIES, address_of
 from .ending import ENDED, wind_down
-from .environment import own_finalizers
+from .environment import OwnFinalizers
 from .hang_ups import excuse, is_excused, is_hang_up, note_handler
 from .hashes import Future, Task
 from .jobs import Job, Workers
@@ -135,7 +135,7 @@ class Loop(RefusingLoop, SelectorLoop):  # type: ignore[misc]
             is_new = effects.definition.guards.is_hooked
             with (
                 refusing(effects),
-                own_finalizers(self.finalizers),  # gives `weakref.finalize` this program's registry
+                OwnFinalizers(self.finalizers),  # gives `weakref.finalize` this program's registry
                 watching_decisions(self.clock.precision) if is_new else nullcontext(),
                 Watchable() if is_new else nullcontext(),
             ):

@@ -182,8 +182,10 @@ class LiveState(Snapshot):
         self.restore()
         effects = None
         try:
-            with reporting_failures(call):
-                effects = self.live.handle(call, choose or self.objects.choose)
+            effects = self.live.handle(call, choose or self.objects.choose)
+        except BaseException:
+            with reporting_failures(call):  # entered only now, which saves its cost in each step
+                raise
         finally:
             if effects is None:
                 self.spoil()

@@ -96,6 +96,7 @@ def all_watches(scope):
                 *("record.n = 1", "record.__dict__ = {'m': 0}", "del record.n"),
                 *("cell.cell_contents = True", "del cell.cell_contents", "empty.cell_contents = 1"),
                 *("slotted.n = 1", "slotted.m = 0", "del slotted.n"),
+                *("hidden.a7 = True", "hidden.b = 0", "del hidden.a7"),
             )
         ),
     ],
@@ -106,7 +107,11 @@ def test_the_same_watches_are_touched(change, count):
     record.n = 0
     slotted = type("Slotted", (), {"__slots__": ("n", "m")})()
     slotted.n = 0
+    hidden = type("Hidden", (), {"__dict__": property(lambda _: {})})()
+    for n in range(50):
+        setattr(hidden, f"a{n}", 1)
     data = {
+        "hidden": hidden,
         "cell": CellType(1),
         "empty": CellType(),
         "slotted": slotted,

@@ -19,6 +19,7 @@ from time import monotonic
 
 from roamcheck.checker.cluster.failures import SparkJobError
 from roamcheck.checker.core.check import Check, Procedure
+from roamcheck.checker.core.diagnosis.run import log_note
 from roamcheck.checker.core.networks.builder import NetworkBuilder
 from roamcheck.checker.core.results.result import Result
 from roamcheck.checker.core.storage.files import FileError
@@ -42,6 +43,7 @@ from .epilogue import Epilogues
 from .gate import check_levels
 from .levels import DeviationSearch, urgency
 from .outcomes import PlanOutcome
+from .progress import level_name, position
 from .runner import PlanRunner
 from .scrutiny import Evidence
 from .stored import Subtree, encoded, fact_name
@@ -58,6 +60,7 @@ from .workers import (
 FIRST_ROUND = 32  # jobs for each slot; enough to be worth loading the model anew
 LARGEST_ROUND = 4_096  # jobs in all, whose outcomes the main process must hold at once
 GROWTH = 2
+SECONDS_BETWEEN_NOTES = 60
 MAX_MARKS_SENT = 5_000  # they travel with each task; the first ones are the most often met
 SECONDS_PER_JOB = 1.0  # errs on the long side, so that the first tasks leave no slot idle
 JOB_SECONDS = MAX_TASK_SECONDS / 2  # after which a job leaves its open plans to later ones
@@ -232,8 +235,15 @@ class SweepWorkers(PlanWorkers):
             Job(key, number=0, payload=plan, cost=SECONDS_PER_JOB) for plan, key in keys.items()
         ]
 
+        note_due = monotonic() + SECONDS_BETWEEN_NOTES
+
         def on_progress(text: str) -> None:
-            runner.ledger.show_progress(f"{search.done[search.level]:,} executions, then {text}")
+            nonlocal note_due
+            activity = f"{position(search)}; this round: {text}"
+            runner.ledger.show_progress(activity)
+            if monotonic() >= note_due:  # the search's own notes come only between two plans
+                note_due = monotonic() + SECONDS_BETWEEN_NOTES
+                log_note(f"{level_name(search)} has run {activity}", is_only_progress=True)
             heed()
 
         # Spark's client changes the standard library's globals, which no program is to blame for.
@@ -252,7 +262,9 @@ class SweepWorkers(PlanWorkers):
 
     def next_size(self) -> int:
         slots = 1 if self.store.session is None else self.store.slots
-        self.round_size = min(LARGEST_ROUND, GROWTH * self.round_size or FIRST_ROUND * slots)
+        # A plan that is left to the main process often changes the terms, or the model.
+        growth = 1 if None in self.outcomes.values() else GROWTH
+        self.round_size = min(LARGEST_ROUND, growth * self.round_size or FIRST_ROUND * slots)
         return self.round_size
 
     def add(self, result: str) -> None:

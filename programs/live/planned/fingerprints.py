@@ -21,23 +21,37 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Sequence
 from copy import copy
 from functools import partial
+from hashlib import blake2b
 from typing import Any, NamedTuple
 
 from roamcheck.nodes.class_caches import class_cache
 from roamcheck.nodes.objects.class_layout import ClassLayout
-from roamcheck.nodes.objects.forms import DOUBLE, FLOAT, RECORD_LENGTH, Form, Term, digest
+from roamcheck.nodes.objects.forms import (
+    DOUBLE,
+    FLOAT,
+    RECORD_LENGTH,
+    Form,
+    Term,
+    digest,
+    form_bytes,
+)
 from roamcheck.nodes.objects.freezing import freeze
 from roamcheck.nodes.objects.references import References
 from roamcheck.nodes.snapshot import Packet, Snapshot, is_snapshot
+from roamcheck.programs.live.events import EventKey, Source
 from roamcheck.programs.live.network import is_program
 from roamcheck.programs.live.schedule import Schedule
 from roamcheck.programs.runtime.readers import LIBRARY_READERS, Reader, layout_by
 from roamcheck.programs.runtime.time.clock import Clock
 from roamcheck.programs.runtime.time.timeline import EPOCH, MICROSECOND, SECOND, UPTIME, YEAR
 from roamcheck.programs.sealing import refuse_to_read
+from roamcheck.programs.timing import CLOCK, PATIENT_CLOCK
 
 # Their `_when` is the deadline of a timer, which the clock holds too.
 DEADLINES = ("asyncio.events:TimerHandle", "asyncio.timeouts:Timeout")
+SHAPES: dict[Term, Shape] = {}  # of recent records
+MAX_SHAPES = 10_000
+MAX_RECORD_BYTES = 2_000  # a larger one, such as a file's, is not kept
 READERS: dict[type, Reader] = {
     Clock: Reader(Clock.compared_without_time, is_whole=True),
     Packet: Reader(lambda packet: (packet.digest,), is_whole=True, is_value=True),
@@ -106,13 +120,16 @@ class Fingerprints:
         for name, value in self.parts(context):
             frozen = freeze(value, self.references, lenient=True)
             self.size += len(frozen.form)
-            shape = Shape(frozen.form)
-            if frozen.unreadable or any(map(self.is_ambiguous, shape.numbered_names)):
+            if frozen.unreadable:
+                return None
+            shape = shape_of(frozen.form)
+            # Another process may have numbered the namesakes of a local name otherwise.
+            if not self.references.local_names.isdisjoint(shape.numbered_names):
                 return None
             drift = drifts.get(name, 0)
             # A program that has never read its clock has no drift to lose.
             own_setback = setback if drift else 0
-            shapes.append(shape.form)
+            shapes.append(shape.rest)
             exact.append((drift, [each.bits for each in shape.readings]))
             if own_setback:
                 timed.append((drift - setback, [r.microseconds - setback for r in shape.readings]))
@@ -148,25 +165,22 @@ class Fingerprints:
                 timers, clocks = [(timer,) for timer, _ in timers], []
             surroundings.append((sorted(state.links), state.up, clocks, timers))
         queues = schedule.lister.waiting.items()
-        waiting = sorted((serial, repr(queue)) for queue, items in queues for serial in items)
-        order = [queue for _, queue in waiting]
+        # Timers have a rank of their own, so their age is compared only with that of other timers.
+        waiting = [(is_timer(key), serial, repr(key)) for key, items in queues for serial in items]
+        order = [queue for *_, queue in sorted(waiting)]
         sites = [(t.node, t.site, t.duration) for t in schedule.timers]
         network = run.state[len(self.names) :]
         yield "", (surroundings, network, order, sites, sorted(run.observer.awaiting), context)
 
-    def is_ambiguous(self, name: str) -> bool:
-        """Return whether another process may have given a name to a namesake."""
-        return name in self.references.local_names
-
 
 class Shape:
-    """Splits a form into the floats that may be `readings` of a clock, and a `form` without."""
+    """A part of a form, split into the floats that may be `readings` and a digest of the `rest`."""
 
-    def __init__(self, form: Form) -> None:
+    def __init__(self) -> None:
+        self.rest = b""
         self.readings: list[Reading] = []
         self.assumptions: set[str] = set()
         self.numbered_names: set[str] = set()
-        self.form = self.blanked(form)
 
     def timeless(self) -> list[bytes | None]:
         """Only a pending timer's deadline matters, and `waits_of` has that."""
@@ -206,6 +220,28 @@ class Shape:
         return term
 
 
+def shape_of(form: Form) -> Shape:
+    """Most records recur from state to state, so each is taken apart only once."""
+    if len(SHAPES) > MAX_SHAPES:
+        SHAPES.clear()
+    whole = Shape()
+    rests = []
+    for record in form:
+        if (shape := SHAPES.get(record)) is None:
+            shape = Shape()
+            encoded = form_bytes(shape.blanked([record]))
+            shape.rest = blake2b(encoded, digest_size=16).digest()
+            if len(encoded) < MAX_RECORD_BYTES:
+                SHAPES[record] = shape
+        rests.append(shape.rest)
+        if shape.readings or shape.assumptions or shape.numbered_names:
+            whole.readings += shape.readings
+            whole.assumptions |= shape.assumptions
+            whole.numbered_names |= shape.numbered_names
+    whole.rest = blake2b(b"".join(rests), digest_size=16).digest()
+    return whole
+
+
 def waits_of(clock: Clock) -> list[int]:
     """Return the microseconds until each pending timer is due."""
     ahead = (timer.deadline - clock.time.now for timer in clock.timers.pending)
@@ -218,8 +254,12 @@ def timeless_program(program: Any, references: References) -> str | None:
     frozen = freeze(program, with_readers(references), lenient=True)
     if frozen.unreadable or clock.has_idle_stops:
         return None
-    shape = Shape(frozen.form)
-    return digest((shape.form, shape.timeless(), waits_of(clock)))
+    shape = shape_of(frozen.form)
+    return digest((shape.rest, shape.timeless(), waits_of(clock)))
+
+
+def is_timer(queue: Source) -> bool:
+    return isinstance(queue, EventKey) and queue.timer in (CLOCK, PATIENT_CLOCK)
 
 
 def with_readers(references: References) -> References:

@@ -101,6 +101,7 @@ class Scan:
         self.sealed = sealed
         self.sealed_met: set[str] = set()
         self.sealed_paths: tuple[str, ...] = ()  # how those within a sealed object begin
+        self.sealed_objects: dict[str, object] = {}  # by path
         self.is_harmless = is_harmless
         self.follows_code = follows_code
         self.visited: dict[int, Any] = {}  # by address
@@ -176,6 +177,7 @@ class Scan:
             if is_declaration(value):
                 return
             self.sealed_paths += f"{path}.", f"{path}["
+            self.sealed_objects[path] = value
         # The sets of a restored node belong to a subclass that the checker defines.
         if kind not in (list, dict, set) and not (issubclass(kind, set) and is_roamcheck(kind)):
             # Calls of the `random` module's generator are refused separately, by the profile hook.

@@ -232,16 +232,44 @@ def read_engine(engine: Any) -> Iterator[object]:
             yield each.starttime, pool._invalidate_time, each._soft_invalidate_time
 
 
+class EngineParts(list[object]):
+    """What `read_engine` has read of a global engine, while one program's versions were in it."""
+
+
+def read_closed_connection(connection: Any) -> Iterable[object]:
+    """The variable of a `with` statement outlives its block, as in a server's start-up."""
+    if not connection.closed:
+        raise UnsupportedState("an open connection of SQLAlchemy")
+    return (connection.engine,)
+
+
+def read_idle_session(session: Any) -> Iterable[object]:
+    if session.in_transaction() or session.identity_map or session.new:
+        raise UnsupportedState("a session of SQLAlchemy that is in use")
+    settings = session.autoflush, session.expire_on_commit, vars(session).get("_close_state")
+    return session.bind, vars(session).get("info"), repr(settings)
+
+
 def read_session_maker(maker: Any) -> Iterable[object]:
     return (maker.kw,)
 
 
 POOLS_ONLY = "the engines of SQLAlchemy in {} keep no state but the connections in their pools"
+ENGINE_READER = Reader(read_engine, is_whole=True, assumption=POOLS_ONLY)
 # By the name of a class, since its package need not be installed. Only fingerprints use these.
 LIBRARY_READERS = {
     "frozenlist._frozenlist:FrozenList": Reader(lambda items: (items.frozen, *items)),
-    "sqlalchemy.engine.base:Engine": Reader(read_engine, is_whole=True, assumption=POOLS_ONLY),
+    "sqlalchemy.engine.base:Engine": ENGINE_READER,
+    f"{__name__}:EngineParts": Reader(iter, is_whole=True, assumption=POOLS_ONLY),
     "sqlalchemy.ext.asyncio.engine:AsyncEngine": Reader(lambda e: (e.sync_engine,), is_whole=True),
+    "sqlalchemy.engine.base:Connection": Reader(read_closed_connection, is_whole=True),
+    "sqlalchemy.ext.asyncio.engine:AsyncConnection": Reader(
+        lambda connection: (connection.sync_connection, connection.sync_engine), is_whole=True
+    ),
+    "sqlalchemy.orm.session:Session": Reader(read_idle_session, is_whole=True),
+    "sqlalchemy.ext.asyncio.session:AsyncSession": Reader(
+        lambda session: (session.sync_session,), is_whole=True
+    ),
     "sqlalchemy.orm.session:sessionmaker": Reader(read_session_maker, is_whole=True),
     "sqlalchemy.ext.asyncio.session:async_sessionmaker": Reader(read_session_maker, is_whole=True),
 }

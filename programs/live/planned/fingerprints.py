@@ -24,6 +24,7 @@ from functools import partial
 from hashlib import blake2b
 from typing import Any, NamedTuple
 
+from roamcheck.nodes.analysis.origins import top_level
 from roamcheck.nodes.class_caches import class_cache
 from roamcheck.nodes.objects.class_layout import ClassLayout
 from roamcheck.nodes.objects.forms import (
@@ -32,19 +33,28 @@ from roamcheck.nodes.objects.forms import (
     RECORD_LENGTH,
     Form,
     Term,
+    UnsupportedState,
     digest,
     form_bytes,
 )
-from roamcheck.nodes.objects.freezing import freeze
+from roamcheck.nodes.objects.freezing import Frozen, freeze
 from roamcheck.nodes.objects.references import References
 from roamcheck.nodes.snapshot import Packet, Snapshot, is_snapshot
+from roamcheck.programs.globals.ownership import OwnGlobals
 from roamcheck.programs.live.events import EventKey, Source
 from roamcheck.programs.live.network import is_program
 from roamcheck.programs.live.schedule import Schedule
-from roamcheck.programs.runtime.readers import LIBRARY_READERS, Reader, layout_by
+from roamcheck.programs.runtime.readers import (
+    ENGINE_READER,
+    LIBRARY_READERS,
+    EngineParts,
+    Reader,
+    layout_by,
+    read_engine,
+)
 from roamcheck.programs.runtime.time.clock import Clock
 from roamcheck.programs.runtime.time.timeline import EPOCH, MICROSECOND, SECOND, UPTIME, YEAR
-from roamcheck.programs.sealing import refuse_to_read
+from roamcheck.programs.sealing import SealedGlobals, refuse_to_read
 from roamcheck.programs.timing import CLOCK, PATIENT_CLOCK
 
 # Their `_when` is the deadline of a timer, which the clock holds too.
@@ -110,7 +120,8 @@ class Fingerprints:
         drifts = {name: clock.readings.drift // MICROSECOND for name, clock in clocks.items()}
         readers = tuple(name for name, drift in drifts.items() if drift)
         setback = min((drifts[name] for name in readers), default=0)
-        shapes, exact, timed, timeless = [], [], [], []
+        shapes, exact, timeless = [], [], []
+        timed: list[object] = []
         waits = [timer.due - schedule.now for timer in schedule.timers]
         # The schedule has one timer for all with a site and deadline. A restart drops them all.
         for clock in (clock for name, clock in clocks.items() if schedule.run.node(name).up):
@@ -118,7 +129,7 @@ class Fingerprints:
         assumptions: list[tuple[str, str]] = []
         self.size = 0
         for name, value in self.parts(context):
-            frozen = freeze(value, self.references, lenient=True)
+            frozen = frozen_node(value, self.references)
             self.size += len(frozen.form)
             if frozen.unreadable:
                 return None
@@ -251,7 +262,7 @@ def waits_of(clock: Clock) -> list[int]:
 def timeless_program(program: Any, references: References) -> str | None:
     """Return one program's part of a timeless fingerprint, if it has one."""
     clock = program._loop.clock
-    frozen = freeze(program, with_readers(references), lenient=True)
+    frozen = frozen_node(program, with_readers(references))
     if frozen.unreadable or clock.has_idle_stops:
         return None
     shape = shape_of(frozen.form)
@@ -260,6 +271,43 @@ def timeless_program(program: Any, references: References) -> str | None:
 
 def is_timer(queue: Source) -> bool:
     return isinstance(queue, EventKey) and queue.timer in (CLOCK, PATIENT_CLOCK)
+
+
+def frozen_node(node: Any, references: References) -> Frozen:
+    if not is_program(node) or type(node._loop.globals) is not SealedGlobals:
+        return freeze(node, references, lenient=True)
+    readable = with_engines_read(node, references.globals)
+    versions = node._loop.globals  # which that has renewed
+    node._loop.globals = readable or versions
+    try:
+        return freeze(node, references, lenient=True)
+    finally:
+        node._loop.globals = versions
+
+
+def with_engines_read(program: Any, shared: OwnGlobals) -> dict[str, object] | None:
+    """Return a program's globals, with each engine in place of the changes that lie within it.
+
+    Return None if the program has changed any other object of a sealed package.
+    """
+    assert shared.references is not None
+    scan = shared.scan
+    engines = {
+        f"{shared.references.portable_path(path)}.": value
+        for path, value in scan.sealed_objects.items()
+        if reader_of(type(value)) is ENGINE_READER
+    }
+    versions = {}
+    for label, version in program._loop.globals.items():
+        if label not in shared.sealed_labels:
+            versions[label] = version
+        elif not label.startswith((*engines,)) and top_level(label) not in scan.sealed_met:
+            return None
+    with shared.applied(program):
+        try:
+            return versions | {path: EngineParts(read_engine(e)) for path, e in engines.items()}
+        except UnsupportedState:
+            return None
 
 
 def with_readers(references: References) -> References:

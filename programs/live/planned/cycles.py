@@ -10,6 +10,9 @@ backoff that ends just as the job comes. It cannot once the first round's execut
 *steady*, which means that it repeats with the cycle's period. From there on a shift makes no
 difference, so an echo that is steady before the deadline has the very same state.
 
+Without a fixed deadline, the states simply repeat. Then it is enough to compare those in which two
+deviations begin.
+
 This module only observes. `searches/deviations/repetitions.py` leaves the plans out.
 """
 
@@ -17,19 +20,30 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Hashable, Sequence
-from sys import maxsize
 from typing import NamedTuple
 
 from roamcheck.programs.live.ending import MANY_ROUNDS
 from roamcheck.programs.live.schedule import Schedule
 
 from .fingerprints import Fingerprints
-from .plans import DELAY_LIMITS, TOLERANCE, Cycle, Echo, IdleState, Move, Plan, Point, Take
+from .plans import (
+    DELAY_LIMITS,
+    TOLERANCE,
+    Cycle,
+    Echo,
+    Fork,
+    IdleState,
+    Move,
+    Plan,
+    Point,
+    Prolong,
+    Take,
+)
 from .start_up import StartUp
 
 
 class IdleStates:
-    """Reads the states of one execution in which nothing happens until time passes."""
+    """Reads the states of one execution."""
 
     def __init__(self, schedule: Schedule, start_up: StartUp) -> None:
         self.schedule = schedule
@@ -67,25 +81,44 @@ class CycleFinder:
     def __init__(self, states: IdleStates) -> None:
         self.states = states
         self.clock_uses: object = None  # in the previous idle state
-        self.earlier: defaultdict[str, list[tuple[int, IdleState]]] = defaultdict(list)
+        self.earlier: defaultdict[str | None, list[tuple[int, IdleState]]] = defaultdict(list)
         self.found: list[Rounds] = []
         self.times: dict[int, int] = {}  # by the number of a point
+        self.before: dict[int, tuple[IdleState, int]] = {}  # likewise, with the busy steps
 
-    def note(self, point: Point, is_idle: bool) -> None:
+    def note(self, point: Point, is_idle: bool, is_repeating: bool) -> None:
         now = self.times[point.number] = self.states.schedule.now
-        if not is_idle or (self.found and now < self.found[-1].cycle.until):
+        if is_repeating or (self.found and now < self.found[-1].cycle.until):
             return
-        before = self.clock_uses
-        self.clock_uses = self.states.fingerprints.clock_uses()
-        if before not in (None, self.clock_uses):
+        clock_uses = self.states.fingerprints.clock_uses()
+        is_timeless = self.clock_uses in (None, clock_uses)
+        if is_idle:
+            self.clock_uses = clock_uses
+        if not is_timeless:
             self.earlier.clear()
         elif (state := self.states.read()) is not None and state.pattern is not None:
-            for start, first in reversed(self.earlier[state.pattern]):
-                if (cycle := cycle_between(first, state)) is not None:
-                    self.found.append(Rounds(cycle, start, points=point.number - start))
-                    self.earlier.clear()
-                    return
-            self.earlier[state.pattern].append((point.number, state))
+            self.before[point.number] = state, self.states.schedule.busy_steps
+            if is_idle:
+                self.note_idle(point.number, state)
+
+    def note_idle(self, number: int, state: IdleState) -> None:
+        for start, first in reversed(self.earlier[state.pattern]):
+            if (cycle := cycle_between(first, state)) is not None:
+                self.found.append(Rounds(cycle, start, points=number - start))
+                self.earlier.clear()
+                return
+        self.earlier[state.pattern].append((number, state))
+
+    def with_fork(self, plan: Plan) -> Plan:
+        """Say in which state a plan leaves the natural run, if its moves mean the same anywhere."""
+        number = plan.moves[0].point.number
+        keys = [move.key for move in plan.moves if isinstance(move, Take) and move.key]
+        is_numbered = any(key.request is not None for key in keys)
+        if plan.fork or is_numbered or number not in self.before or isinstance(plan.last, Prolong):
+            return plan
+        state, busy_steps = self.before[number]
+        moves = tuple(in_round(move, number) for move in plan.moves)
+        return plan._replace(fork=Fork(state, (moves, busy_steps), elapsed=0))
 
     def with_echoes(self, plans: Sequence[Plan]) -> list[Plan]:
         """Give an `Echo` to the plans that make the same deviation in several rounds."""
@@ -95,7 +128,7 @@ class CycleFinder:
             if (rounds := self.rounds_at(number)) is not None:
                 start = number - (number - rounds.start) % rounds.points
                 families[rounds, tuple(in_round(move, start) for move in plan.moves)].append(index)
-        marked = [*plans]
+        marked = [*map(self.with_fork, plans)]
         for family, ((rounds, _), indices) in enumerate(families.items()):
             times = [self.times[plans[index].moves[0].point.number] for index in indices]
             first, last = times[0], times[-1]
@@ -103,7 +136,7 @@ class CycleFinder:
             if first < last and is_in_every_round:
                 for index, time in zip(indices, times, strict=True):
                     echo = Echo(family, rounds.cycle, first, last, shift=time - first)
-                    marked[index] = plans[index]._replace(echo=echo)
+                    marked[index] = marked[index]._replace(echo=echo)
         return marked
 
     def rounds_at(self, number: int) -> Rounds | None:
@@ -118,7 +151,7 @@ def cycle_between(first: IdleState, second: IdleState) -> Cycle | None:
     if any(later not in (earlier, earlier + period) for earlier, later in pairs):
         return None
     fixed = frozenset(later for earlier, later in pairs if later == earlier)
-    until = min((deadline for deadline in fixed if deadline > first.now), default=maxsize)
+    until = min(fixed, default=0)
     return Cycle(first.now, period, fixed, until) if until > second.now else None
 
 
@@ -126,7 +159,7 @@ def in_round(move: Move, start: int) -> Hashable:
     """Return what a move has in common with its echoes, in a round that begins at point `start`."""
     if isinstance(move, Take) and move.key is not None:
         move = move._replace(key=move.key._replace(request=None))
-    return type(move), move.point.number - start, move[1:]
+    return type(move).__name__, move.point.number - start, move[1:]
 
 
 class Steadiness:
@@ -172,7 +205,7 @@ class Repeats:
     def note(self, point: Point, is_idle: bool, is_repeating: bool) -> None:
         """Look at a point after the last deviation. None is offered while it `is_repeating`."""
         if self.finder is not None:
-            self.finder.note(point, is_idle and not is_repeating)
+            self.finder.note(point, is_idle, is_repeating)
         elif self.steadiness is not None and self.steadiness.is_open and is_idle:
             self.steadiness.note_idle()
 

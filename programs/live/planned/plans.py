@@ -63,7 +63,7 @@ class Delay(NamedTuple):
 
 
 class Prolong(NamedTuple):
-    """Go on although only endless loops are left. Thus none of their rounds is beyond all levels."""
+    """Go on although only endless loops are left, so that some level has each round."""
 
     point: Point
 
@@ -117,7 +117,7 @@ class Echo(NamedTuple):
 
 
 class IdleState(NamedTuple):
-    """The fingerprints of a state from which time is about to pass."""
+    """The fingerprints of a state between two steps."""
 
     now: int
     exact: str
@@ -142,10 +142,10 @@ class IdleState(NamedTuple):
 
 
 class Fork(NamedTuple):
-    """Where a plan leaves the one with the next shorter delay: that ends, and this one goes on."""
+    """Where a plan leaves the one that proposed it, as by going on with a delay that ends there."""
 
     state: IdleState
-    held: Hashable  # what the delay holds back there
+    held: Hashable  # what the delay holds back there, or else the plan's moves
     elapsed: int  # of the delay
 
 

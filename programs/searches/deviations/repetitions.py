@@ -30,7 +30,7 @@ class Repetitions:
     def __init__(self, limit: int) -> None:
         self.limit = limit
         self.is_time_used = False
-        self.least_elapsed: dict[Hashable, int] = {}  # by the fork of a plan that is run
+        self.least_elapsed: dict[Hashable, int] = {}  # by the fork of a plan
         self.fork_times: defaultdict[Hashable, list[int]] = defaultdict(list)  # in first rounds
         self.steady_since: dict[int, float] = {}  # by family
         self.echoes: list[Plan] = []
@@ -68,20 +68,19 @@ class Repetitions:
             return False
         if plan.fork is None:
             return True
+        state, _, elapsed = plan.fork
+        keys: list[Hashable] = [(future_of(plan, plan.fork), state.exact)]
+        if state.pattern is not None and not self.is_time_used:
+            keys.append((future_of(plan, plan.fork), state.timeless))
+        is_known = [self.least_elapsed.get(key, inf) <= elapsed for key in keys]
+        for key in keys:
+            self.least_elapsed[key] = min(elapsed, self.least_elapsed.get(key, elapsed))
+        # The first round is run in any case, since it decides on the echoes.
         if plan.echo is not None:
             return self.admit_in_first_round(plan, plan.fork, plan.echo)
-        state, _, elapsed = plan.fork
-        exact = future_of(plan, plan.fork), state.exact
-        timeless = future_of(plan, plan.fork), state.timeless
-        if self.least_elapsed.get(exact, inf) <= elapsed:
-            return False
-        if state.pattern is not None and not self.is_time_used:
-            if self.least_elapsed.get(timeless, inf) <= elapsed:
-                self.shifted.append(plan)
-                return False
-            self.least_elapsed[timeless] = elapsed
-        self.least_elapsed[exact] = elapsed
-        return True
+        if any(is_known) and not is_known[0]:
+            self.shifted.append(plan)
+        return not any(is_known)
 
     def admit_in_first_round(self, plan: Plan, fork: Fork, echo: Echo) -> bool:
         now = fork.state.now

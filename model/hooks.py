@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
 from roamcheck.nodes.runtime import Hooks
 
 if TYPE_CHECKING:
+    from collections.abc import Sequence
+
     from .classes.lowering import ClassNodes
     from .compiler.faults.base import Fault
     from .compiler.timers import UntimedTimeouts

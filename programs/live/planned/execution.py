@@ -8,7 +8,6 @@ from __future__ import annotations
 
 from collections import deque
 from collections.abc import Callable, Collection, Sequence
-from enum import StrEnum
 from functools import cached_property
 
 from roamcheck.checker.core.verdicts.deviation import DeviationKind
@@ -34,24 +33,22 @@ from .landings import followers, landings, may_overlap, merges
 from .lengths import Reactions
 from .log import DeviationLog
 from .lookout import Lookout
-from .plans import START, Delay, Habits, IdleState, Move, Plan, Point, Prolong, Take, checksum
+from .plans import (
+    PASSING,
+    START,
+    Delay,
+    End,
+    Habits,
+    IdleState,
+    Move,
+    Plan,
+    Point,
+    Prolong,
+    Take,
+    checksum,
+)
 from .routine import Routine
 from .start_up import StartUp
-
-
-class End(StrEnum):
-    REST = "rest"
-    CALM = "calm"  # its calm phase has reached the QUIET bound of `ending.py`
-    STEP_BOUND = "step bound"
-    FAILURE = "failure"
-    EXCEPTION = "exception"  # when `no_exception` has its trace already
-    CUT_OFF = "cut off"  # by a bound of the model
-    UNSETTLED = "unsettled"  # a liveness property
-    LOST = "lost"  # the steps before a deviation did not repeat
-    IMPOSSIBLE = "impossible"  # the model does not allow the last deviation, so this is no run
-
-
-PASSING = (End.REST, End.CALM, End.STEP_BOUND)
 
 
 class Execution:
@@ -106,7 +103,9 @@ class Execution:
         self.refused: set[EventKey] = set()  # the events that have proved disabled in this state
         self.starved: Timer | None = None
         self.failing_when_calm: list[str] = []  # the properties that would fail at rest
-        self.lookout = None if known is None or self.alternatives.room else Lookout(self, known)
+        self.lookout: Lookout | None = None
+        if known is not None and not self.alternatives.room:
+            self.lookout = Lookout(known, self.alternatives, self.goals, self.reactions)
         self.is_foreseen = False  # whether it has ended because its future is known
         if not self.moves:
             self.alternatives.vary(start, choices)
@@ -130,7 +129,7 @@ class Execution:
         if self.is_foreseen:
             return end
         if self.lookout is not None and end in PASSING:
-            self.lookout.finish(end, is_at_rest=end is End.REST, is_at_bound=end is End.STEP_BOUND)
+            self.lookout.finish(end)
         if end in (End.CALM, End.STEP_BOUND) and not self.start_up.has_waited_in_vain:
             self.starved = self.routine.starved()
             return self.judge_calm() or end
@@ -217,7 +216,7 @@ class Execution:
                 return end
             may_join = is_idle and not self.repeats.must_go_on
             if self.lookout is not None and may_join:
-                end = self.lookout.look(calm=End.CALM, unsettled=End.UNSETTLED)
+                end = self.lookout.look(self.routine)
                 self.is_foreseen = end is not None
                 if self.is_foreseen:
                     return end

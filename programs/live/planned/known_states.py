@@ -16,15 +16,13 @@ it would have ended with all marks. So neither the table nor any count depends o
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from roamcheck.programs.live.ending import ROUNDS, Stretch
 from roamcheck.programs.live.timers import Site
 
 from .fingerprints import Fingerprint
-
-if TYPE_CHECKING:
-    from .execution import End
+from .plans import End
 
 MAX_STATES = 100_000  # bounds the memory; the first ones are the most often met
 MAX_MARKS = 4  # of one state
@@ -74,7 +72,6 @@ class Future(NamedTuple):
     leg: Leg
     end: End
     is_whole: bool = False  # at rest or in a cycle, so that to go on would show nothing new
-    is_at_bound: bool = False
 
 
 class Visit(NamedTuple):
@@ -89,6 +86,10 @@ class Visit(NamedTuple):
     # The next length of its last delay depends on whether these timers fire, or a clock is read.
     awaited_timers: frozenset[tuple[str, Site]]
     awaits_reading: bool
+
+    def age(self, end: End) -> Age:
+        """Return that of the stretch whose bound gives this end."""
+        return self.whole if end is End.STEP_BOUND else self.quiet
 
     def can_skip(self, leg: Leg) -> bool:
         """Return whether the execution has the same branches without these further steps."""
@@ -111,8 +112,7 @@ class Mark(NamedTuple):
         # Otherwise `Goals` would continue the execution, to see whether a property settles.
         unmet_until = visit.steps + leg.unmet_for if leg.unmet_for else visit.unmet_until
         is_settled = unmet_until <= (visit.disturbed_at + visit.steps + leg.steps) // 2
-        age = visit.whole if self.future.is_at_bound else visit.quiet
-        return is_settled and self.age.is_within(age)
+        return is_settled and self.age.is_within(visit.age(self.future.end))
 
 
 Entry = tuple[str, Mark]  # with its fingerprint
@@ -176,7 +176,7 @@ class KnownStates:
         if future.leg.has_branches or len(self.marks) >= MAX_STATES:
             return
         fingerprint = visit.fingerprint
-        age = visit.whole if future.is_at_bound else visit.quiet
+        age = visit.age(future.end)
         # Beyond the end of any other future, a slow timer might still read a clock.
         if fingerprint.timeless is not None and future.is_whole and not future.leg.uses_time:
             key, mark = fingerprint.timeless, Mark(future, age, exact=None)

@@ -7,18 +7,19 @@ calm only suggests: nothing else lies ahead.
 from __future__ import annotations
 
 from functools import reduce
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from roamcheck.model.compiler.durations import MICROSECONDS
 from roamcheck.model.interface import PropertyKind
 from roamcheck.programs.live.calm import Calm
 
+from .alternatives import Alternatives
 from .fingerprints import Fingerprints
+from .goals import Goals
 from .known_states import Age, Future, KnownStates, Leg, Trail, Visit
-from .lengths import Lengthening
-
-if TYPE_CHECKING:
-    from .execution import End, Execution
+from .lengths import Lengthening, Reactions
+from .plans import End
+from .routine import Routine
 
 # A fingerprint costs about a step for each LEAST_SIZE objects, and executions that join do so soon.
 # So each may read BUDGET objects in all: 24 small states, or fewer large ones.
@@ -36,24 +37,28 @@ class Position(NamedTuple):
 
 
 class Lookout:
-    def __init__(self, execution: Execution, known: KnownStates) -> None:
-        self.execution = execution
+    def __init__(
+        self, known: KnownStates, alternatives: Alternatives, goals: Goals, reactions: Reactions
+    ) -> None:
+        self.alternatives = alternatives
+        self.goals = goals
+        self.reactions = reactions
+        self.schedule = alternatives.schedule
+        self.run = self.schedule.run
+        self.habits = alternatives.plan.habits
         self.known = known
-        self.fingerprints = Fingerprints(execution.schedule)
+        self.fingerprints = Fingerprints(self.schedule)
         self.budget = BUDGET
         self.visits: list[Visit] = []
         self.positions: list[Position] = []  # of the visits
         self.legs: list[Leg] = []
-        self.amiss_at = -1  # the latest visit in which the execution could not have ended
+        self.fit: set[int] = set()  # the visits within a cycle in which the execution may end
         self.future: Future | None = None  # of the last visit, once that is known
         self.is_cycle = False
 
-    def look(self, *, calm: End, unsettled: End) -> End | None:
-        """In an idle state, return how the execution ends, if that is known.
-
-        After a cycle it is `calm`, or `unsettled` if that violates a property.
-        """
-        if (visit := self.visit()) is None:
+    def look(self, routine: Routine) -> End | None:
+        """In an idle state, return how the execution ends, if that is known."""
+        if (visit := self.visit(routine)) is None:
             return None
         if (mark := self.known.find(visit)) is not None:
             self.future = mark.future
@@ -61,32 +66,30 @@ class Lookout:
         if (first := self.cycle_start()) is None:
             return None
         if self.suspect(self.visits[first]):
-            return unsettled
+            return End.UNSETTLED
         cycle = reduce(Leg.then, self.legs[first:])
-        if self.amiss_at >= first or not self.leads_to_calm(cycle):
+        if not self.leads_to_calm(cycle) or not self.may_end_throughout(first):
             return None
-        self.future = Future(cycle, calm, is_whole=True)
+        self.future = Future(cycle, End.CALM, is_whole=True)
         self.is_cycle = True
-        return calm
+        return End.CALM
 
-    def visit(self) -> Visit | None:
+    def visit(self, routine: Routine) -> Visit | None:
         if self.budget <= 0:
             return None
-        execution = self.execution
         fingerprint = self.fingerprints.take(self.context())
         self.budget -= max(LEAST_SIZE, self.fingerprints.size)
         if fingerprint is None:
             return None
-        run = execution.run
-        now = execution.schedule.now
-        reactions = execution.reactions
-        delays = [each for each in execution.alternatives.plans if isinstance(each, Lengthening)]
+        now = self.schedule.now
+        reactions = self.reactions
+        delays = [each for each in self.alternatives.plans if isinstance(each, Lengthening)]
         visit = Visit(
             fingerprint,
-            steps=len(run.taken),
-            quiet=Age.of(execution.routine.quiet, now),
-            whole=Age.of(execution.routine.whole, now),
-            disturbed_at=execution.goals.start,
+            steps=len(self.run.taken),
+            quiet=Age.of(routine.quiet, now),
+            whole=Age.of(routine.whole, now),
+            disturbed_at=self.goals.start,
             unmet_until=self.unmet_until(),
             awaited_timers=frozenset(
                 (timer.node, timer.site) for each in delays for timer in reactions.awaited(each)
@@ -95,40 +98,34 @@ class Lookout:
         )
         if self.visits:
             self.legs.append(self.last_leg())
-        if run.observer.suspects_at_rest(run.state):
-            self.amiss_at = len(self.visits)
         self.visits.append(visit)
         self.positions.append(self.position())
         return visit
 
     def context(self) -> object:
         """Return what decides the future besides the state: the schedule, and what is sought."""
-        execution = self.execution
-        observer = execution.run.observer
-        habits = [
-            sorted(each) if type(each) is frozenset else each for each in execution.plan.habits
-        ]
-        start_up = execution.start_up
+        observer = self.run.observer
+        habits = [sorted(each) if type(each) is frozenset else each for each in self.habits]
+        start_up = self.alternatives.start_up
         ports = start_up.late_ports
         closed = sorted(start_up.opened if ports is None else ports - start_up.opened)
-        liveness = [prop.name for prop in execution.goals.properties]
+        liveness = [prop.name for prop in self.goals.properties]
         return repr((habits, closed, [*observer.by_kind.values()], observer.seeks_errors, liveness))
 
     def unmet_until(self) -> int:
-        return max((stretch.stop for stretch in self.execution.goals.unmet.values()), default=0)
+        return max((stretch.stop for stretch in self.goals.unmet.values()), default=0)
 
     def position(self) -> Position:
-        execution = self.execution
         return Position(
-            steps=len(execution.run.taken),
+            steps=len(self.run.taken),
             clock_uses=self.fingerprints.clock_uses(),
-            branches=len(execution.alternatives.plans),
-            fired=len(execution.reactions.fired),
+            branches=len(self.alternatives.plans),
+            fired=len(self.reactions.fired),
         )
 
     def last_leg(self) -> Leg:
         """Return what has happened since the last visit."""
-        reactions = self.execution.reactions
+        reactions = self.reactions
         before = self.positions[-1]
         after = self.position()
         return Leg(
@@ -155,7 +152,7 @@ class Lookout:
 
         A response that `leads_to` awaits may come in each round, so `Goals` has to judge those.
         """
-        goals = self.execution.goals
+        goals = self.goals
         last = self.visits[-1]
         calm = Calm(last.steps - goals.start, last.whole.time / MICROSECONDS, awaited_seconds=0)
         for prop in goals.unmet_since(first.steps):
@@ -168,14 +165,22 @@ class Lookout:
         if leg.unmet_for or not self.visits[-1].can_skip(leg):
             return False
         # Only the bound makes a timer endless, and the branches inherit that habit.
-        timers = {*leg.fired, *((t.node, t.site) for t in self.execution.schedule.timers)}
-        endless = self.execution.plan.habits.endless
+        timers = {*leg.fired, *((t.node, t.site) for t in self.schedule.timers)}
+        endless = self.habits.endless
         return all(site in endless for _, site in timers)
 
-    def finish(self, end: End, *, is_at_rest: bool, is_at_bound: bool) -> None:
+    def may_end_throughout(self, first: int) -> bool:
+        """Calm may come in any state of a cycle, so `when_quiescent` takes a round to judge."""
+        observer = self.run.observer
+        if observer.suspects_at_rest(self.run.state):
+            return False
+        self.fit.add(len(self.visits) - 1)
+        return not observer.quiescent or self.fit.issuperset(range(first + 1, len(self.visits)))
+
+    def finish(self, end: End) -> None:
         """Note the end of an execution that has run all the way."""
         if self.visits:
-            self.future = Future(self.last_leg(), end, is_at_rest, is_at_bound)
+            self.future = Future(self.last_leg(), end, is_whole=end is End.REST)
 
     @property
     def trail(self) -> Trail | None:

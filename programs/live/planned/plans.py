@@ -9,6 +9,7 @@ All times are in microseconds.
 from __future__ import annotations
 
 from collections.abc import Hashable
+from enum import StrEnum
 from typing import NamedTuple
 from zlib import crc32
 
@@ -188,3 +189,20 @@ class Plan(NamedTuple):
         """Return the plan with more moves. One at the point of the last move replaces that."""
         kept = [move for move in self.moves if move.point.number < moves[0].point.number]
         return Plan((*kept, *moves), self.cost + cost, self.habits, echo=self.echo)
+
+
+class End(StrEnum):
+    """How the execution of a plan ends."""
+
+    REST = "rest"
+    CALM = "calm"  # its calm phase has reached the QUIET bound of `ending.py`
+    STEP_BOUND = "step bound"
+    FAILURE = "failure"
+    EXCEPTION = "exception"  # when `no_exception` has its trace already
+    CUT_OFF = "cut off"  # by a bound of the model
+    UNSETTLED = "unsettled"  # a liveness property
+    LOST = "lost"  # the steps before a deviation did not repeat
+    IMPOSSIBLE = "impossible"  # the model does not allow the last deviation, so this is no run
+
+
+PASSING = (End.REST, End.CALM, End.STEP_BOUND)

@@ -44,8 +44,8 @@ from roamcheck.nodes.learned import ANY_DELAYS, NOTHING_LEARNED, Learned, Rebuil
 from roamcheck.programs.live.confirmation.leads import Leads
 from roamcheck.programs.live.ending import CALM_BOUND
 from roamcheck.programs.live.executor import CannotStart
-from roamcheck.programs.live.planned.execution import End
 from roamcheck.programs.live.planned.known_states import KnownStates
+from roamcheck.programs.live.planned.plans import End
 from roamcheck.programs.searches.crash_traces import with_crash_trace
 
 from .epilogue import Epilogues

@@ -28,7 +28,8 @@ from roamcheck.model.compiler.durations import MICROSECONDS
 from roamcheck.programs.live.calm import unmet
 from roamcheck.programs.live.ending import HOUR
 from roamcheck.programs.live.events import Rank
-from roamcheck.programs.live.planned.execution import End, Execution
+from roamcheck.programs.live.planned.execution import Execution
+from roamcheck.programs.live.planned.plans import End
 from roamcheck.programs.live.timers import Site, Timer
 from roamcheck.programs.runtime.precision import Precision
 

@@ -34,7 +34,7 @@ from roamcheck.checker.explorer.sampling.sampler import RunLedger
 from roamcheck.checker.explorer.sampling.search import with_discoveries
 from roamcheck.model.interface import Model, Property, PropertyKind, StepKind
 from roamcheck.nodes.overriding import override
-from roamcheck.programs.live.planned.execution import End
+from roamcheck.programs.live.planned.plans import End
 from roamcheck.programs.timing import LONG_DELAYS
 
 from .driver import ENGINE, Driver, found_verdicts

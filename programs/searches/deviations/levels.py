@@ -13,8 +13,7 @@ from __future__ import annotations
 from collections import Counter
 
 from roamcheck.model.compiler.durations import MICROSECONDS
-from roamcheck.programs.live.planned.execution import End
-from roamcheck.programs.live.planned.plans import TOLERANCE, Plan
+from roamcheck.programs.live.planned.plans import TOLERANCE, End, Plan
 
 from .outcomes import PlanOutcome
 from .repetitions import Repetitions

@@ -8,9 +8,9 @@ from typing import NamedTuple
 from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
 from roamcheck.model.compiler.predicates.properties import function_label
 from roamcheck.programs.live.model import LiveModel
-from roamcheck.programs.live.planned.execution import PASSING, End, Execution
+from roamcheck.programs.live.planned.execution import Execution
 from roamcheck.programs.live.planned.known_states import Trail
-from roamcheck.programs.live.planned.plans import Plan
+from roamcheck.programs.live.planned.plans import PASSING, End, Plan
 
 # Why a property cannot pass, although no execution has violated it.
 DOUBTS = {

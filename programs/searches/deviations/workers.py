@@ -24,9 +24,8 @@ from roamcheck.checker.core.support.forks import POLL_SECONDS, ForkedFunction, P
 from roamcheck.nodes.analysis.origins import short_path
 from roamcheck.nodes.errors import RoamcheckError
 from roamcheck.nodes.overriding import override
-from roamcheck.programs.live.planned.execution import End
 from roamcheck.programs.live.planned.known_states import Entry
-from roamcheck.programs.live.planned.plans import Plan
+from roamcheck.programs.live.planned.plans import End, Plan
 from roamcheck.programs.model.nodes import ProgramNodes
 
 from .levels import DeviationSearch

@@ -5,19 +5,19 @@ from __future__ import annotations
 import dis
 from collections.abc import Iterable, Iterator, Sequence
 from types import FrameType
+from typing import Any
 
-from roamcheck.programs.program import Program
 from roamcheck.programs.runtime.discarded import COPIES
 from roamcheck.programs.runtime.frames import function_name, suspended_frames
 
 
-def task_frames(program: Program) -> Iterator[FrameType]:
+def task_frames(program: Any) -> Iterator[FrameType]:
     # COPIES keeps the tasks of each real program.
     for task in COPIES.hold(program).tasks.values():
         yield from suspended_frames(task.get_coro())
 
 
-def looping_function(program: Program, functions: Sequence[str]) -> str | None:
+def looping_function(program: Any, functions: Sequence[str]) -> str | None:
     """Return the function that keeps setting a timer, rather than a helper that it calls.
 
     The `functions` were on the stack when it was set, the innermost first. The first in which a
@@ -40,7 +40,7 @@ def is_in_loop(frame: FrameType) -> bool:
     )
 
 
-def dormant_line(program: Program, functions: Iterable[str]) -> str:
+def dormant_line(program: Any, functions: Iterable[str]) -> str:
     """The line replaces the program's setting, so it must keep the present names."""
     return f"dormant_timers = {tuple_text(sorted({*program.dormant_timers, *functions}))}"
 

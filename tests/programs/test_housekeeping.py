@@ -19,7 +19,9 @@ async def nap():
     await asyncio.sleep(0.1)
 
 async def tidy(writer):
+    ticks = 0
     while True:
+        ticks += 1  # as uvicorn does, so that no state repeats
         await nap()
 
 async def beat(writer):

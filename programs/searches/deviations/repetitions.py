@@ -46,7 +46,7 @@ class Repetitions:
 
     def remaining(self) -> list[Plan]:
         """Once all others have been run, return the plans that have turned out to be needed."""
-        plans = []
+        plans: list[Plan] = []
         for plan in self.echoes:
             echo = plan.echo
             assert echo is not None

@@ -180,4 +180,5 @@ class TestOnSpark:
         assert killed.returncode == -signal.SIGKILL
         resumed = roamcheck(*arguments, "--resume")
         assert "all 56 executions" in resumed.stdout  # 1 + 10 + 45 ways to change two tosses
+        assert "supplied 65 executions, and left 0" in " ".join(resumed.stderr.split())
         assert verdict(resumed) == verdict(roamcheck("check", *TOSSING, "--workers=1"))

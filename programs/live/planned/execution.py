@@ -17,6 +17,7 @@ from roamcheck.model.compiler.faults.common_clock import MARGIN
 from roamcheck.model.compiler.steps import CUTTING, DELIVER_TOGETHER
 from roamcheck.model.interface import Property
 from roamcheck.programs.globals.guards import OwningGuards
+from roamcheck.programs.live.ending import QUIET
 from roamcheck.programs.live.events import ENVIRONMENT, Event, EventKey, Rank
 from roamcheck.programs.live.observer import ProgramObserver
 from roamcheck.programs.live.replays import LiveRun
@@ -107,6 +108,7 @@ class Execution:
         if known is not None and not self.alternatives.room:
             self.lookout = Lookout(known, self.alternatives, self.goals, self.reactions)
         self.is_foreseen = False  # whether it has ended because its future is known
+        self.has_used_time = True  # whether a program may have, since the first deviation
         if not self.moves:
             self.alternatives.vary(start, choices)
         self.end = self.complete()
@@ -126,6 +128,8 @@ class Execution:
         # The execution that proposed this plan got as far as its last deviation.
         if end is not End.FAILURE and any(move.point.history is not None for move in self.moves):
             return End.LOST
+        if end in PASSING:  # after any other end, the programs may be beyond the last state
+            self.has_used_time = self.repeats.has_used_time()
         if self.is_foreseen:
             return end
         if self.lookout is not None and end in PASSING:
@@ -230,7 +234,9 @@ class Execution:
 
     def idle_state(self) -> IdleState | None:
         """Return the state in which a delay could end, unless another is in progress too."""
-        return None if self.holds else self.repeats.states.read()
+        # A long run that knows of no endless timer is probably about to find one, and be repeated.
+        is_provisional = not self.plan.habits.endless and self.routine.whole.steps > QUIET.steps
+        return None if self.holds or is_provisional else self.repeats.states.read()
 
     def natural_event(self) -> Event | None:
         early = None

@@ -45,18 +45,12 @@ def outcome_of(execution: Execution, live: LiveModel) -> PlanOutcome:
         end=execution.end,
         steps=len(execution.run.taken),
         branches=branches,
-        uses_time=uses_time(execution),
+        uses_time=execution.has_used_time and execution.end is not End.IMPOSSIBLE,
         steady_since=steady_since(execution, branches),
         doubts=doubts_of(execution, [NO_EXCEPTION, *live.properties]),
         bounds=exceeded_bounds(live) if execution.end is End.CUT_OFF else [],
         marks=execution.marks,
     )
-
-
-def uses_time(execution: Execution) -> bool:
-    if execution.end not in PASSING:  # its programs may be beyond its last state
-        return execution.end is not End.IMPOSSIBLE
-    return execution.repeats.has_used_time()
 
 
 def steady_since(execution: Execution, branches: list[Plan]) -> int | None:

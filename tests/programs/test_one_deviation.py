@@ -5,10 +5,12 @@ may reach more than the oracle, which delays no timers and merges no writes.
 """
 
 import sys
+from unittest.mock import patch
 
 import pytest
 
 from roamcheck import Network, Program, check
+from roamcheck.programs.live.planned.lookout import Lookout
 from support import one_deviation
 from support.small_services import KINDS, STORE, await_future, draw_service, race, retry
 
@@ -31,6 +33,15 @@ def remember(outcome):
     SEEN.add(outcome)
 
 
+def visit_unrecorded(*arguments, visit=Lookout.visit):
+    """The property is also tried in idle states, which are no outcomes."""
+    outcomes = set(SEEN)
+    try:
+        return visit(*arguments)
+    finally:
+        SEEN.intersection_update(outcomes)
+
+
 def reached(service, level):
     def record(net):
         remember(tuple((node, *net.nodes[node].log) for node in service.programs))
@@ -48,7 +59,8 @@ def reached(service, level):
         harmless=[f"{__name__}.SEEN"],
     )
     SEEN.clear()
-    result = check(network, deviations=level)
+    with patch.object(Lookout, "visit", visit_unrecorded):
+        result = check(network, deviations=level)
     assert result.ok, result
     return set(SEEN)
 

@@ -17,7 +17,7 @@ from roamcheck.checker.core.traces.histories import history_slots
 from roamcheck.checker.core.traces.links import LinkSlots
 from roamcheck.checker.core.traces.queue_changes import queue_changes
 from roamcheck.checker.core.traces.trace import Trace, TraceStep
-from roamcheck.checker.core.traces.tracking import TrackedMessage
+from roamcheck.checker.core.traces.tracking import Decoded, TrackedMessage
 from roamcheck.checker.core.verdicts.failures import user_frames
 from roamcheck.checker.core.wording.changes import slot_differences
 from roamcheck.checker.core.wording.display import display_violation
@@ -39,7 +39,6 @@ class NetworkPagePresenter(PagePresenter):
         presenter = trace.system.presenter
         assert isinstance(presenter, NodePresenter)
         self.presenter = presenter
-        self.headlines = replace(presenter, shorten=headline_value)
 
     def captions(self, messages: list[TrackedMessage]) -> Captions:
         """Return the text above the chart: a title, the outcome and the model's settings."""
@@ -64,7 +63,9 @@ class NetworkPagePresenter(PagePresenter):
     def row(self, step: TraceStep) -> Row:
         """Return a step's row, with the changes that it makes to the nodes."""
         arguments = step.arguments
-        headline, brief = self.headlines.sentence(step), self.headlines.brief(step)
+        assert isinstance(step.presenter, NodePresenter)
+        headlines = replace(step.presenter, shorten=headline_value)
+        headline, brief = headlines.sentence(step), headlines.brief(step)
         actor = arguments.get("who") or arguments.get("node") or arguments.get("to")
         # No node acts when a message is lost, or is dropped by a partition.
         is_dropped = LinkSlots.of(step.model).is_blocked_delivery(step.step, step.before)
@@ -92,7 +93,8 @@ class NetworkPagePresenter(PagePresenter):
     def arrows(self, messages: list[TrackedMessage]) -> tuple[Arrow, ...]:
         """Return an arrow per message. Labels name the connection if two nodes have had several."""
         labels = message_labels([message.payload for message in messages])
-        arrows = tuple(map(build_arrow, messages, labels))
+        decodings = map(self.presenter.decodings(self.trace).get, range(len(messages)))
+        arrows = tuple(map(build_arrow, messages, labels, decodings))
         initial = self.trace.connection_names(0).by_end
         # Without a reconnect or a second dial, the two ends of an arrow identify its connection.
         opened = [
@@ -285,8 +287,11 @@ def with_connection(arrow: Arrow) -> Arrow:
     return replace(arrow, labels=labels, full=f"{arrow.full} on connection {number}")
 
 
-def build_arrow(message: TrackedMessage, labels: tuple[str, ...]) -> Arrow:
+def build_arrow(message: TrackedMessage, labels: tuple[str, ...], decoded: Decoded | None) -> Arrow:
     """Return a message's arrow. The user's own description takes the place of `labels`."""
+    if decoded is not None:
+        details = [(name, [value]) for name, value in decoded.details]
+        return Arrow(message, text_labels(decoded.label), truncate(decoded.text, 300), details)
     payload = message.payload
     if text := message.description:
         return Arrow(message, text_labels(text), truncate(text, 300), field_table(payload))

@@ -167,8 +167,8 @@ class StepExecution:
             elif isinstance(send, Send):
                 self.require_numbered_connections(node, send)
                 self.transmit(node, send.to, send.message, send.connection)
-                if send.connection is not None:  # so that a trace does not advise naming it
-                    self.events.append((node, "directed", (send.to,)))
+                if send.connection is not None:  # a trace cannot always tell from the queues
+                    self.events.append((node, "directed", (send.to, send.connection)))
             elif isinstance(send, Note):
                 require_node(send.to, self.layout.nodes, f"{node} sends {send}")
                 if not self.layout.has_handler(send.to, "noted"):

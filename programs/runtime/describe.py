@@ -14,7 +14,7 @@ import asyncio
 import sys
 import threading
 from collections import Counter
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from math import inf
 from typing import Any, NamedTuple
@@ -189,19 +189,19 @@ class Witness:
         )
 
 
-def segment_text(message: object) -> str | None:
-    """Describe a message of the virtual kernel; return None for any other."""
+def segment_text(message: object, show: Callable[[bytes], str]) -> str | None:
+    """Describe a message of the virtual kernel, with `show` for its data; None for any other."""
     if not isinstance(message, Segment):
         return None
     if message.kind == "data":
-        return bytes_text(message.data)
+        return show(message.data)
     if message.kind == "last data":  # its sender must now wait until the peer has read
-        return f"{bytes_text(message.data)} (a full window)"
+        return f"{show(message.data)} (a full window)"
     port = f"IPv6 port {message.target}" if message.ip_version == 6 else f"port {message.target}"
     if isinstance(message, GroupDatagram):
         port = f"{message.group} port {message.target}"
     if message.kind.endswith("datagram"):
-        return f"datagram {bytes_text(message.data)} for {port}"
+        return f"datagram {show(message.data)} for {port}"
     if message.kind == "connect":
         return f"connect to {port}"
     return SEGMENT_TEXTS.get(message.kind, message.kind)

@@ -32,8 +32,12 @@ def message_name(step: TraceStep, sender: str, receiver: str, message: object) -
         return f"{sender}'s handshake with {receiver}"
     if kind in ("eof", "close notify", "close"):
         return f"{sender}'s close of its connection to {receiver}"
-    text = step.presenter.format_message(message)
-    return f"{text if len(text) <= MAX_QUOTED else 'a message'} from {sender} to {receiver}"
+    texts = (
+        step.presenter.format_message(message),
+        step.presenter.message_title(message, sender, receiver),
+    )
+    name = next((text for text in texts if text and len(text) <= MAX_QUOTED), "a message")
+    return f"{name} from {sender} to {receiver}"
 
 
 def request_name(step: TraceStep, node: str, request: Any) -> str:

@@ -9,8 +9,9 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
-from dataclasses import replace
-from typing import Any
+from dataclasses import field, replace
+from functools import partial
+from typing import TYPE_CHECKING, Any
 
 from roamcheck.checker.core.presenter.dial_text import dial_phrases
 from roamcheck.checker.core.presenter.fault_text import cut_phrases
@@ -31,8 +32,9 @@ from roamcheck.nodes.errors import HandlerError
 from roamcheck.nodes.interface import Close, NodeState
 from roamcheck.nodes.outcomes import HandlerCall
 from roamcheck.nodes.overriding import override
+from roamcheck.nodes.records import record
 from roamcheck.nodes.snapshot import Snapshot
-from roamcheck.programs.runtime.describe import segment_text
+from roamcheck.programs.runtime.describe import bytes_text, segment_text
 from roamcheck.programs.segments import Post, Segment
 
 from .deviations import deviation_texts
@@ -54,6 +56,11 @@ from .steps import (
     wait_records,
 )
 
+if TYPE_CHECKING:
+    from roamcheck.checker.core.traces.tracking import Decoded
+
+    from .protocols.transcript import Transcript
+
 
 class ProgramWording(NodeWording):
     @override
@@ -72,11 +79,20 @@ class ProgramWording(NodeWording):
         return ()
 
 
+@record(frozen=True)
 class ProgramPresenter(NodePresenter):
+    # What a write means depends on its place. So each step of a trace has a presenter of its own.
+    transcript: Transcript | None = field(default=None, compare=False)
+    step_number: int = 0
+
     @override
-    def following(self, previous: TraceStep | None, step: TraceStep) -> TraceStep:
+    def following(self, trace: Trace, previous: TraceStep | None, step: TraceStep) -> TraceStep:
         """Chain the steps, since tasks are described by running all earlier inputs again."""
-        return replace(step, previous=previous)
+        from .protocols.transcript import Transcript
+
+        shared = previous.presenter if previous else replace(self, transcript=Transcript(trace))
+        assert isinstance(shared, ProgramPresenter)
+        return replace(step, previous=previous, presenter=replace(shared, step_number=step.number))
 
     @override
     def hidden_output(self, trace: Trace) -> str:
@@ -122,8 +138,29 @@ class ProgramPresenter(NodePresenter):
     @override
     def description(self, message: Any) -> str | None:
         """Prefer the text of the user's `describe=`; otherwise show what the socket has sent."""
-        text = super().description(message)
-        return segment_text(message) if text is None else text
+        if (text := super().description(message)) is not None:
+            return text
+        if self.transcript is None or self.is_stored:
+            return segment_text(message, bytes_text)
+        return segment_text(message, partial(self.transcript.text, number=self.step_number))
+
+    @override
+    def message_title(self, message: Any, sender: str, receiver: str) -> str | None:
+        is_described = super().description(message) is not None
+        if is_described or self.transcript is None or not isinstance(message, Segment):
+            return None
+        return self.transcript.title(message.data, self.step_number, sender, receiver)
+
+    @override
+    def decodings(self, trace: Trace) -> Mapping[int, Decoded]:
+        from .protocols.transcript import Transcript
+
+        transcript = Transcript(trace)
+        decodings = dict(transcript.decodings())
+        for index, decoded in decodings.items():
+            if (text := super().description(transcript.messages[index].payload)) is not None:
+                decodings[index] = decoded._replace(text=text, label=text)
+        return decodings
 
     @override
     def describes_messages(self, state: State) -> bool:

@@ -50,6 +50,8 @@ IMPORTED_IN = {  # the only places that may import each library
         "checker/explorer/sampling/old_examples.py",
         "checker/explorer/sampling/stored_runs.py",
     ),
+    "h11": ("programs/wording/protocols/",),
+    "wsproto": ("programs/wording/protocols/",),
     "pyspark": (
         "checker/spark/",
         "checker/sweeps/",

@@ -167,14 +167,15 @@ def mermaid(trace: Trace) -> str:
                 message.fate in (DROPPED, CUT_OFF) or returns_at_once
             ):
                 text = escape_mermaid(
-                    f"{presenter.format_message(message.payload)} {FATE_TEXTS[message.fate]}"
+                    f"{step.presenter.format_message(message.payload)} {FATE_TEXTS[message.fate]}"
                 )
                 lines.append(f"{ids[message.sender]}-x{ids[message.receiver]}: {text}")
     if trace.loop_start is not None:
         lines.append("end")
     # Messages that still wait behind a partition at the end get an open arrow.
     for message in (message for message in messages if message.fate == HELD):
-        text = escape_mermaid(f"{presenter.format_message(message.payload)} {FATE_TEXTS[HELD]}")
+        show = (trace.steps[-1].presenter if trace.steps else presenter).format_message
+        text = escape_mermaid(f"{show(message.payload)} {FATE_TEXTS[HELD]}")
         lines.append(f"{ids[message.sender]}--){ids[message.receiver]}: {text}")
     if trace.violation is not None:
         parts = (

@@ -12,6 +12,7 @@ from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager
 from dataclasses import field, replace
+from functools import partial
 from pathlib import Path
 from textwrap import wrap
 from typing import TYPE_CHECKING, Any, NamedTuple, Protocol
@@ -46,7 +47,7 @@ if TYPE_CHECKING:
 
     from .connection_events import End
     from .connection_names import ConnectionNames
-    from .tracking import TrackedMessage
+    from .tracking import Decoded, TrackedMessage
 
 # Why a lasso violates these kinds of property. The stored violation says only that it is infinite.
 CYCLE_FAILURES = {
@@ -219,14 +220,14 @@ class Trace:
         has_connections = LinkSlots.of(self.model).live
         steps: list[TraceStep] = []
         for step in self.steps:
-            follow = self.following if has_connections else step.presenter.following
+            follow = self.following if has_connections else partial(step.presenter.following, self)
             steps.append(follow(steps[-1] if steps else None, step))
         object.__setattr__(self, "steps", tuple(steps))
 
     def following(self, previous: TraceStep | None, step: TraceStep) -> TraceStep:
         """Return a step as it reads after one of this trace, or at its start."""
         names = self.connection_names(0) if previous is None else previous.names_after
-        return step.presenter.following(previous, replace(step, names=names))
+        return step.presenter.following(self, previous, replace(step, names=names))
 
     def connection_names(self, position: int) -> ConnectionNames:
         """Return the names of the tcp connections after `position` steps."""
@@ -681,8 +682,8 @@ class Presenter(ABC):
         """Return whether to remark that a message arrives on a connection that has ended."""
         return step.action == "deliver ended"
 
-    def following(self, previous: TraceStep | None, step: TraceStep) -> TraceStep:
-        """Return `step`, with what its wording needs to know of the step before it."""
+    def following(self, trace: Trace, previous: TraceStep | None, step: TraceStep) -> TraceStep:
+        """Return `step`, with what its wording needs of its trace, which is still being built."""
         return step
 
     def hidden_output(self, trace: Trace) -> str:
@@ -717,6 +718,14 @@ class Presenter(ABC):
     def format_message(self, message: Any) -> str:
         """Return a message as traces show it."""
         return self.description(message) or display_value(message)
+
+    def message_title(self, message: Any, sender: str, receiver: str) -> str | None:
+        """Return a few words for a message whose text is too long to quote, if there are any."""
+        return None
+
+    def decodings(self, trace: Trace) -> Mapping[int, Decoded]:
+        """Return the messages that mean more than their values show, by index in `messages`."""
+        return {}
 
     def participants(self, trace: Trace) -> list[str]:
         """Return the lifelines of a sequence diagram."""

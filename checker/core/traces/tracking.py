@@ -6,7 +6,7 @@ States do not identify individual messages, so the channels are compared before 
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
-from typing import Any
+from typing import Any, NamedTuple
 
 from roamcheck.checker.core.wording.published import message_data, message_kind
 from roamcheck.model.compiler.layout import Channel
@@ -194,6 +194,14 @@ def first_unreturned(
 def sender_handles_returns(nodes: dict[str, Any]) -> Callable[[TrackedMessage], bool]:
     """Return a predicate that is true if a message's sender has a `returned` handler."""
     return lambda message: method_of(nodes[message.sender], "returned") is not None
+
+
+class Decoded(NamedTuple):
+    """A message as it reads in its place in a trace, such as a write that is part of a request."""
+
+    text: str
+    label: str  # for an arrow; what matters most comes first
+    details: Sequence[tuple[str, str]]  # all of it, as names and values
 
 
 @record(slots=True)

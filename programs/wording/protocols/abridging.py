@@ -1,0 +1,80 @@
+r"""Shorten a text without cutting out what matters.
+
+Nobody says which part of a message matters. But where a trace has two messages that are nearly the
+same, as a request and its retry are, the reader needs to see how they differ. So a long text keeps
+its ends, and each place where it differs from a similar one, with the word before that place:
+
+    b'CHARGE customer=c1 currency…key=7f3a…amount=5\n'
+"""
+
+from __future__ import annotations
+
+import re
+from bisect import bisect_left
+from collections.abc import Iterator, Sequence
+from difflib import SequenceMatcher
+from itertools import accumulate, takewhile
+
+Span = tuple[int, int]
+
+LIMIT = 64  # characters of a text that are shown whole
+HEAD = 24  # characters that are kept at the beginning, beside differences
+TAIL = 12
+MAX_WORD = 40  # a UUID or a SHA-1 fits
+MAX_DIFFERENCES = 4
+WINDOW = 600  # characters that are compared, around the first difference; the cost is quadratic
+MIN_SIMILARITY = 0.6  # what difflib calls a close match
+TOKEN = re.compile(rf"\\x..|\\.|[\w-]{{1,{MAX_WORD}}}|.")  # an escape, a word or a sign
+
+
+def abridged(text: str, peers: Sequence[str]) -> str:
+    """Return a text of about `LIMIT` characters, or more if it differs from `peers` in several."""
+    if len(text) <= LIMIT:
+        return text
+    return with_differences(text, peers) or f"{text[: LIMIT - TAIL - 1]}…{text[-TAIL:]}"
+
+
+def with_differences(text: str, peers: Sequence[str]) -> str | None:
+    """Return the ends of `text` and its differences, or None if no peer is similar.
+
+    `peers` are sorted, so those that begin most like `text` are its neighbours.
+    """
+    index = bisect_left(peers, text)
+    neighbours = [peer for peer in peers[max(0, index - 2) : index + 3] if peer != text]
+    found = sorted((differences(text, peer) for peer in neighbours), key=len)
+    # If there are too many, those from the most similar peer are kept.
+    spans = [*dict.fromkeys(span for spans in found for span in spans)][:MAX_DIFFERENCES]
+    if not spans:
+        return None
+    result = text[:HEAD]
+    position = HEAD
+    for start, end in sorted([*spans, (len(text) - TAIL, len(text))]):
+        if start - position > TAIL:  # a shorter gap is not worth the puzzle
+            result += "…"
+            position = start
+        result += text[position:end]
+        position = max(position, end)
+    return result
+
+
+def differences(text: str, peer: str) -> list[Span]:
+    """Return where `text` differs from a similar `peer`; nothing if it is not similar."""
+    shared = sum(takewhile(bool, map(str.__eq__, text, peer)))
+    start = max(0, shared - WINDOW // 2)
+    own, other = (TOKEN.findall(each[start : start + WINDOW]) for each in (text, peer))
+    matcher = SequenceMatcher(None, own, other)
+    if matcher.ratio() < MIN_SIMILARITY:
+        return []
+    changes = [(first, last) for tag, first, last, *_ in matcher.get_opcodes() if tag != "equal"]
+    if len(text) > start + WINDOW:  # the two windows end at different words
+        changes = [change for change in changes if change[1] < len(own)] or changes
+    return [*labelled(own, start, changes)]
+
+
+def labelled(tokens: Sequence[str], start: int, changes: Sequence[Span]) -> Iterator[Span]:
+    """Turn ranges of tokens into ranges of characters, each from the word before it on."""
+    offsets = [*accumulate(map(len, tokens), initial=start)]
+    for first, last in changes:
+        before = range(first - 1, max(first - 5, -1), -1)  # as far as in `key": "`
+        label = next((i for i in before if tokens[i][0].isalnum()), first)
+        yield offsets[label], min(offsets[last], offsets[first] + MAX_WORD)

@@ -1,0 +1,129 @@
+"""HTTP/1.0 and 1.1, parsed by h11. A head is a unit, and so is each piece of a body."""
+
+from __future__ import annotations
+
+import re
+from bisect import bisect_right
+from collections.abc import Iterable, Iterator
+from typing import TYPE_CHECKING
+
+from .units import Dialogue, Field, Shown, Stream, Unit, literal, phrase, valid_units
+from .websocket import frames
+
+if TYPE_CHECKING:
+    import h11
+
+REQUEST_LINE = re.compile(rb"[A-Z-]+ \S+ HTTP/1\.[01]\r?\n")
+# Libraries add these by themselves. Any other header is the user's, and may be the bug.
+BOILERPLATE = {
+    **dict.fromkeys(
+        (
+            *(b"accept", b"accept-encoding", b"accept-language", b"connection", b"content-type"),
+            *(b"host", b"keep-alive", b"server", b"user-agent", b"vary"),
+            *(b"sec-websocket-extensions", b"sec-websocket-version"),
+        ),
+        Shown.IF_IT_VARIES,
+    ),
+    # These vary without meaning anything, or only frame the body.
+    **dict.fromkeys(
+        (
+            *(b"content-length", b"date", b"transfer-encoding"),
+            *(b"sec-websocket-accept", b"sec-websocket-key"),
+        ),
+        Shown.NEVER,
+    ),
+}
+
+
+def decode(client: Stream, server: Stream) -> Dialogue:
+    if not REQUEST_LINE.match(client.data):
+        return [], []
+    requests = Reader(client)
+    responses = Reader(server)
+    sent = valid_units(requests.requests())
+    received = valid_units(responses.responses(requests.heads))
+    last = responses.heads[-1] if responses.heads else None
+    headers = {} if last is None else dict(last.headers)
+    if responses.has_switched and headers.get(b"upgrade", b"").lower() == b"websocket":
+        extensions = headers.get(b"sec-websocket-extensions", b"")
+        sent += valid_units(frames(client, sent[-1].end, extensions, is_from_client=True))
+        received += valid_units(frames(server, received[-1].end, extensions, is_from_client=False))
+    return sent, received
+
+
+class Reader:
+    """Reads one direction.
+
+    An `h11.Connection` takes part in an exchange, and stops where its role must wait or close. This
+    only watches, so each message gets a new one.
+    """
+
+    def __init__(self, stream: Stream) -> None:
+        self.stream = stream
+        self.position = 0  # the end of the last unit
+        self.heads: list[h11.Request | h11.Response | h11.InformationalResponse] = []
+        self.has_switched = False  # to another protocol
+
+    def requests(self) -> Iterator[Unit]:
+        import h11
+
+        while REQUEST_LINE.match(self.stream.data, self.position):
+            yield from self.message(h11.Connection(h11.SERVER))
+
+    def responses(self, requests: Iterable[object]) -> Iterator[Unit]:
+        """The request tells whether a response has a body, and whether it may switch protocols."""
+        import h11
+
+        for request in requests:
+            assert isinstance(request, h11.Request)
+            upgrade = [header for header in request.headers if header[0] == b"upgrade"]
+            parser = h11.Connection(h11.CLIENT)
+            parser.send(
+                h11.Request(method=request.method, target="/", headers=[("host", ""), *upgrade])
+            )
+            parser.send(h11.EndOfMessage())
+            yield from self.message(parser)
+            if parser.their_state is h11.SWITCHED_PROTOCOL:
+                self.has_switched = True
+                return
+
+    def message(self, parser: h11.Connection) -> Iterator[Unit]:
+        """Yield the units of one message. Fed write by write, h11 cuts a body where they end."""
+        import h11
+
+        data, ends = self.stream
+        fed = self.position
+        for end in ends[bisect_right(ends, fed) :]:
+            parser.receive_data(data[fed:end])
+            fed = end
+            while (event := parser.next_event()) is not h11.NEED_DATA:
+                if event is h11.PAUSED:
+                    return
+                position = fed - len(parser.trailing_data[0])
+                if isinstance(event, h11.Data):
+                    # h11 takes the line break after a chunk only with the next event.
+                    position += len(b"\r\n") if event.chunk_end else 0
+                    yield Unit(position, "HTTP", "body", content=literal(bytes(event.data)))
+                elif isinstance(event, h11.Request):
+                    self.heads.append(event)
+                    method = phrase(event.method)
+                    yield Unit(position, "HTTP", method, phrase(event.target), fields(event))
+                elif isinstance(event, h11.Response | h11.InformationalResponse):
+                    self.heads.append(event)
+                    reason = phrase(event.reason) if event.reason else ""
+                    yield Unit(position, "HTTP", f"HTTP {event.status_code}", reason, fields(event))
+                elif isinstance(event, h11.EndOfMessage) and position > self.position:
+                    yield Unit(position, "HTTP", "end of the body", fields=fields(event))
+                self.position = position
+                if isinstance(event, h11.EndOfMessage):
+                    return
+        raise EOFError
+
+
+def fields(
+    event: h11.Request | h11.Response | h11.InformationalResponse | h11.EndOfMessage,
+) -> list[Field]:
+    return [
+        Field(phrase(name), phrase(value), BOILERPLATE.get(name.lower(), Shown.ALWAYS))
+        for name, value in event.headers.raw_items()
+    ]

@@ -1,0 +1,35 @@
+"""WebSocket frames, which wsproto unmasks and decompresses. Each frame is a unit."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from .units import Stream, Unit, literal
+
+
+def frames(stream: Stream, start: int, extensions: bytes, is_from_client: bool) -> Iterator[Unit]:
+    """Yield the frames after the handshake. `extensions` are those that both ends use."""
+    from wsproto.extensions import PerMessageDeflate
+    from wsproto.frame_protocol import FrameDecoder, Opcode
+
+    deflate = PerMessageDeflate()
+    if extensions.startswith(deflate.name.encode()):
+        deflate.finalize(extensions.decode())
+    elif extensions:  # it may have changed the payloads in any way
+        return
+    decoder = FrameDecoder(client=not is_from_client, extensions=[deflate] if extensions else [])
+    decoder.receive_bytes(stream.data[start:])
+    while (frame := decoder.process_buffer()) and frame.frame_finished:
+        assert not isinstance(frame.payload, str)
+        payload = bytes(frame.payload)
+        subject = "" if frame.message_finished else "(to be continued)"
+        if frame.opcode is Opcode.CLOSE and payload:
+            subject = str(int.from_bytes(payload[:2]))
+            payload = payload[2:]
+        yield Unit(
+            end=len(stream.data) - len(decoder.buffer),
+            protocol="WebSocket",
+            kind=f"WebSocket {frame.opcode.name.lower()}",
+            subject=subject,
+            content=literal(payload) if payload else "",
+        )

@@ -26,8 +26,11 @@ ClockSetting = Literal[
     "short waits",
     "overdue",
 ]
-# See `logged.py`, `object_ids.py`, `sockets/`, `addresses.py` and `fidelity.py` in their runtime.
-BehaviourSetting = Literal["fatal logs", "ids", "former sockets", "ipv6", "stand-ins"]
+# See `logged.py`, `object_ids.py`, `sockets/`, `addresses.py`, `fidelity.py` and `jobs.py` in their
+# runtime.
+BehaviourSetting = Literal[
+    "fatal logs", "ids", "former sockets", "ipv6", "stand-ins", "undone jobs"
+]
 SettingKey = tuple[str, ClockSetting | BehaviourSetting]  # with a node's name, or "" for all nodes
 
 OBSERVED_CLOCKS: SettingKey = "", "observed"  # a property has read a clock

@@ -8,15 +8,11 @@ restores them in place. `save_content` does that for the items of a container.
 from __future__ import annotations
 
 from collections.abc import Iterator
-from itertools import chain
-from operator import is_
 from random import Random
 from types import CellType
 from typing import Any
-from weakref import ProxyTypes
 
-from roamcheck.model.classes.savepoint import Savepoint
-from roamcheck.model.runtime.containers import CONTAINERS, content_of, refill
+from roamcheck.model.runtime.containers import CONTAINERS
 from roamcheck.nodes.class_node import Node
 from roamcheck.nodes.inspection import is_a
 from roamcheck.nodes.objects.freezing import freeze
@@ -25,43 +21,21 @@ from roamcheck.nodes.overriding import override
 from roamcheck.nodes.values.identity import SCALARS, attributes
 
 from .disk.tree import Inode
+from .runtime.undoing import SparingSavepoint
 
 IS_BUILT_IN = 1 << 8  # Py_TPFLAGS_IMMUTABLETYPE
 TRANSPARENT = (*CONTAINERS, tuple, frozenset, CellType)
 
 
-class DataSavepoint(Savepoint):
-    """Covers the user's objects and files. It stops at the loop, whose tasks cannot be rewound.
-
-    It keeps them all alive, and undoes only what has changed: some are shared with other programs,
-    and filling a set again may change its order.
-    """
+class DataSavepoint(SparingSavepoint):
+    """Covers the user's objects and files. It stops at the loop, whose tasks cannot be rewound."""
 
     @override
     def skips(self, value: object) -> bool:
         """Also skip the runtime's objects, except files and random generators, which are data."""
         kind = type(value)
-        if kind in ProxyTypes:  # even `isinstance` fails on a dead one
-            return True
         is_runtime = str(kind.__module__).startswith("roamcheck.programs.")
         return (is_runtime and not issubclass(kind, Inode | Random)) or super().skips(value)
-
-    @override
-    def save_content(self, value: Any) -> Iterator[Any]:
-        """Yield a container's members, and arrange to refill it only if they have changed."""
-        if not is_a(value, CONTAINERS):
-            yield from super().save_content(value)
-            return
-        content = content_of(value)
-        before = members(value)
-
-        def undo() -> None:
-            now = members(value)
-            if len(now) != len(before) or not all(map(is_, now, before)):
-                refill(value, content)
-
-        self.undo.append(undo)
-        yield from before
 
 
 class DurableValue(DataSavepoint):
@@ -113,9 +87,3 @@ class DurableValue(DataSavepoint):
 def durable_values(program: Node, references: References) -> dict[str, DurableValue]:
     stored = attributes(program)
     return {name: DurableValue(stored.get(name), references) for name in type(program).durable}
-
-
-def members(container: Any) -> list[object]:
-    """Return the items, or a dict's keys and values."""
-    content: Any = content_of(container)
-    return [*chain.from_iterable(content)] if isinstance(container, dict) else [*content]

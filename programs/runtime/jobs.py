@@ -7,6 +7,11 @@ one piece. Only `ThreadPoolExecutor` is replaced. What asyncio builds on it is a
 A job cannot be suspended. One that sleeps runs on, and its result is held back for that long. One
 that dials, with a blocking `connect`, is unwound, and runs again when the answer has come.
 
+What it did before the dial must not happen twice. If a second run changes nothing, the effects of
+the first stay. Otherwise they are undone, so the job takes effect in one piece, after its last
+answer. Only its dials come earlier. To undo needs a savepoint from before the run, which is costly.
+So the first such job of a node restarts the search, and only that node's jobs get savepoints.
+
 * `RUNNING.job` is set while a job's function runs, and lets it sleep and connect.
 * Code runs in an empty `Context`, as in a new thread, so that it sees no caller's variables.
 """
@@ -17,11 +22,12 @@ import asyncio
 import errno
 from collections.abc import Callable
 from concurrent.futures import Future, ThreadPoolExecutor
+from contextlib import nullcontext
 from contextvars import Context, copy_context
 from functools import partial
 from importlib import import_module
 from queue import Queue
-from typing import Any, Protocol
+from typing import TYPE_CHECKING, Any, NamedTuple, Protocol
 
 from roamcheck.nodes.class_node import CURRENT, Effects, Node, handler_effects
 from roamcheck.nodes.objects.freezing import freeze
@@ -29,18 +35,23 @@ from roamcheck.nodes.overriding import override
 from roamcheck.programs.timing import JOB
 
 from .addresses import Address
-from .refusals import BLOCKING, JOB_WAITS, RUNNING, Refused, refuse
+from .lasting import watched_by
+from .refusals import BLOCKING, JOB_WAITS, RUNNING, Refused, refuse, stop
 from .sockets.endpoint import Socket, may_happen
 from .sockets.kernel import Kernel
 from .sockets.options import failure
 from .thread_locals import PoolThread, own_thread_locals
 from .time.clock import Clock
 
+if TYPE_CHECKING:
+    from .undoing import ProgramSavepoint
+
 MAX_WORKERS = 32  # the default on the largest machine, which allows the most orders
 MAX_WAITS = 1_000  # sleeps of one job, or iterations of the loop while it waits
 ATOMIC = "each executor job of {} runs in one piece, with no thread switch"
 INSTANT = "executor jobs of {} take no time, except in time.sleep"
 REPEATED = "a job of {} that dials runs again from its start when the answer comes"
+UNDONE = "what a job of {} does before it dials takes effect only when its last answer comes"
 INIT_EXECUTOR = ThreadPoolExecutor.__init__
 RESULT = Future.result
 
@@ -67,6 +78,14 @@ class Unanswered(BaseException):
     """Unwinds a job whose dial has no answer yet."""
 
 
+class Dial(NamedTuple):
+    """A blocking `connect`, as far as it outlives the run that has called it."""
+
+    address: Address
+    begin: Callable[[], Socket]
+    timeout: float | None
+
+
 class Job(Future[Any]):
     """A call that has been submitted to an executor, and its future."""
 
@@ -74,8 +93,11 @@ class Job(Future[Any]):
     is_lookup = False  # of a name; it touches nothing, so it needs no assumption
     is_held = False  # it is running now, or sleeps
     dial: Socket | None = None  # stands in for the job's own socket until the job runs again
-    failed_dials: tuple[int, ...] = ()  # their error codes
+    answers: tuple[Socket | int, ...] = ()  # of the dials before that: a stand-in, or an error code
+    addresses: tuple[Address, ...] = ()  # of all its dials
+    is_undone = False  # whether some run has been
     may_time_out = False  # whether it may run again, and fail, before that dial is answered
+    timer: asyncio.TimerHandle | None = None  # that allows this
     worker: PoolThread | None = None  # chosen only once the job could tell threads apart
 
     def __init__(self, loop: JobLoop, executor: Any, call: Callable[[], object]) -> None:
@@ -150,11 +172,17 @@ class Job(Future[Any]):
                 self.assume(INSTANT)
         self.is_held = True  # so that it is not started a second time
         run = Run(self)
+        savepoint = self.savepoint()
         if (settle := run.attempt()) is None:
             self.assume(REPEATED)
-            self.require_repeatable()
+            self.prepare_next_run(run, savepoint)
             del self.is_held
-        elif run.slept and may_sleep:
+            return
+        del savepoint  # it keeps alive what the job has dropped
+        if self.is_undone and run.dials < len(self.addresses):
+            reason = "then no longer dials; make that decision outside the job"
+            handler_effects("job").refuse(self.refusal(reason))
+        if run.slept and may_sleep:
             self.loop.call_later(run.slept, self.finish, settle, context=Context())
         else:
             Context().run(self.finish, settle)
@@ -163,35 +191,94 @@ class Job(Future[Any]):
         """Have the verdict state an assumption, in which "{}" stands for this node."""
         self.loop.clock.precision.assume(self.loop.clock.name, assumption)
 
-    def require_repeatable(self) -> None:
-        """Refuse a job unless one more run up to its dial changes nothing and makes no note.
+    def stand_ins(self) -> list[Socket]:
+        return [each for each in (*self.answers, self.dial) if isinstance(each, Socket)]
 
-        A real job runs that part once, so repeating it must be harmless. A note is a message to a
-        monitor.
-        """
-        effects: Any = CURRENT.value
+    def begin_dial(self, run: Run) -> None:
+        """Begin the dial at which a run has stopped."""
+        assert run.unanswered
+        address, begin, timeout = run.unanswered
+        self.addresses += (address,)
+        self.dial = begin()
+        clock = self.loop.clock
+        if not timeout or clock.is_patient or clock.is_timed:  # the job waits for the answer
+            return
+        # On a common clock, a timeout takes its time, so the natural run has none. Other clocks
+        # let any timer overtake a message anyway, as it also did in traces of release 0.5.
+        if clock.precision.runs_overdue_timers:
+            self.timer = self.loop.call_later(timeout, self.time_out, context=Context())
+        else:
+            self.time_out()
 
-        def state() -> object:
-            """Return a comparable copy of the whole program, and the number of its notes."""
-            # Swapping the program's globals out stores them in the node, where `freeze` finds them.
-            with effects.references.globals.applied(None):
-                form = freeze(effects.node, effects.references, lenient=True).form
-            return form, len(effects.sends)
+    def time_out(self) -> None:
+        self.may_time_out = True
 
-        # The guards, which watch the program's calls, must not see the checker's own.
-        before = effects.unguarded(state)
-        if Run(self, is_rehearsal=True).attempt() or effects.unguarded(state) != before:
-            effects.refuse(
-                f"the executor job {job_name(self.call)} dials, so it must run twice, but it"
-                " changes something each time; dial first, or in a job of its own"
+    def end_dial(self) -> None:
+        """Add the outcome of the last dial to the answers, unless it is there."""
+        if self.dial is not None:
+            self.answers += (self.dial.end_dial(),)
+        if self.timer is not None:
+            self.timer.cancel()
+        for name in ("dial", "timer", "may_time_out"):
+            vars(self).pop(name, None)
+
+    def savepoint(self) -> ProgramSavepoint | None:
+        """Save the program, unless the search can still restart when a job must be undone."""
+        precision = self.loop.clock.precision
+        is_needed = precision.limit((self.loop.clock.name, "undone jobs"))
+        if self.is_lookup or not (is_needed or precision.limits is None):
+            return None
+        from .undoing import ProgramSavepoint  # most checks never get here
+
+        effects = handler_effects("job")
+        return effects.unguarded(ProgramSavepoint, effects)
+
+    def prepare_next_run(self, run: Run, savepoint: ProgramSavepoint | None) -> None:
+        """Leave the program so that the part before the dial, which has just run, counts once."""
+        # A crash may come within the real run, but not within one that is only a test.
+        with nullcontext() if savepoint is None else watched_by(None):
+            # Unwinding has closed the connections of the run, which only undoing brings back.
+            if not run.has_connection and self.is_repeatable():
+                return
+            if savepoint is None:
+                self.loop.clock.precision.need((self.loop.clock.name, "undone jobs"), 1)
+            else:
+                self.undo(run, savepoint)
+
+    def is_repeatable(self) -> bool:
+        """Return whether one more run up to the dial changes nothing and makes no note."""
+        before = program_state()
+        return Run(self, is_rehearsal=True).attempt() is None and program_state() == before
+
+    def undo(self, run: Run, savepoint: ProgramSavepoint) -> None:
+        """Take back a run, except its dial. Refuse the job if each run leaves something behind."""
+        self.assume(UNDONE)
+        unguarded = handler_effects("job").unguarded
+        unguarded(savepoint.roll_back)
+        before = program_state()
+        is_alike = Run(self).attempt() is None
+        unguarded(savepoint.roll_back)
+        if not is_alike or program_state() != before:
+            reason = (
+                "first changes an iterator or a C object, which cannot be undone; do that outside"
+                " the job, or stub the call"
             )
+            handler_effects("job").refuse(self.refusal(reason))
+        self.is_undone = True
+        self.end_dial()
+        self.begin_dial(run)
+
+    def refusal(self, reason: str) -> str:
+        name = job_name(self.call)
+        return f"the executor job {name} dials, so it must run twice, but it {reason}"
 
     def finish(self, settle: Callable[[], None]) -> None:
         """Give the future its outcome, and forget how it came about, so that states merge."""
         self.leave_queue()
-        if self.dial is not None:  # the job has taken another way this time
-            self.dial.close()
-        for name in ("call", "is_held", "dial", "failed_dials", "may_time_out", "worker"):
+        self.end_dial()
+        for dial in self.stand_ins():  # the job has taken another way this time
+            dial.close()
+        for name in ("call", "is_held", "answers", "addresses", "is_undone", "worker"):
             vars(self).pop(name, None)
         settle()
 
@@ -206,6 +293,7 @@ class Run:
         self.is_rehearsal = is_rehearsal
         self.dials = 0  # so far, which matches each with its answer from an earlier run
         self.has_connection = False
+        self.unanswered: Dial | None = None
         self.sleeps = 0
         self.slept = 0.0  # seconds, by which the result will be delayed
         # For `check_same_thread`: whether this run is in the thread that made an SQLite connection.
@@ -259,27 +347,27 @@ class Run:
     def connect(self, sock: Socket, address: Address) -> None:
         """Do a blocking connect to another node. Earlier runs have left their answers.
 
-        A dial that has failed before fails again at once. A new one is begun on a separate socket,
-        which survives the unwinding. In the next run, `sock` takes over that socket's outcome.
+        A dial that has been answered before ends alike, at once. A new one is begun on a separate
+        socket, which survives the unwinding. In a later run, `sock` takes over its outcome.
         """
         job = self.job
+        position = self.dials
         self.dials += 1
-        if self.dials <= len(job.failed_dials):
-            raise dial_error(job.failed_dials[self.dials - 1])
-        if self.has_connection:  # unwinding would lose it
-            refuse("socket.connect", "an executor job can open only one connection; use two jobs")
-        if job.dial is None:
-            job.dial = sock.begin_dial(address)
-            clock = job.loop.clock
-            # With `patient` or `latency`, the job always waits for the answer.
-            job.may_time_out = bool(sock.timeout) and not (clock.is_patient or clock.is_timed)
+        if position == len(job.addresses):
+            self.unanswered = Dial(address, sock.prepare_dial(address), sock.timeout)
+            job.begin_dial(self)
             raise Unanswered
-        if self.is_rehearsal:
-            raise Unanswered
-        dial, job.dial = job.dial, None
-        if code := sock.finish_dial(dial):
-            job.failed_dials += (code,)
-            raise dial_error(code)
+        if address != job.addresses[position] and not self.is_rehearsal:
+            stop(job.refusal("then dials another address; choose that outside the job"))
+        if position == len(job.answers):
+            if self.is_rehearsal:
+                raise Unanswered
+            job.end_dial()
+        if isinstance(answer := job.answers[position], int):
+            raise dial_error(answer)
+        sock.take_over(answer)
+        # The stand-in is spent, so `finish` must not close it.
+        job.answers = (*job.answers[:position], 0, *job.answers[position + 1 :])
         self.has_connection = True
 
     def wait_for(self, future: Future[Any]) -> None:
@@ -299,6 +387,19 @@ class Run:
         finally:
             RUNNING.job = self
             asyncio._set_running_loop(None)
+
+
+def program_state() -> object:
+    """Return a comparable copy of the whole running program, and the number of its notes."""
+    effects: Any = CURRENT.value
+
+    def state() -> object:
+        # Swapping the program's globals out stores them in the node, where `freeze` finds them.
+        with effects.references.globals.applied(None):
+            form = freeze(effects.node, effects.references, lenient=True).form
+        return form, len(effects.sends)
+
+    return effects.unguarded(state)  # the guards must not see the checker's own calls
 
 
 def dial_error(code: int) -> OSError:

@@ -238,6 +238,8 @@ class Socket(Options):
             raise failure(errno.EINVAL)
         overlapping = []
         for other in self.kernel.bound(self.type, port):
+            if RUNNING.job and other in RUNNING.job.job.stand_ins():  # perhaps for this very socket
+                continue
             is_same_host = host == other.host or not host or not other.host
             is_same_version = other.family == self.family
             if is_dual_stack():
@@ -306,7 +308,7 @@ class Socket(Options):
         if blocked_job and node != self.kernel.name:
             # This unwinds the job. It runs again once the answer has come, and then gets the
             # outcome.
-            blocked_job.connect(self, address)
+            blocked_job.connect(self, (host, port))
             return
         self._bind_any()
         self.peer = with_port(self.family, host, port)
@@ -317,34 +319,42 @@ class Socket(Options):
                 self._wait("connect", errno.EINPROGRESS)
             self._report_error()  # a job's dial within this node has its answer already
 
-    def begin_dial(self, address: Address) -> Socket:
-        """Return another socket that connects in place of this one.
+    def prepare_dial(self, address: Address) -> Callable[[], Socket]:
+        """Return what makes another socket, which connects in place of this one.
 
         An executor's job cannot wait for the answer. It is unwound, which closes its own sockets,
         and runs again when the answer has come.
         """
-        dial = Socket(self.family, self.type, self.proto)
-        dial.timeout = 0.0
-        dial.port = self.port
-        dial.connect_ex(address)
-        return dial
+        port = self.port
 
-    def finish_dial(self, dial: Socket) -> int:
-        """Take over the connection of a socket from `begin_dial`. Return 0, or an `errno` code.
+        def begin() -> Socket:
+            dial = Socket(self.family, self.type, self.proto)
+            dial.timeout = 0.0
+            dial.port = port
+            dial.connect_ex(address)
+            return dial
 
-        EINPROGRESS means that no answer has come, which the job sees as a timeout.
+        return begin
+
+    def end_dial(self) -> Socket | int:
+        """Return this socket from `prepare_dial`, or close it and return why it has failed.
+
+        The `errno` code EINPROGRESS means that no answer has come, which the job sees as a timeout.
         """
-        is_refused = dial.state == "broken" and dial.error in (errno.ECONNREFUSED, errno.ETIMEDOUT)
-        if is_refused or dial.state == "connecting":
-            code = dial.error or errno.EINPROGRESS
-            dial.close()
-            return code
+        is_refused = self.state == "broken" and self.error in (errno.ECONNREFUSED, errno.ETIMEDOUT)
+        if not is_refused and self.state != "connecting":
+            return self
+        code = self.error or errno.EINPROGRESS
+        self.close()
+        return code
+
+    def take_over(self, dial: Socket) -> None:
+        """Take the connection of a socket from `prepare_dial`."""
         # Become that socket, but keep the descriptor and the blocking mode that the job knows.
         del self.kernel.sockets[dial.fd]
         vars(self).update(vars(dial), fd=self.fd, timeout=self.timeout)
         if self.connection in self.kernel.streams:
             self.kernel.streams[self.connection] = self
-        return 0
 
     def connect_ex(self, address: Address) -> int:
         """Return an `errno` code or 0. As with a real socket, an unknown host still raises."""

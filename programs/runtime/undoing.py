@@ -1,0 +1,97 @@
+"""Take back what an executor's job has done, so that it can run again from its start.
+
+A savepoint cannot see into every C object, such as an iterator. So whoever relies on one must
+compare frozen states afterwards, which do show those.
+"""
+
+from __future__ import annotations
+
+import gc
+from collections.abc import Iterator
+from contextvars import Context
+from functools import partial
+from itertools import chain
+from operator import is_
+from types import BuiltinMethodType, FunctionType
+from typing import Any
+from weakref import ProxyTypes, ReferenceType
+
+from roamcheck.model.classes.savepoint import Savepoint
+from roamcheck.model.runtime.containers import CONTAINERS, content_of, refill
+from roamcheck.nodes.class_node import Effects
+from roamcheck.nodes.inspection import is_a
+from roamcheck.nodes.overriding import override
+
+from .discarded import COPIES
+from .precision import Precision
+
+
+class SparingSavepoint(Savepoint):
+    """Undoes only what has changed.
+
+    Some objects are shared with other programs, and filling a set again may change its order.
+    """
+
+    @override
+    def skips(self, value: object) -> bool:
+        # Even `isinstance` fails on a dead proxy.
+        return type(value) in ProxyTypes or super().skips(value)
+
+    @override
+    def save_content(self, value: Any) -> Iterator[Any]:
+        """Yield a container's members, and arrange to refill it only if they have changed."""
+        if not is_a(value, CONTAINERS):
+            yield from super().save_content(value)
+            return
+        content = content_of(value)
+        before = members(value)
+
+        def undo() -> None:
+            now = members(value)
+            if len(now) != len(before) or not all(map(is_, now, before)):
+                refill(value, content)
+
+        self.undo.append(undo)
+        yield from before
+
+
+class ProgramSavepoint(SparingSavepoint):
+    """Covers all that a job can reach: the running program's data, globals, loop and notes.
+
+    The loop's tasks need no rewinding, since none of them runs meanwhile.
+    """
+
+    def __init__(self, effects: Effects) -> None:
+        self.globals = effects.references.globals
+        # Swapping the program's globals out stores them in its loop and its remains.
+        with self.globals.applied(None):
+            super().__init__((effects.node, COPIES.hold(effects.node).globals, effects.sends))
+
+    @override
+    def skips(self, value: object) -> bool:
+        """What the step has found out about the model stays true."""
+        return super().skips(value) or is_a(value, Precision | Effects)
+
+    @override
+    def save(self, value: Any) -> Iterator[Any]:
+        """Also follow what carries a function and its arguments to a thread."""
+        yield from super().save(value)
+        if is_a(value, partial | BuiltinMethodType):
+            yield from gc.get_referents(value)
+        elif is_a(value, FunctionType):
+            yield from (value.__defaults__, value.__kwdefaults__)
+        elif is_a(value, Context):
+            yield from value.values()
+        elif is_a(value, ReferenceType):
+            yield ReferenceType.__call__(value)
+
+    @override
+    def roll_back(self) -> None:
+        with self.globals.applied(None):
+            super().roll_back()
+
+
+def members(container: Any) -> list[object]:
+    """Return the items, or a dict's keys and values."""
+    content: Any = content_of(container)
+    return [*chain.from_iterable(content)] if isinstance(container, dict) else [*content]

@@ -163,6 +163,12 @@ class ProgramPresenter(NodePresenter):
         return decodings
 
     @override
+    def is_greeting(self, message: Any) -> bool:
+        if self.transcript is None or not isinstance(message, Segment):
+            return False
+        return self.transcript.is_greeting(message.data, self.step_number)
+
+    @override
     def describes_messages(self, state: State) -> bool:
         """What a socket sends always has a text, even without the user's `describe=`."""
         return super().describes_messages(state) or any(map(holds_program, state))

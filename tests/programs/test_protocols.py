@@ -109,16 +109,16 @@ DIALOGUES = {
     ),
     "redis": {
         command(b"HELLO", b"3"): "HELLO 3",
-        Reply(b"%1\r\n+proto\r\n:3\r\n"): "reply to HELLO {proto: 3}",
+        Reply(b"%1\r\n+proto\r\n:3\r\n"): "reply to HELLO ({proto: 3})",
         command(b"SET", b"k", b"a b") + command(b"GET", b""): "SET k 'a b'; GET ''",
-        Reply(b">2\r\n+invalidate\r\n_\r\n"): "push [invalidate, nil]",
-        Reply(b"-ERR no\r\n$-1\r\n"): "reply to SET error ERR no; reply to GET nil",
+        Reply(b">2\r\n+invalidate\r\n_\r\n"): "push ([invalidate, nil])",
+        Reply(b"-ERR no\r\n$-1\r\n"): "reply to SET (error ERR no); reply to GET (nil)",
         command(b"EXEC"): "EXEC",
         Reply(b"*4\r\n$3\r\nnil\r\n,1.5\r\n#t\r\n|1\r\n+a\r\n:1\r\n=5\r\ntxt:x\r\n"): (
-            "reply to EXEC ['nil', 1.5, true, 'x' with {a: 1}]"
+            "reply to EXEC (['nil', 1.5, true, 'x' with {a: 1}])"
         ),
         command(b"SUBSCRIBE", b"a", b"b") + command(b"PING"): "SUBSCRIBE a b; PING",
-        Reply(b"*1\r\n:1\r\n*1\r\n:2\r\n"): "reply [1]; reply [2]",
+        Reply(b"*1\r\n:1\r\n*1\r\n:2\r\n"): "reply ([1]); reply ([2])",
     },
     "mqtt 3.1.1": {
         packet(0x10, b"\0\4MQTT\4\6\0\x3c\0\2d1\0\1w\0\3bye"): (
@@ -182,6 +182,14 @@ def test_parts_of_a_unit_are_named_as_such():
     ]
 
 
+def test_a_greeting_is_one_only_if_it_succeeds_and_comes_alone():
+    hello = command(b"HELLO", b"3")
+    writes = [hello, Reply(b"+OK\r\n"), hello, Reply(b"-NO\r\n"), hello + command(b"GET", b"k")]
+    transcript = transcript_of(writes)
+    greetings = [transcript.is_greeting(data, n) for n, data in enumerate(writes, 1)]
+    assert greetings == [True, True, True, False, False]
+
+
 def test_writes_that_arrive_together_are_decoded_together():
     writes = [command(b"GET", b"a"), command(b"GET", b"b")]
     assert transcript_of(writes).text(b"".join(writes), 1) == "GET a; GET b"
@@ -242,8 +250,8 @@ def test_shortening_keeps_what_differs_between_similar_messages(message):
 
 def test_shortening_keeps_a_second_difference():
     fill = "and so on " * 9
-    writes = [f"{fill}time={n} {fill}term={n + 5} {fill}".encode() for n in (1, 2)]
-    assert re.findall(r"\w+=\d", texts(*writes)[1]) == ["time=2", "term=7"]
+    writes = [f'{fill}time={n} {fill}"term": "{n + 5}" {fill}'.encode() for n in (1, 2)]
+    assert re.search('…time=2…term": "7…', texts(*writes)[1])
 
 
 # ---- In a trace ----------------------------------------------------------------------------------
@@ -337,3 +345,26 @@ def test_a_write_on_a_connection_that_has_ended_is_decoded():
     network = Network(nodes, transport="tcp", disconnects=1, always=[unfinished])
     trace = scripted(network, "relink", "deliver(provider", "disconnect", "timeout")
     assert "EXEC is sent but cut off" in str(trace)
+
+
+def test_the_greeting_of_redis_is_folded_with_the_handshake():
+    class Server(Provider):
+        async def serve(self, reader, writer):
+            while data := await reader.read(99):
+                if b"GET" in data:
+                    self.requests = 2
+                writer.write(b"+OK\r\n")
+
+    class Client(Program):
+        overlaps = 0
+
+        async def main(self):
+            reader, writer = await asyncio.open_connection("provider", 80)
+            for words in ((b"HELLO", b"3"), (b"CLIENT", b"SETINFO"), (b"GET", b"k")):
+                writer.write(command(*words))
+                await reader.read(99)
+
+    network = Network({"provider": Server(), "client": Client()}, transport="tcp", always=[once])
+    text = str(check(network).traces["once"])
+    assert "provider receives GET k" in text
+    assert "receives HELLO" not in text

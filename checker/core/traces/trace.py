@@ -723,6 +723,10 @@ class Presenter(ABC):
         """Return a few words for a message whose text is too long to quote, if there are any."""
         return None
 
+    def is_greeting(self, message: Any) -> bool:
+        """Return whether a message only sets up its connection, as Redis's HELLO does."""
+        return False
+
     def decodings(self, trace: Trace) -> Mapping[int, Decoded]:
         """Return the messages that mean more than their values show, by index in `messages`."""
         return {}

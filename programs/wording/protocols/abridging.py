@@ -75,6 +75,6 @@ def labelled(tokens: Sequence[str], start: int, changes: Sequence[Span]) -> Iter
     """Turn ranges of tokens into ranges of characters, each from the word before it on."""
     offsets = [*accumulate(map(len, tokens), initial=start)]
     for first, last in changes:
-        before = range(first - 1, max(first - 5, -1), -1)  # as far as in `key": "`
+        before = range(first - 1, max(first - 6, -1), -1)  # as far as in `key": "`
         label = next((i for i in before if tokens[i][0].isalnum()), first)
         yield offsets[label], min(offsets[last], offsets[first] + MAX_WORD)

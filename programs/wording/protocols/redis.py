@@ -15,6 +15,7 @@ from .units import Dialogue, Stream, Unit, literal, phrase, valid_units, word
 COMMAND_NAME = re.compile(rb"[A-Za-z][\w.-]*")
 # After these, the server no longer sends exactly one reply for each command.
 UNPAIRED = re.compile(r"[PS]?(UN)?SUBSCRIBE\b|MONITOR\b|P?SYNC\b|CLIENT REPLY\b", re.IGNORECASE)
+GREETING = re.compile(r"HELLO\b|CLIENT (SETINFO|MAINT_NOTIFICATIONS)\b", re.IGNORECASE)
 CONSTANTS = {b"_": "nil", b"$-1": "nil", b"*-1": "nil", b"#t": "true", b"#f": "false"}
 NUMBER = re.compile(rb"[:(][+-]?\d+|,[+-]?(inf|nan|\d+(\.\d+)?([eE][+-]?\d+)?)")
 
@@ -33,22 +34,26 @@ def commands(stream: Stream) -> Iterator[Unit]:
         if not COMMAND_NAME.fullmatch(name):
             return
         key, *rest = [*map(word, arguments)] or [""]
-        yield Unit(source.tell(), "Redis", name.decode(), key, content=" ".join(rest))
+        unit = Unit(source.tell(), "Redis", name.decode(), key, content=" ".join(rest))
+        yield unit._replace(is_greeting=bool(GREETING.match(unit.title)))
 
 
 def replies(stream: Stream, sent: Sequence[Unit]) -> Iterator[Unit]:
     source = BytesIO(stream.data)
     unanswered = iter(sent)
     while source.tell() < len(stream.data):
-        if stream.data.startswith(b">", source.tell()):
+        marker = stream.data[source.tell() : source.tell() + 1]
+        is_greeting = False
+        if marker == b">":
             kind = "push"
         elif (command := next(unanswered, None)) and not UNPAIRED.match(command.title):
             kind = f"reply to {command.kind}"
+            is_greeting = command.is_greeting and marker not in b"-!"
         else:
             kind = "reply"
             unanswered = iter(())
-        content = read_value(source)
-        yield Unit(source.tell(), "Redis", kind, content=content)
+        content = f"({read_value(source)})"  # a sentence goes on after it
+        yield Unit(source.tell(), "Redis", kind, content=content, is_greeting=is_greeting)
 
 
 def read_value(source: BytesIO) -> str:

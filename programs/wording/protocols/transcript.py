@@ -171,6 +171,13 @@ class Transcript:
         }
         return titles.pop() if len(titles) == 1 else None
 
+    def is_greeting(self, data: bytes, number: int) -> bool:
+        """Return whether a write of step `number` only belongs to the set-up of its connection."""
+        places = [place for _, place in self.find(data, number)]
+        if not places or any(place.undecoded for place in places):
+            return False
+        return all(unit.is_greeting for place in places for _, unit in place.units())
+
     def bytes_text(self, data: bytes) -> str:
         literal = repr(data)
         if len(literal) <= MAX_BYTES or not (text := with_differences(literal, self.literals)):
@@ -215,7 +222,7 @@ class Transcript:
             if field.shown is not Shown.NEVER and not field.value.isdigit()
             if (sender, unit.title, field) in self.varying
         )
-        return " ".join(filter(None, (extent + unit.title, *values, unit.content)))
+        return " ".join(filter(None, (extent + unit.short_title, *values, unit.content)))
 
     def decodings(self) -> Iterator[tuple[int, Decoded]]:
         """Yield each write for a page, with its index among the messages of the trace."""
@@ -240,7 +247,7 @@ def discarding_connections(step: TraceStep) -> Iterator[int | None]:
 
 
 def unit_rows(unit: Unit) -> Iterator[tuple[str, str]]:
-    yield unit.protocol, unit.title.removeprefix(f"{unit.protocol} ")
+    yield unit.protocol, unit.short_title
     yield from ((field.name, field.value) for field in unit.fields)
     if unit.content:
         yield "content", unit.content

@@ -39,10 +39,15 @@ class Unit(NamedTuple):
     subject: str = ""  # a path, a topic or a key
     fields: Sequence[Field] = ()
     content: str = ""
+    is_greeting: bool = False  # a library exchanges it on every connection, whatever the user does
 
     @property
     def title(self) -> str:
         return f"{self.kind} {self.subject}".rstrip()
+
+    @property
+    def short_title(self) -> str:
+        return self.title.removeprefix(f"{self.protocol} ")
 
 
 # The units of the client's stream, and those of the server's.

@@ -12,7 +12,7 @@ from typing import Any
 from roamcheck.nodes.analysis.bytecode import global_names, nested_code
 from roamcheck.nodes.analysis.origins import is_roamcheck, is_user_code
 from roamcheck.nodes.inspection import contents_of, is_a, stored_attribute
-from roamcheck.nodes.values.identity import SCALARS, attributes, canonical
+from roamcheck.nodes.values.identity import SCALARS, attributes, canonical_key
 
 Scope = Callable[[Any], bool]
 WRAPPERS: dict[type, tuple[str, ...]] = {
@@ -78,7 +78,8 @@ def members(item: Any) -> Iterator[tuple[object, Any]]:
     elif is_a(item, dict | set | frozenset):
         parts = contents_of(item)
         pairs = parts if is_a(item, dict) else [(key, None) for key in parts]
-        labelled = sorted(((canonical(k).decode(), k, v) for k, v in pairs), key=lambda p: p[0])
+        labelled = [(canonical_key(key).decode(), key, value) for key, value in pairs]
+        labelled.sort(key=lambda entry: entry[0])
         uses = Counter(label for label, _, _ in labelled)
         for label, key, value in labelled:
             if uses[label] == 1:

@@ -34,7 +34,7 @@ from roamcheck.nodes.inspection import is_a, own_dict
 from roamcheck.nodes.records import record
 from roamcheck.nodes.runtime import Hashes, Hooks, runtime_of
 from roamcheck.nodes.snapshot import PropertyCall
-from roamcheck.nodes.values.identity import SCALARS, canonical, is_standard
+from roamcheck.nodes.values.identity import SCALARS, canonical_key, is_standard
 
 from .class_layout import ClassLayout, class_layout, is_native
 from .definitions import reachable
@@ -413,7 +413,7 @@ def key_label(key: object) -> str:
     """Return a text for a dict key or set member that is the same in every process."""
     if is_a(key, Enum):
         return f"{type(key).__name__}.{key._name_}"
-    return repr(key) if type(key) in SCALARS else f"#{digest(canonical(key))[:8]}"
+    return repr(key) if type(key) in SCALARS else f"#{digest(canonical_key(key))[:8]}"
 
 
 def singletons(layout: ClassLayout) -> Iterator[tuple[str, Any]]:

@@ -62,6 +62,8 @@ INNERMOST_HIDDEN = re.compile(b"\4[^\4\5]*\5")
 MAY_HIDE = HIDDEN.format(MUTABLE)  # there is no such state yet, but there is room for it
 CACHE_BYTES = 1 << 23
 ENTRY_BYTES = 200  # the approximate overhead of one cached encoding
+MAX_REVISITS = 100_000  # for one key; 7 objects that all refer to each other stay below it
+SHALLOW_DEPTH = 2  # of the mutable objects that the encoding of a tangled key shows
 SCALARS = (NoneType, bool, int, float, complex, str, bytes)
 PICKLING_HOOKS = ("__reduce__", "__reduce_ex__", "__getstate__")
 PLAIN = frozenset({NoneType, bool, int, str})  # their repr() is exact
@@ -77,6 +79,8 @@ _serials = count()
 _recent: dict[int, tuple[str, Any]] = {}  # by address: the encoding, and the value itself
 _recent_bytes = 0
 _ancestors: dict[int, list[int]] = {}  # by thread: the mutable objects that are being encoded
+_key_walks: dict[int, KeyWalk] = {}  # by thread, during `canonical_key`
+_tangled: dict[int, Any] = {}  # by address: the keys that have exceeded MAX_REVISITS
 
 
 class Shape(NamedTuple):
@@ -153,6 +157,48 @@ def canonical(value: Any) -> bytes:
     return text.encode("ascii", "backslashreplace")
 
 
+class Tangled(Exception):
+    """Ends the full encoding of a key."""
+
+
+class KeyWalk:
+    """Decides how far `canonical_key` looks into the mutable objects that a key leads to."""
+
+    def __init__(self, is_shallow: bool) -> None:
+        self.is_shallow = is_shallow
+        self.seen: dict[int, Any] = {}  # keeps temporary objects alive, so no address is reused
+        self.revisits = 0
+
+    def enters(self, value: object, depth: int) -> bool:
+        if self.is_shallow:
+            return depth < SHALLOW_DEPTH
+        self.revisits += id(value) in self.seen
+        self.seen[id(value)] = value
+        if self.revisits > MAX_REVISITS or id(value) in _tangled:
+            raise Tangled
+        return True
+
+
+def canonical_key(key: Any) -> bytes:
+    """Return a name for a key of a global table, which is the same in every process.
+
+    That is `canonical`, on which stored digests depend. But it spells out every path, and objects
+    that refer to each other have exponentially many. Such a *tangled* key, and any that leads to
+    one, is named by its nearest parts alone.
+    """
+    if type(key) in SCALARS:
+        return canonical(key)
+    try:
+        _key_walks[get_ident()] = KeyWalk(is_shallow=False)
+        with suppress(Tangled, NestingError):
+            return canonical(key)
+        _tangled[id(key)] = key
+        _key_walks[get_ident()] = KeyWalk(is_shallow=True)
+        return canonical(key)
+    finally:
+        del _key_walks[get_ident()]
+
+
 def former_canonical(value: Any) -> bytes:
     """Return `canonical` as release 0.2 computed it, without hidden state, for stored traces."""
     encoding = canonical(value)
@@ -181,6 +227,7 @@ def referent(serial: str) -> Any:
 def _release() -> None:
     """Stop keeping objects alive. One that lives on keeps its serial, and so its encoding."""
     clear_cache()
+    _tangled.clear()
     _dict_records.clear()
     _shapes.clear()
     with suppress(IndexError):
@@ -637,6 +684,9 @@ def _acyclic(encode: Encoder, value: Any) -> str:
     The back-reference has the number of levels up to the earlier occurrence.
     """
     ancestors = _ancestors.setdefault(get_ident(), [])
+    walk = _key_walks.get(get_ident()) if _key_walks else None
+    if walk is not None and not walk.enters(value, len(ancestors)):
+        return MUTABLE
     if id(value) in ancestors:
         return f"{MUTABLE}^{len(ancestors) - ancestors.index(id(value))}"
     ancestors.append(id(value))

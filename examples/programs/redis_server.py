@@ -31,10 +31,12 @@ from fakeredis._command_args_parsing import Timeout
 from fakeredis._commands import Signature
 from fakeredis._core import CommandItem, Database
 from fakeredis._helpers import OK, NoResponse, SimpleError, SimpleString
+from fakeredis._msgs import XREADGROUP_KEY_OR_GROUP_NOT_FOUND_MSG
 from fakeredis._socket import _base
 from fakeredis._socket._fakesocket import FakeSocket
 from fakeredis._socket._resp import convert_to_resp2
 from fakeredis.commands_mixins.list_mixin import _parse_list_end
+from fakeredis.model import XStream
 
 # The commands and options that read or move a key's deadline, or that name a date.
 DATED_COMMANDS = ("ttl", "pttl", "expireat", "pexpireat", "expiretime", "pexpiretime")
@@ -43,6 +45,7 @@ DATED_OPTIONS = (b"EXAT", b"PXAT", b"ABSTTL", b"GT", b"LT")
 # fakeredis would accept these, but they would not have their effect.
 UNSUPPORTED = ("client id", "client kill", "client pause", "client unblock", "config set")
 SCRIPTING = ("eval", "evalsha", "script load")
+GROUP_GONE = "NOGROUP the consumer group this client was blocked on no longer exists"
 BLMOVE = Signature("blmove", "blmove", (bytes, bytes, bytes, bytes, Timeout))
 
 
@@ -123,6 +126,7 @@ class Server(FakeServer):
         del self.timers[number, key]
         with self.lock:
             self.dbs[number].delete(key)
+        self.serve_blocked()
 
     def serve_blocked(self):
         # Start again after each success, since BLMOVE fills a list that another client may await.
@@ -142,6 +146,13 @@ class Keys(Database):
     def delete(self, key):
         del self[key]
         self.notify_watch(key)
+
+    def swap(self, other):
+        super().swap(other)
+        if other is not self:
+            for key in [*self, *other]:
+                self.notify_watch(key)
+                other.notify_watch(key)
 
 
 class Session(FakeSocket, asyncio.Protocol):
@@ -228,8 +239,8 @@ class Session(FakeSocket, asyncio.Protocol):
                 result = self.waiting.attempt(False)
             except SimpleError as error:
                 # A pop goes on waiting if its key gets a value of another type.
-                is_pop = self.waiting.attempt.func in (self._bzpop, self._zmpop, self._lmpop)
-                result = None if is_pop else error
+                pops = self._bzpop, self._zmpop, self._lmpop
+                result = None if getattr(self.waiting.attempt, "func", None) in pops else error
         if result is not None:
             self.wake(result)
         return result is not None
@@ -268,6 +279,60 @@ class Session(FakeSocket, asyncio.Protocol):
             key.updated()
             key.writeback()
         return popped
+
+    def sadd(self, key, *members):
+        """Tell those who WATCH the set only if it changes."""
+        return 0 if all(each in key.value for each in members) else super().sadd(key, *members)
+
+    def xdel(self, key, *ids):
+        """Tell those who WATCH the stream."""
+        if deleted := super().xdel(key, *ids):
+            key.updated()
+        return deleted
+
+    def xgroup_create(self, key, *arguments):
+        """A new group of an existing stream is no change for those who WATCH it."""
+        existed = key.value is not None
+        super().xgroup_create(key, *arguments)
+        key._modified = not existed
+        return OK
+
+    def xreadgroup(self, keyword, group, consumer, *arguments):
+        """A missing stream gives NOGROUP too, on which clients create their group."""
+        words = [word.upper() for word in arguments]
+        keys_and_ids = arguments[words.index(b"STREAMS") + 1 :] if b"STREAMS" in words else ()
+        if len(keys_and_ids) % 2 == 0:  # or else fakeredis reports the syntax
+            for key in keys_and_ids[: len(keys_and_ids) // 2]:
+                if self.stream_at(key) is None:
+                    message = XREADGROUP_KEY_OR_GROUP_NOT_FOUND_MSG
+                    raise SimpleError(message.format(key.decode(), group.decode()))
+        return super().xreadgroup(keyword, group, consumer, *arguments)
+
+    def _xreadgroup(self, consumer, reads, *options, blocking):
+        """Look each group up again, since it may have gone while this client was blocked."""
+        current = []
+        for group, key, start in reads:
+            item = self._db.get(key)
+            if item is None or not isinstance(item.value, XStream):
+                raise SimpleError("UNBLOCKED the stream key no longer exists")
+            if (found := item.value.group_get(group.name)) is None:
+                raise SimpleError(GROUP_GONE)
+            current.append((found, key, start))
+        return super()._xreadgroup(consumer, current, *options, blocking=blocking)
+
+    def _xread(self, starts, *options, **keywords):
+        """Give WRONGTYPE for a key that is no stream, unless the client is waiting already."""
+        try:
+            for key, _ in starts:
+                self.stream_at(key)
+        except SimpleError:
+            if self.waiting:
+                return None
+            raise
+        return super()._xread(starts, *options, **keywords)
+
+    def stream_at(self, key):
+        return self._stream_value(CommandItem(key, self._db, item=self._db.get(key)))
 
     def psetex(self, key, milliseconds, value):
         """Do not round down to whole seconds."""

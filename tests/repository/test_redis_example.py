@@ -74,6 +74,18 @@ SCRIPTS = {
     "unwatch": "a WATCH k, UNWATCH; b SET k 1; a MULTI, INCR k, EXEC",
     "watched expiry": "a SET k v PX 200, WATCH k; wait; wait; wait; wait; a MULTI, PING, EXEC",
     "watched pop": "a RPUSH q x y, WATCH q; b LMPOP 1 q LEFT; a MULTI, PING, EXEC",
+    "watched stream": "a XADD s 1-1 f v, WATCH s; b XDEL s 9-9, XGROUP CREATE s g 0;"
+    " a MULTI, PING, EXEC, WATCH s; b XDEL s 1-1; a MULTI, PING, EXEC, EXISTS s",
+    "watched set": "a SADD k x, WATCH k; b SADD k x; a MULTI, PING, EXEC, WATCH k; b SADD k x y;"
+    " a MULTI, PING, EXEC",
+    "watched swap": "a SET k v, WATCH k; b SWAPDB 0 1; a MULTI, PING, EXEC",
+    "no group": "a XREADGROUP GROUP g c STREAMS s >, XPENDING s g, XAUTOCLAIM s g c 0 0,"
+    " XADD s 1-1 f v, XREADGROUP GROUP g c BLOCK 0 STREAMS s >",
+    "no stream": "a SET s v, XREADGROUP GROUP g c STREAMS s >, XREAD STREAMS s 0",
+    "lost group": "a XGROUP CREATE s g $ MKSTREAM, XREADGROUP GROUP g c BLOCK 0 STREAMS s >;"
+    " b XGROUP DESTROY s g",
+    "lost stream": "a XGROUP CREATE s g $ MKSTREAM, XREADGROUP GROUP g c BLOCK 0 STREAMS s >;"
+    " b PEXPIRE s 10; wait",
     "quit": "a SET k v, QUIT, DEL k; b GET k",
 }
 

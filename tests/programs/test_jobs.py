@@ -5,7 +5,7 @@ import pytest
 from roamcheck import ModelError, check
 
 TEMPLATE = """
-import asyncio, contextvars, socket, threading, time
+import asyncio, contextvars, itertools, random, socket, threading, time
 from concurrent.futures import ThreadPoolExecutor
 from roamcheck import Network, Program
 
@@ -28,6 +28,7 @@ class Subject(Program):
 {body}
     async def main(self):
         log = []
+        self.numbers = itertools.count()
         await self.run(asyncio.get_running_loop(), log)
         self.result = "".join(log)
 
@@ -69,6 +70,29 @@ if sock := await asyncio.to_thread(dial):
     reader, writer = await asyncio.open_connection(sock=sock)
     log += (await reader.readline()).decode().strip()
 """
+COUNTS = """
+def dial():
+    for port in {}:
+        log.append(str(port))
+        SEEN.append(port)
+        loop.call_soon_threadsafe(log.append, "c")
+        sock = socket.socket()
+        if sock.connect_ex(("echo", port)) == 0:
+            sock.sendall(b"hi\\n")
+            yield sock
+for sock in await asyncio.to_thread(lambda: [*dial()]):
+    reader, writer = await asyncio.open_connection(sock=sock)
+    log += (await reader.readline()).decode().strip()
+log += str(len(SEEN))
+"""
+KEEPS_TWO = """
+def dial(name):
+    log.append(name)
+    return socket.create_connection(("echo", 1))
+self.sockets = await asyncio.to_thread(lambda: [dial("a"), dial("b")])
+log += str(len({sock.getsockname() for sock in self.sockets}))
+"""
+FIXED_PORT = "socket.create_connection(('echo', 1), source_address=('', 7))"
 # Each body, with all that its log can be in the end.
 CASES = {
     "any order": (BOTH.format("None"), ["ab", "ba"]),
@@ -135,16 +159,30 @@ await asyncio.sleep(0)
     ),
     "refused dial": (DIALS.format([2], None), ["ConnectionRefusedError"]),
     "second dial": (DIALS.format([2, 1], None), ["hi"]),
+    "effects before a dial": (COUNTS.format([1]), ["1chi1"]),
+    "effects before a refused dial": (COUNTS.format([2]), ["2c1"]),
+    "several connections": (KEEPS_TWO, ["ab2"]),
+    "dial from a fixed port": (
+        f"log += str((await asyncio.to_thread(lambda: {FIXED_PORT})).getsockname()[1])",
+        ["7"],
+    ),
     "dial with a timeout": (DIALS.format([1], 5), ["hi", "TimeoutError"]),
 }
-ALWAYS_RUN = ("own pool", "cancelled", "calls the loop", "lookup", "second dial")
+ALWAYS_RUN = (
+    "own pool",
+    "cancelled",
+    "calls the loop",
+    "lookup",
+    "second dial",
+    "several connections",
+)
 
 
-def checked(folder, body, results, patient=False, options=""):
+def checked(folder, body, results, patient=False, options="", **bounds):
     body = "\n".join(8 * " " + line for line in body.splitlines())
     path = folder / "jobs.py"
     path.write_text(TEMPLATE.format(body=body, results=results, patient=patient, options=options))
-    return check(path)
+    return check(path, **bounds)
 
 
 @pytest.mark.integration
@@ -168,8 +206,8 @@ def test_a_job_takes_no_time_where_durations_decide(settings, tmp_path):
 @pytest.mark.parametrize(
     ("work", "reason"),
     [
-        ("(log.append('x'), socket.create_connection(('echo', 1)))", "must run twice"),
-        ("(SEEN.append('x'), socket.create_connection(('echo', 1)))", "must run twice"),
+        ("(next(self.numbers), socket.create_connection(('echo', 1)))", "cannot be undone"),
+        ("socket.create_connection(('echo', random.choice([1, 2])))", "another address"),
         ("socket.create_connection(('echo', 1)).recv(1)", "cannot wait"),
         ("[time.sleep(1) for _ in iter(int, 1)]", "cannot wait"),
     ],
@@ -177,6 +215,34 @@ def test_a_job_takes_no_time_where_durations_decide(settings, tmp_path):
 def test_a_job_that_cannot_run_in_one_piece_is_refused(work, reason, tmp_path):
     with pytest.raises(ModelError, match=reason):
         checked(tmp_path, f"await asyncio.to_thread(lambda: {work})", [""])
+
+
+@pytest.mark.integration
+def test_a_job_whose_dial_depends_on_a_later_change_is_refused(tmp_path):
+    body = """
+def dial():
+    if not log:
+        SEEN.append(1)
+        socket.create_connection(("echo", 1))
+await asyncio.gather(asyncio.to_thread(dial), asyncio.to_thread(log.append, "x"))
+"""
+    with pytest.raises(ModelError, match="no longer dials"):
+        checked(tmp_path, body, ["x"])
+
+
+@pytest.mark.integration
+@pytest.mark.parametrize(
+    ("body", "results", "deviations"),
+    [
+        (COUNTS.format([1, 2, 1]), ["121ccchihi3"], 0),
+        (DIALS.format([1], 5), ["hi"], 0),
+        (DIALS.format([1], 5), ["hi", "TimeoutError"], 1),
+    ],
+    ids=["effects count once", "no timeout in the natural run", "a late answer"],
+)
+def test_jobs_dial_on_live_objects(body, results, deviations, tmp_path):
+    result = checked(tmp_path, body, results, deviations=deviations)
+    assert result.ok, result
 
 
 def test_cycles_close_while_a_program_holds_a_pool(tmp_path):

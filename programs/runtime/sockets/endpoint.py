@@ -777,6 +777,8 @@ class Socket(Options):
         """End a call that cannot finish now: raise `code`, or refuse a program that would block."""
         if self._may_block(flags):
             advice = f"it blocks the event loop; use setblocking(False) and loop.sock_{call}"
+            if call == "connect":  # a library's own call, as in paho, can only be moved as a whole
+                advice += ", or make the call through asyncio.to_thread"
             refuse(f"socket.{call}", advice if RUNNING.job is None else JOB_WAITS)
         raise failure(code)
 

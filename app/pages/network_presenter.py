@@ -28,6 +28,7 @@ from roamcheck.nodes.interface import NodeState, method_of
 
 from .builder import Captions, NodePlacement, PagePresenter, half_open_ends
 from .labels import compact, field_table, message_labels, shorten_enums, text_labels
+from .sources import excerpts
 from .view import Arrow, Row, Table, Topology, TraceView, truncate
 
 
@@ -85,6 +86,7 @@ class NetworkPagePresenter(PagePresenter):
             steps=step.count,
             time="" if step.time is None else format_seconds(step.time),
             is_tick=is_tick(step.step),
+            sources=excerpts(step),
         )
         if step.error is None and (line := self.presenter.link_line(step)):
             return replace(row, link=line.nodes, link_label=line.label, is_link_up=line.is_up)
@@ -189,7 +191,7 @@ def along_links(names: tuple[str, ...], links: tuple[tuple[str, str], ...]) -> t
 def describe_outcome(trace: Trace) -> tuple[str, str]:
     """Return the page's headline, and a sentence with the violation's values."""
     if trace.violation is None or trace.property is None:
-        return "", ""
+        return "", "\n".join(trace.waiting_lines())
     name = trace.property.replace("_", " ")
     violation = display_violation(trace.violation)
     shown = trace.displayed_violation or violation
@@ -202,6 +204,8 @@ def describe_outcome(trace: Trace) -> tuple[str, str]:
         values.insert(0, shown.conjunct[:1].upper() + shown.conjunct[1:])
     headline = f"Reachable: {name}." if trace.is_witness else f"Violated: {subject.rstrip('.')}."
     detail = "; ".join(values) + "." if values else ""
+    if cause := trace.exit_cause:
+        detail += f" Before that: {cause.summary}."
     detail += "".join(f" Note: {note}." for note in trace.notes)
     table = [*rest.splitlines(), *trace.call_lines(), *trace.waiting_lines()]
     return headline, "\n".join([*table, detail]) if table else detail

@@ -209,6 +209,11 @@ function describeStep() {
   $("now").innerHTML = `<h2>${current && data.numbers[current] !== data.numbers[current - 1] ? `${data.numbers[current]}. ` : ""}${esc(step.headline)}</h2><ul>${items.map((i) => `<li>${i}</li>`).join("")}</ul>${lines}`;
 }
 
+function describeSource([place, effects, number, first, lines]) { // the user's line that has acted, among its neighbours
+  const row = (text, i) => { const line = `${String(first + i).padStart(4)}  ${esc(text)}`; return first + i === number ? `<mark>${line}</mark>` : line; };
+  return `<h2>${esc(place)}</h2><p class="over">${effects.map(esc).join("<br>")}</p><pre>${lines.map(row).join("\n")}</pre>`;
+}
+
 function describeMessage(m) {
   const life = `Sent in ${stepButton(m.sent)}, ${esc(m.fate)}${m.ended ? ` in ${stepButton(m.ended)}` : ""}.`;
   return `<h2>${esc(m.full)} from ${esc(m.from)} to ${esc(m.to)}</h2><p class="life-of">${life}</p>${table(m.fields.map(([name, value]) => [name, esc(value)]))}`;
@@ -233,6 +238,7 @@ function show(scroll) {
   const step = data.steps[current];
   drawNetwork();
   describeStep();
+  $("source").innerHTML = step.sources.map(describeSource).join("");
   $("more").innerHTML = selection === null ? "" : typeof selection === "number" ? describeMessage(messages[selection]) : describeNode(selection);
   $("at").value = current;
   $("at").setAttribute("aria-valuetext", step.headline);

@@ -7,6 +7,7 @@ import html
 import json
 import re
 from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import astuple
 from importlib.resources import files
 
 from roamcheck.checker.core.support.html import escape
@@ -228,6 +229,7 @@ def script_data(view: TraceView) -> dict[str, object]:
                 "changes": row.changes,
                 "codeKeys": row.code_keys,
                 "lines": row.code_summary,
+                "sources": [*map(astuple, row.sources)],
                 "actor": row.actor,
                 "time": row.time,
                 "isLocal": row.is_local,

@@ -13,6 +13,17 @@ Table = list[tuple[str, list[str]]]  # each field's name, and a line per item in
 
 
 @dataclass(frozen=True, slots=True)
+class Excerpt:
+    """A line of the user's code that has acted in a step, with those around it."""
+
+    place: str  # "gateway.py:15"
+    effects: tuple[str, ...]  # what it has done
+    number: int
+    first: int  # the number of the first of `lines`
+    lines: tuple[str, ...]
+
+
+@dataclass(frozen=True, slots=True)
 class Row:
     """One row of the chart: a step, or the initial state."""
 
@@ -30,6 +41,7 @@ class Row:
     steps: int = 1  # consecutive ticks share a row
     time: str = ""  # elapsed after the step, in timed mode
     is_tick: bool = False
+    sources: tuple[Excerpt, ...] = ()
 
 
 INITIAL_ROW = Row("Initial state", "Initial state", steps=0)

@@ -11,6 +11,8 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import field, replace
 from functools import partial
+from itertools import groupby
+from operator import itemgetter
 from typing import TYPE_CHECKING, Any
 
 from roamcheck.checker.core.presenter.dial_text import dial_phrases
@@ -23,8 +25,8 @@ from roamcheck.checker.core.traces.connection_names import ConnectionNames
 from roamcheck.checker.core.traces.links import LinkSlots
 from roamcheck.checker.core.traces.trace import Fold, Trace, TraceStep, note_lines
 from roamcheck.checker.core.verdicts.deviation import DeviationText
-from roamcheck.checker.core.verdicts.failures import INDENT
-from roamcheck.checker.core.wording.changes import NodeWording, SlotChange
+from roamcheck.checker.core.verdicts.failures import INDENT, Cause
+from roamcheck.checker.core.wording.changes import NodeWording, SlotChange, SourceLine
 from roamcheck.checker.core.wording.object_diff import diff_objects
 from roamcheck.model.compiler.dialling import sends_of
 from roamcheck.model.interface import State, Value
@@ -39,6 +41,7 @@ from roamcheck.programs.segments import Post, Segment
 
 from .deviations import deviation_texts
 from .folding import folded, served_request
+from .lines import causes_in, exit_cause, with_sending_lines
 from .natural_steps import natural_folds
 from .silence import silence_notes
 from .slowness import Advice, slowness_advice
@@ -60,6 +63,8 @@ if TYPE_CHECKING:
     from roamcheck.checker.core.traces.tracking import Decoded
 
     from .protocols.transcript import Transcript
+
+MAX_LIBRARY_TASKS = 3  # of a node in a hang, that run none of the user's code; more share a line
 
 
 class ProgramWording(NodeWording):
@@ -222,6 +227,23 @@ class ProgramPresenter(NodePresenter):
             return f"{brief}, and pauses" if pauses(step) else brief
 
     @override
+    def with_lines(self, step: TraceStep, changes: Iterable[SlotChange]) -> list[SlotChange]:
+        """A program may change state only through a server, so its messages get lines too."""
+        with self.rerunning():
+            return [with_sending_lines(step, each) for each in super().with_lines(step, changes)]
+
+    @override
+    def changing_lines(self, step: TraceStep, node: str) -> list[tuple[str, SourceLine]]:
+        if node in programs_in(step.model, step.before):
+            return causes_in(step, node).changes
+        return super().changing_lines(step, node)
+
+    @override
+    def exit_cause(self, step: TraceStep) -> Cause | None:
+        with self.rerunning():
+            return exit_cause(step)
+
+    @override
     def runtime_changes(self, step: TraceStep) -> list[SlotChange]:
         """Begin with what a step does to the programs' tasks, timers and files."""
         if not any(map(holds_program, step.before)):
@@ -295,9 +317,17 @@ class ProgramPresenter(NodePresenter):
 
         Other traces have no `waiting_tasks`. One with a `loop_start` ends where its cycle begins.
         """
-        lines = [
-            line for task in trace.waiting_tasks for line in task_lines(task, f"{task['node']}: ")
-        ]
+        lines = []
+        for node, tasks in groupby(trace.waiting_tasks, itemgetter("node")):
+            shown = [*tasks]
+            internal = [task for task in shown if not is_users_file(task["at"])]
+            is_folded = len(internal) > MAX_LIBRARY_TASKS and not trace.shows_every_step
+            if is_folded:
+                shown = [task for task in shown if task not in internal]
+            lines += (line for task in shown for line in task_lines(task, f"{node}: "))
+            if is_folded:
+                libraries = dict.fromkeys(task["at"].partition("/")[0] for task in internal)
+                lines.append(f"{node}: {len(internal)} tasks wait within {', '.join(libraries)}")
         moment = "at the end" if trace.loop_start is None else "whenever the cycle begins"
         return [f"waiting {moment}:", *(f"  {line}" for line in lines)] if lines else []
 
@@ -457,7 +487,9 @@ def program_requests(step: TraceStep, node: str, old: Any, new: Any) -> Iterator
         if dial.segment.kind == "connect":
             return SlotChange(node, f"begins to dial {dial.other}:{dial.segment.target}")
         text = step.presenter.format_message(dial.segment)
-        return SlotChange(f"{node}→{dial.other}", f"+ {text}")
+        return SlotChange(
+            f"{node}→{dial.other}", f"+ {text}", sent=(node, dial.other, dial.segment)
+        )
 
     # A request may give way to an equal one, for a new connection that has the same number.
     earlier = [(dial, change(dial, step.names_before)) for dial in was]

@@ -10,7 +10,7 @@ differ only in the order of dicts.
 from __future__ import annotations
 
 from collections.abc import Sequence
-from contextlib import suppress
+from contextlib import nullcontext, suppress
 from functools import cached_property
 from typing import Any, NamedTuple
 
@@ -24,6 +24,8 @@ from roamcheck.nodes.runtime import ELAPSE
 from roamcheck.programs.restoring import MANY_INPUTS, count_collections
 from roamcheck.programs.runtime.describe import Scene, Witness
 from roamcheck.programs.runtime.discarded import COPIES
+
+from .causes import Causes, ProgramWatch
 
 
 class Rerun(NamedTuple):
@@ -108,9 +110,19 @@ class Life:
         """Return the life with a call that raises. Only the timers of its scene are reliable."""
         return Life(self.state, [*self.history, Derivation(self.state, call, ())])
 
-    @cached_property
+    @property
     def scene(self) -> Scene:
-        """What the program is doing after its last call: its waiting tasks, fired timers and files.
+        """What the program is doing after its last call: its tasks, fired timers and files."""
+        return self.observed[0]
+
+    @property
+    def causes(self) -> Causes:
+        """The user's lines behind what the last call did."""
+        return self.observed[1]
+
+    @cached_property
+    def observed(self) -> tuple[Scene, Causes]:
+        """The scene and the causes.
 
         States do not record that, so a real program gets the calls again while a `Witness` watches.
         Garbage collection is held back, since finalizers would change the program.
@@ -118,7 +130,7 @@ class Life:
         definition = self.state.definition
         # Time alone changes a scene only by what the bounds of a clock cut off.
         if self.before_waits is not None and not definition.precision.cuts:
-            return self.before_waits.scene
+            return self.before_waits.scene, Causes()
         with COPIES.uncollected():
             if self.reruns and self.reruns[0].can_continue(self.history):
                 program, witness, done, _ = self.reruns.pop()
@@ -127,13 +139,19 @@ class Life:
                 program = allocate(definition.kind)
                 witness = Witness(program)
                 done = ()
-            for previous, call, script in self.history[len(done) :]:
+            watch = ProgramWatch(program)
+            for number, (previous, call, script) in enumerate(self.history[len(done) :], len(done)):
+                is_last = number == len(self.history) - 1
                 timers = () if previous is None else previous.timers
                 # A trace may end in a call that raises. `is_new` marks `__init__` or a restart, at
                 # which the witness forgets the earlier timers.
-                with suppress(NodeFailure), witness.watching(is_new=call.event in CONSTRUCTION):
+                with (
+                    suppress(NodeFailure),
+                    witness.watching(is_new=call.event in CONSTRUCTION),
+                    watch.watching() if is_last else nullcontext(),
+                ):
                     ScriptedCall(definition, program, timers, script).run(call)
             # Keep the program for the next scene, once starting afresh has become costly.
             if len(self.history) > MANY_INPUTS:
                 self.reruns[:] = [Rerun(program, witness, self.history, count_collections())]
-            return witness.scene()
+            return witness.scene(), watch.causes

@@ -22,6 +22,7 @@ from roamcheck.checker.core.presenter.choices import handler_calls, sent_by
 from roamcheck.checker.core.presenter.presenter import EVENTS
 from roamcheck.checker.core.traces.trace import Trace, TraceStep
 from roamcheck.checker.core.wording.changes import SlotChange
+from roamcheck.checker.core.wording.paths import PathText
 from roamcheck.model.classes.merging import MergedSnapshot
 from roamcheck.model.compiler.layout import slot_runtime
 from roamcheck.model.interface import Model, State, Value
@@ -212,7 +213,7 @@ def task_moves(before: Scene, after: Scene) -> Iterator[str]:
     yield from (f"{task} {text}" for task, text in new.items() if old.get(task) != text)
 
 
-def file_changes(before: Scene, after: Scene) -> Iterator[str]:
+def file_changes(before: Scene, after: Scene) -> Iterator[PathText]:
     """Yield a phrase for each file that was written, renamed or deleted between two scenes.
 
     A scene has the files that differ from the real disk, with None for a deleted one. It has no
@@ -228,12 +229,13 @@ def file_changes(before: Scene, after: Scene) -> Iterator[str]:
             continue
         if source := next((each for each in deleted if old.get(each) == data), None):
             deleted.remove(source)
-            yield f"renames {source} to {path}"
+            text = f"renames {source} to {path}"
         elif data.startswith(b"SQLite format 3\0"):
-            yield f"commits to {path}"
+            text = f"commits to {path}"
         else:
-            yield f"file {path} now holds {bytes_text(data)}" if data else f"file {path} is empty"
-    yield from (f"deletes {path}" for path in deleted)
+            text = f"file {path} now holds {bytes_text(data)}" if data else f"file {path} is empty"
+        yield PathText.of(path, text)
+    yield from (PathText.of(path, f"deletes {path}") for path in deleted)
 
 
 def pauses(step: TraceStep) -> bool:
@@ -253,15 +255,20 @@ def task_changes(step: TraceStep) -> Iterator[SlotChange]:
         if after[name] is before[name]:
             continue
         scene = after[name].scene
+        writes = [
+            SlotChange(name, str(text)).made_by(after[name].causes.of_file(text.path, scene.files))
+            for text in file_changes(before[name].scene, scene)
+        ]
         if name not in are_up:  # it has crashed within the step
-            yield from (SlotChange(name, text) for text in file_changes(before[name].scene, scene))
+            yield from writes
             continue
         # A timeout's headline describes a single timer, but only counts several.
         is_in_headline = step.action.startswith("timeout") and len(scene.fired) == 1
-        texts = [] if is_in_headline else [*map(firing_text, scene.fired)]
-        texts += file_changes(before[name].scene, scene)
+        if not is_in_headline:
+            yield from (SlotChange(name, firing_text(timer)) for timer in scene.fired)
+        yield from writes
         # After a restart, compare with an empty scene: all tasks are new.
-        texts += task_moves(before[name].scene if name in were_up else Scene(), scene)
+        texts = [*task_moves(before[name].scene if name in were_up else Scene(), scene)]
         if scene.has_exited and not (name in were_up and before[name].scene.has_exited):
             texts.append("exits")
         # The timer PAUSED marks a pause for an overlap. Without it, the loop just never gets idle.

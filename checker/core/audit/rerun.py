@@ -19,9 +19,13 @@ from roamcheck.checker.core.results.rebuilt import path_in
 from roamcheck.checker.core.support.output import HandlerOutput
 from roamcheck.checker.core.support.text import escape_controls
 from roamcheck.checker.core.system.system import System
-from roamcheck.checker.core.traces.trace import Trace
+from roamcheck.checker.core.traces.trace import Trace, TraceStep
+from roamcheck.model.classes.calls import ScriptedCall
+from roamcheck.model.classes.merging import MergedSnapshot
+from roamcheck.model.classes.table import Derivation, prepare_call
 from roamcheck.model.interface import Disabled, Model, State, fire
-from roamcheck.nodes.errors import RoamcheckError
+from roamcheck.nodes.errors import HandlerError, RoamcheckError
+from roamcheck.nodes.outcomes import HandlerCall
 
 from .lockstep import NO_CLAIMS, Disagrees, Inconclusive
 from .network_lockstep import NetworkLockstep
@@ -69,6 +73,9 @@ def output_by_step(trace: Trace, take_output: TakeOutput) -> list[str]:
 
     The list ends early if the execution cannot be repeated.
     """
+    if trace.steps and trace.steps[0].action == "start" and trace.steps[0].error is not None:
+        with trace.system.imports():
+            return output_of_failed_start(trace.steps[0], take_output)
     assert isinstance(trace.system, System)
     builder = trace.system.builder()
     outputs: list[str] = []
@@ -92,6 +99,21 @@ def output_by_step(trace: Trace, take_output: TakeOutput) -> list[str]:
     with suppress(Unrepeatable, Inconclusive, RoamcheckError, KeyError):
         builder.with_model(rerun)
     return outputs
+
+
+def output_of_failed_start(step: TraceStep, take_output: TakeOutput) -> list[str]:
+    """Call the handler again. The model has no initial state, and its only step just raises."""
+    call = step.error.source if isinstance(step.error, HandlerError) else None
+    if not isinstance(call, HandlerCall):
+        return []
+    node = step.presenter.nodes(step.model, step.before).get(call.name)
+    if not isinstance(node, MergedSnapshot):
+        return []
+    state = node.variants[0]
+    with node.kind.__runtime__.uncollected(), suppress(RoamcheckError, HandlerError):
+        effects = prepare_call(state.definition, Derivation(state, call, ()), False, ScriptedCall)
+        effects.run(call)
+    return ["", take_output()]
 
 
 def attempt(

@@ -92,7 +92,8 @@ def message_changes(step: TraceStep) -> Iterator[SlotChange]:
             if (u, v) in held:
                 suffix += ", held by the partition"
             yield from (SlotChange(f"{u}→{v}", f"{show(m)} {FATE_TEXTS[CUT_OFF]}") for m in removed)
-            yield from (SlotChange(f"{u}→{v}", f"+ {show(m)}{suffix}") for m in added)
+            for m in added:
+                yield SlotChange(f"{u}→{v}", f"+ {show(m)}{suffix}", sent=(u, v, m))
     # The messages already in flight in a direction that this step blocks.
     for (u, v, _), messages in slots.queues(step.after).items() if held else ():
         if (u, v) in held and (u, v) not in slots.held(step.before):

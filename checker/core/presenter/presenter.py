@@ -20,6 +20,7 @@ from roamcheck.checker.core.traces.trace import Presenter, Trace, TraceStep
 from roamcheck.checker.core.verdicts.failures import INDENT, summarize
 from roamcheck.checker.core.wording.changes import (
     SlotChange,
+    SourceLine,
     diff_multiset,
     diff_queue,
     display_value,
@@ -241,7 +242,25 @@ class NodePresenter(Presenter):
 
     def displayed_changes(self, step: TraceStep) -> list[SlotChange]:
         with self.imports():
-            return [*self.choices(step), *(self.differences(step) if step.error is None else ())]
+            changes = self.differences(step) if step.error is None else ()
+            return [*self.choices(step), *self.with_lines(step, changes)]
+
+    def with_lines(self, step: TraceStep, changes: Iterable[SlotChange]) -> list[SlotChange]:
+        """Return a step's changes, each with the lines of the user's code that have made it."""
+        from roamcheck.checker.core.wording.line_watch import lines_changing
+
+        of_node = cache(lambda node: self.changing_lines(step, node))
+        with self.rerunning():
+            return [
+                each.made_by(lines_changing(each.path, of_node(each.slot))) if each.path else each
+                for each in changes
+            ]
+
+    def changing_lines(self, step: TraceStep, node: str) -> list[tuple[str, SourceLine]]:
+        """Return each path that a step changes in a node, with the line that does it, in order."""
+        from .lines import changing_lines
+
+        return changing_lines(step, node)
 
     def choices(self, step: TraceStep) -> list[SlotChange]:
         if not may_have_chosen(step.before):

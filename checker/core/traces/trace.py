@@ -20,7 +20,13 @@ from typing import TYPE_CHECKING, Any, NamedTuple, Protocol
 from roamcheck.checker.core.storage.filenames import TraceFiles
 from roamcheck.checker.core.storage.files import write_text
 from roamcheck.checker.core.support.text import ITEM, escape_controls, wrap_lines
-from roamcheck.checker.core.verdicts.failures import INDENT, NO_EXCEPTION, summarize, user_frames
+from roamcheck.checker.core.verdicts.failures import (
+    INDENT,
+    NO_EXCEPTION,
+    Cause,
+    summarize,
+    user_frames,
+)
 from roamcheck.checker.core.wording.changes import SlotChange, display_value
 from roamcheck.checker.core.wording.display import display_violation
 from roamcheck.checker.core.wording.paths import excerpt
@@ -56,6 +62,7 @@ CYCLE_FAILURES = {
 }
 
 
+SUSPECTED_KINDS = {*CYCLE_FAILURES, PropertyKind.TERMINATION}
 HANGS = {
     *CYCLE_FAILURES,
     *(PropertyKind.QUIESCENT, PropertyKind.RUN, PropertyKind.RECURRENT, PropertyKind.TERMINATION),
@@ -270,8 +277,16 @@ class Trace:
 
     @builtins.property
     def waiting_tasks(self) -> Sequence[Mapping[str, Any]]:
-        """The tasks at the end of a hang."""
-        return self.tasks(self.length) if self.is_hang else ()
+        """The tasks at the end of a hang, or of a run that may show one, as a suspicion's does."""
+        seeks_hangs = any(p.kind in SUSPECTED_KINDS for p in self.model.properties)
+        may_hang = self.property is None and self.violation is None and seeks_hangs
+        return self.tasks(self.length) if self.is_hang or may_hang else ()
+
+    @builtins.property
+    def exit_cause(self) -> Cause | None:
+        """The exception because of which a node exits in the last step, if that is known."""
+        has_raised = bool(self.steps) and self.steps[-1].error is not None
+        return self.system.presenter.exit_cause(self.steps[-1]) if has_raised else None
 
     @builtins.property
     def silenced_timers(self) -> Sequence[str]:
@@ -476,6 +491,8 @@ class Trace:
                 self.is_witness or self.violation.describes_failure or self.property == NO_EXCEPTION
             ):
                 text = f"expected: {text}"  # alone, the condition would read as a success
+        if cause := self.exit_cause:
+            text += f", after {cause.summary}"
         return Violation(text, values)
 
     def readable_values(self, violation: Violation) -> tuple[tuple[str, str], ...]:
@@ -523,7 +540,7 @@ class Trace:
     def conclusion(self) -> list[str]:
         """Return the lines that state the violation, with its values or traceback."""
         if (violation := self.displayed_violation) is None:
-            return []
+            return [f"   {line}" for line in self.waiting_lines()]
         error = self.steps[-1].error if self.steps else None
         first, *rest = violation.conjunct.rstrip("\n").split("\n")
         return [
@@ -537,6 +554,7 @@ class Trace:
             *(INDENT + line for line in self.call_lines()),
             *(INDENT + line for line in self.waiting_lines()),
             *(user_frames(error) if error is not None else ()),
+            *(cause.lines() if (cause := self.exit_cause) else ()),
             *([INDENT + remark] if (remark := self.system.presenter.recurrence(self)) else ()),
             *(line for note in self.notes for line in note_lines(note)),
         ]
@@ -671,6 +689,10 @@ class Presenter(ABC):
     def waiting_lines(self, trace: Trace) -> list[str]:
         """Return who waits for what in a hang."""
         return []
+
+    def exit_cause(self, step: TraceStep) -> Cause | None:
+        """Return the caught exception that has made a node exit, in a step that raises."""
+        return None
 
     def opened_connections(self, step: TraceStep) -> list[list[End]]:
         """Return the ends of each tcp connection that a step opens."""

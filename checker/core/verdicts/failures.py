@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import linecache
 import traceback
 from pathlib import Path
+from typing import NamedTuple
 
 import roamcheck
 from roamcheck.nodes.class_node import NO_EXCEPTION as NO_EXCEPTION
@@ -18,6 +20,22 @@ INDENT = " " * 8
 
 class UserCodeError(ModelError):
     """A property, bound or move raised. Unlike a broken rule, that corrupts no other step."""
+
+
+class Cause(NamedTuple):
+    """An exception that was caught and has led to an exit, at the user's innermost line."""
+
+    summary: str
+    function: str
+    path: str
+    number: int
+
+    def lines(self) -> list[str]:
+        source = linecache.getline(self.path, self.number).strip()
+        return [
+            f"{INDENT}before that, {self.summary.partition(':')[0]} was raised at",
+            f"{INDENT}{self.path}:{self.number} in {self.function}: {source}",
+        ]
 
 
 def original(error: BaseException) -> BaseException:

@@ -3,24 +3,37 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator
-from dataclasses import field, fields, is_dataclass
+from dataclasses import field, fields, is_dataclass, replace
 from functools import cache
-from typing import Any
+from typing import Any, NamedTuple
 
 from roamcheck.checker.core.hooks import CheckerHooks
 from roamcheck.model.compiler.budget import NetworkBudget
 from roamcheck.model.compiler.layout import slot_runtime
 from roamcheck.model.interface import Value
 from roamcheck.model.text import stable_repr, stable_str
+from roamcheck.nodes.analysis.origins import short_path
 from roamcheck.nodes.interface import NodeState
 from roamcheck.nodes.records import record
 from roamcheck.nodes.runtime import Runtime
 from roamcheck.nodes.snapshot import Snapshot
 from roamcheck.nodes.values.identity import identity, index_of, is_same, node_identity
 
-from .paths import diff_paths
+from .paths import PathText, diff_paths
 from .published import message_kind, message_text
 from .readable import readable
+
+MAX_LINES = 3  # that one change names
+
+
+class SourceLine(NamedTuple):
+    """A line of the user's code."""
+
+    path: str
+    number: int
+
+    def __str__(self) -> str:
+        return f"{short_path(self.path)}:{self.number}"
 
 
 @record(frozen=True, slots=True)
@@ -30,9 +43,17 @@ class SlotChange:
     slot: str  # "b2", "b2→b3" or "(overlay)"
     description: str  # "T(s3) (1, 3) → (1, 2)"
     shown: str = field(default="", compare=False)  # replaces the description, except in JSON
+    path: str | None = field(default=None, compare=False)  # of a node's value, as in ".log[0]"
+    sent: tuple[str, str, Any] | None = field(default=None, compare=False)  # from, to, message
+    lines: tuple[SourceLine, ...] = field(default=(), compare=False)  # that made it; not in JSON
+
+    def made_by(self, lines: Iterable[SourceLine]) -> SlotChange:
+        return replace(self, lines=tuple(dict.fromkeys(lines))[-MAX_LINES:])
 
     def __str__(self) -> str:
         text = self.shown or self.description
+        if self.lines:
+            text += f" (at {', '.join(map(str, self.lines))})"
         return text if self.slot.startswith("(") else f"{self.slot}: {text}"
 
 
@@ -74,7 +95,8 @@ def slot_differences(
 ) -> Iterator[SlotChange]:
     """As `diff_values`, for a slot. A `NodeState` is a node with its links and crash flag."""
     if not (isinstance(old, NodeState) and isinstance(new, NodeState)):
-        yield from (SlotChange(slot, text) for text in diff_values(old, new, is_stored))
+        for text in diff_values(old, new, is_stored):
+            yield SlotChange(slot, str(text), path=text.path if type(text) is PathText else None)
         return
     if node_identity(old.node) != node_identity(new.node):
         yield from slot_differences(slot, old.node, new.node, is_stored)

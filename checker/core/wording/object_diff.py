@@ -18,7 +18,7 @@ from roamcheck.nodes.objects.forms import MAPPING, OBJECT, OPAQUE, SEQUENCE, TUP
 from roamcheck.nodes.objects.text import MAX_DEPTH, is_link, is_record
 from roamcheck.nodes.snapshot import Snapshot
 
-from .paths import diff_paths, excerpt, format_replacement
+from .paths import PathText, diff_paths, excerpt, format_replacement
 from .readable import ReadablePrinter, printer_of, running_timers
 
 ABSENT = object()
@@ -85,16 +85,18 @@ class ObjectDiff:
         for _, path, old, new in sorted(self.walk(), key=lambda entry: entry[0]):
             name = path.removeprefix(".")
             if old is ABSENT:
-                yield f"+ {name} = {excerpt(self.after.text(path, new), limit=400)}"
+                text = excerpt(self.after.text(path, new), limit=400)
+                yield PathText.of(path, f"+ {name} = {text}")
             elif new is ABSENT:
-                yield f"− {name} = {excerpt(self.before.text(path, old), limit=400)}"
+                text = excerpt(self.before.text(path, old), limit=400)
+                yield PathText.of(path, f"− {name} = {text}")
             else:
                 # A repr may hide the attribute that changed.
                 for is_complete in (False, True):
                     was = self.before.text(path, old, is_complete)
                     now = self.after.text(path, new, is_complete)
                     if was != now:
-                        yield f"{name}: {format_replacement(was, now)}"
+                        yield PathText.of(path, f"{name}: {format_replacement(was, now)}")
                         break
 
     def walk(self) -> Iterator[tuple[Position, str, Term, Term]]:

@@ -74,3 +74,15 @@ def excerpt(text: str, start: int = 0, limit: int = MAX_VALUE) -> str:
     before = "…" if start > 0 else ""
     after = "…" if end < len(text) else ""
     return before + text[start:end] + after
+
+
+class PathText(str):
+    """The description of a change, which knows the path of its value or file."""
+
+    path: str
+
+    @classmethod
+    def of(cls, path: str, text: str) -> PathText:
+        result = cls(text)
+        result.path = path
+        return result

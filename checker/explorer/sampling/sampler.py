@@ -294,7 +294,9 @@ class RunLedger:
         remaining = self.pending - {EXCEPTION} if self.can_finish else self.pending
         if not remaining or (self.max_runs is not None and self.run_count >= self.max_runs):
             raise StopSampling
-        if not self.stop_at.isdisjoint(self.counterexamples):
+        # A hang that needs no deviation would recur, at great length, in most later runs.
+        hangs = (name for name, suspicion in self.suspicions.items() if suspicion.deviations == ())
+        if not self.stop_at.isdisjoint([*self.counterexamples, *hangs]):
             raise StopSampling
 
     def count(self, length: int) -> None:

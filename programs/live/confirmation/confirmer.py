@@ -38,9 +38,10 @@ from .following import Diverges, StepFollower
 from .lassos import extend_to_cycle
 from .leads import Effort, Lead, Leads
 from .stored_leads import encode_lead
+from .stuck_tasks import stuck_point
 
 CYCLE_STEPS = 150  # of a calm phase, in which the guarded model looks for a cycle
-SHOWN_CALM_STEPS = 20  # in the trace of a suspicion, if the property is false by then
+SHOWN_CALM_STEPS = 20  # at least, in the trace of a suspicion, if the property is false by then
 SPOT_CHECK_STEPS = 20
 # After Ctrl-C, a lead is still confirmed if that takes no more than either of these.
 GRACE_SECONDS = 2
@@ -208,12 +209,17 @@ class Confirmer:
             return None
         # `length` leaves out the calm phase, which only a suspicion (`lead.calm`) has.
         live, length, loop = self.live.guarded(self.replayed, lead)
+        stuck = length
+        if lead.calm is not None and loop is None:
+            live, stuck = self.live.guarded(self.replayed_until_stuck, lead)
         fails = name in live.failures or lead.calm is not None
         if not fails and lead.layout is not ledger.model.layout:
             return None  # it relied on an assumption that a rebuild has dropped
         # Any step may also raise on the way.
         sought = indices | (ledger.pending & {EXCEPTION})
-        steps = len(live.taken) if loop is not None else min(len(live.taken), length + CYCLE_STEPS)
+        steps = len(live.taken)
+        if loop is None:
+            steps = min(steps, max(length + CYCLE_STEPS, stuck))
         on_step = partial(self.on_confirmed_step, steps)
         chosen = None if self.leads.needs_all_outcomes else self.chosen
         follower = StepFollower(self.lockstep, ledger.graph, sought, on_step=on_step, chosen=chosen)
@@ -234,7 +240,7 @@ class Confirmer:
             # It may have two numbers, and one trace answers both.
             if name == NO_EXCEPTION:
                 ledger.pending -= indices
-        elif lead.calm is not None and (end := self.false_at(run, name, length)) is not None:
+        elif lead.calm is not None and (end := self.false_at(run, name, length, stuck)) is not None:
             ledger.suspicions[name] = Suspected(
                 str(lead.calm),
                 initial=run.initial,
@@ -268,25 +274,33 @@ class Confirmer:
         """
         live = LiveRun.replay(self.live.observer, lead.origin, lead.turns, lead.name)
         length = len(live.taken)
-        # For a suspicion, add calm steps in which the guarded model may find a cycle.
+        # For a suspicion, add calm steps until a state repeats.
         loop = None
         if lead.calm is not None and self.executor.layout.learned.has_common_clock:
             loop = extend_to_cycle(CalmPhase(live))
-        elif lead.calm is not None:
-            CalmPhase(live).extend(CYCLE_STEPS)
         return live, length, loop
 
-    def false_at(self, run: Run, name: str, calm_start: int) -> int | None:
+    def replayed_until_stuck(self, lead: Lead) -> tuple[LiveRun, int]:
+        """Return the run of a suspicion that has no cycle, and its length when it got stuck."""
+        assert lead.calm is not None
+        live = LiveRun.replay(self.live.observer, lead.origin, lead.turns, lead.name)
+        steps = max(lead.calm.steps, CYCLE_STEPS)
+        return live, stuck_point(
+            CalmPhase(live, on_step=partial(self.on_confirmed_step, steps)), steps
+        )
+
+    def false_at(self, run: Run, name: str, calm_start: int, stuck: int) -> int | None:
         """Return the length for the trace of a suspicion, which ends where the property fails.
 
-        It shows SHOWN_CALM_STEPS of the calm phase if it can, else fewer, else more.
+        It shows the `stuck` steps after which nothing new happens, and SHOWN_CALM_STEPS of the calm
+        phase, if it can; else fewer, else more.
 
         The phase begins after `calm_start` steps, and `run.nodes` are the states. A `leads_to`
         fails where a trigger still lacks its response, and termination fails anywhere. Returns None
         if the property is true throughout the phase.
         """
         prop = self.properties[name]
-        shown = min(calm_start + SHOWN_CALM_STEPS, len(run.steps))
+        shown = min(max(calm_start + SHOWN_CALM_STEPS, stuck), len(run.steps))
         ends: list[int] = [*range(shown, calm_start - 1, -1), *range(shown + 1, len(run.nodes))]
         for end in ends:
             if prop.kind is PropertyKind.LEADS_TO:

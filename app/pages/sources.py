@@ -1,0 +1,42 @@
+"""The source panel of a page: the lines of the user's code that have acted in a step."""
+
+from __future__ import annotations
+
+import linecache
+from dataclasses import replace
+from textwrap import dedent
+
+from roamcheck.checker.core.traces.trace import TraceStep
+from roamcheck.checker.core.wording.changes import SourceLine
+
+from .view import Excerpt, truncate
+
+CONTEXT = 4  # lines before and after; a page gets shared, so it holds no whole files
+MAX_WIDTH = 200  # characters of one line
+
+
+def excerpts(step: TraceStep) -> tuple[Excerpt, ...]:
+    effects: dict[SourceLine, list[str]] = {}
+    for change in step.displayed_changes:
+        for line in change.lines:
+            effects.setdefault(line, []).append(str(replace(change, lines=())))
+    if step.error is not None and (cause := step.presenter.exit_cause(step)):
+        effects[SourceLine(cause.path, cause.number)] = [f"raises {cause.summary}"]
+    return tuple(filter(None, (excerpt(line, texts) for line, texts in effects.items())))
+
+
+def excerpt(line: SourceLine, effects: list[str]) -> Excerpt | None:
+    """Return None if the file cannot be read."""
+    linecache.checkcache(line.path)  # one process may load a model again after an edit
+    first = max(1, line.number - CONTEXT)
+    lines = linecache.getlines(line.path)[first - 1 : line.number + CONTEXT]
+    if first + len(lines) <= line.number:
+        return None
+    texts = dedent("".join(lines)).removesuffix("\n").split("\n")
+    return Excerpt(
+        place=str(line),
+        effects=tuple(truncate(text, MAX_WIDTH) for text in effects),
+        number=line.number,
+        first=first,
+        lines=tuple(truncate(text, MAX_WIDTH) for text in texts),
+    )

@@ -1,0 +1,163 @@
+"""Find the user's lines behind what a program does in one call: its changes, sends and writes.
+
+A library often sends from a task or callback of its own, with none of the user's code on the stack.
+So each callback inherits a *cause* from the code that has scheduled it, until it reaches a line of
+the user's itself. An executor's job was submitted in an earlier call, which nobody has watched. Its
+cause is the line that its result wakes.
+
+The runtime has no hooks for this, which would slow searches down. The trace function recognizes
+the few functions that matter by their code.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Iterator
+from dataclasses import dataclass, field
+from itertools import pairwise
+from types import FrameType, ModuleType
+from typing import Any
+
+from roamcheck.checker.core.verdicts.failures import Cause
+from roamcheck.checker.core.wording.changes import SourceLine
+from roamcheck.checker.core.wording.line_watch import LineWatch, address, is_container, line_of
+from roamcheck.nodes.analysis.origins import Origin, origin_of
+from roamcheck.nodes.inspection import is_a
+from roamcheck.nodes.overriding import override
+from roamcheck.programs.runtime.lasting import lasting
+from roamcheck.programs.runtime.sockets.kernel import Kernel
+
+SCHEDULE = asyncio.Handle.__init__.__code__
+RUN = asyncio.Handle._run.__code__
+EMIT = Kernel.emit.__code__
+POST = Kernel._post_to_node.__code__
+LASTING = lasting.__code__
+# These end an `await` or a loop, and are no errors.
+SIGNALS = (StopIteration, StopAsyncIteration)
+Files = tuple[tuple[str, bytes | None], ...]  # as in a `Scene`
+
+
+@dataclass
+class Effect:
+    """Data that is sent to the node `receiver`, or without one a write to the disk."""
+
+    line: SourceLine | None
+    receiver: str | None = None
+    data: bytes = b""
+    files: Files = ()  # before a write
+
+
+@dataclass
+class Causes:
+    """What is known of one call. It refers to nothing of the program."""
+
+    changes: list[tuple[str, SourceLine]] = field(default_factory=list)
+    effects: list[Effect] = field(default_factory=list)
+    last_error: Cause | None = None  # that has passed through the user's code
+
+    def of_send(self, receiver: str, data: bytes) -> list[SourceLine]:
+        """A segment may be one write, or several that were joined."""
+        sends = [each for each in self.effects if each.receiver == receiver]
+        same = [each for each in sends if each.data == data]
+        parts = same or [each for each in sends if each.data in data]
+        return [each.line for each in parts if each.line]
+
+    def of_file(self, path: str, at_end: Files) -> list[SourceLine]:
+        """Return the lines of the writes that have changed one file."""
+        writes = [each for each in self.effects if each.receiver is None]
+        states = [*(each.files for each in writes), at_end]
+        contents = pairwise(dict(files).get(path, ...) for files in states)
+        pairs = zip(writes, contents, strict=True)
+        return [each.line for each, (old, new) in pairs if each.line and old != new]
+
+
+class ProgramWatch(LineWatch):
+    def __init__(self, program: Any) -> None:
+        super().__init__(program)
+        self.program = program
+        self.causes = Causes(self.changes)
+        self.cause: SourceLine | None = None  # of the running callback
+        self.inherited: dict[int, SourceLine | None] = {}  # by the address of a callback's handle
+        self.has_run_callback = False
+        self.of_job: list[Effect] = []  # those that await their line
+        self.error_address = 0
+        self.namespaces: dict[int, dict[str, Any]] = {}  # of the user's modules, by address
+
+    @override
+    def enter(self, frame: FrameType, event: str, argument: Any) -> Any:
+        code = frame.f_code
+        if code is SCHEDULE:
+            self.inherited[address(frame.f_locals["self"])] = self.cause
+        elif code is RUN:
+            self.cause = self.inherited.get(address(frame.f_locals["self"]))
+            self.has_run_callback = True
+        elif code is EMIT:
+            self.note_send(frame.f_locals["connection"][0], frame.f_locals["segment"].data)
+        elif code is POST:
+            self.note_send(frame.f_locals["node"], frame.f_locals["datagram"].data)
+        elif code is LASTING and frame.f_locals["effect"] == "disk write":
+            disk = self.program._loop.disk
+            self.note(Effect(self.cause, files=tuple(disk.written()) if disk else ()))
+        return super().enter(frame, event, argument)
+
+    def note_send(self, receiver: str, data: object) -> None:
+        if data and isinstance(data, bytes):  # other segments are the kernel's own
+            self.note(Effect(self.cause, receiver, data))
+
+    def note(self, effect: Effect) -> None:
+        self.causes.effects.append(effect)
+        if self.cause is None and not self.has_run_callback:
+            self.of_job.append(effect)
+
+    @override
+    def follow(self, frame: FrameType, event: str, argument: Any) -> Any:
+        if event == "call":
+            self.add_module(frame.f_globals)
+        else:  # a task resumes from the outside in, so only now is its innermost line known
+            for effect in self.of_job:
+                effect.line = self.running
+            self.of_job.clear()
+        if event == "exception":
+            self.note_error(argument[1], frame)
+        tracer = super().follow(frame, event, argument)
+        self.cause = self.running or line_of(frame)
+        return tracer
+
+    def note_error(self, error: BaseException, frame: FrameType) -> None:
+        if is_a(error, Exception) and not is_a(error, SIGNALS):
+            # Only its class and its texts, since `str` may run the program's code.
+            message = " ".join(" ".join(each for each in error.args if type(each) is str).split())
+            summary = type(error).__name__ + (message and f": {message}")
+            last = self.causes.last_error
+            if last is None or (address(error), summary) != (self.error_address, last.summary):
+                self.causes.last_error = Cause(summary, frame.f_code.co_name, *line_of(frame))
+            self.error_address = address(error)
+
+    def add_module(self, namespace: dict[str, Any]) -> None:
+        """Watch the globals of running code, and those of the user's modules that it names."""
+        if address(namespace) not in self.namespaces:
+            named = (vars(each) for each in namespace.values() if type(each) is ModuleType)
+            own = [
+                each for each in named if each.get("__file__") and origin_of(each) is Origin.USER
+            ]
+            self.namespaces |= {address(each): each for each in (namespace, *own)}
+
+    @override
+    def roots(self) -> Iterator[tuple[str, object, dict[str, Any]]]:
+        """Add the globals, under the names that `outline` gives them."""
+        for path, node, parts in super().roots():
+            yield path, node, {label: part for label, part in parts.items() if label[1] != "_"}
+        for namespace in self.namespaces.values():
+            yield ".global", namespace, self.variables(" ", namespace)
+            for name, value in namespace.items():
+                if is_a(value, type) and value.__module__ == namespace.get("__name__"):
+                    yield f".global {name}", value, self.variables(".", vars(value))
+
+    def variables(self, prefix: str, namespace: Any) -> dict[str, Any]:
+        """Leave out functions and a library's objects, which traces do not show."""
+        return {
+            prefix + name: value
+            for name, value in namespace.items()
+            if not name.startswith("__")
+            if is_container(value) or not (callable(value) or self.origin(value) is Origin.LIBRARY)
+        }

@@ -1,0 +1,55 @@
+"""Name the user's lines in the steps of programs, from the `Causes` of their calls."""
+
+from __future__ import annotations
+
+from traceback import walk_tb
+from weakref import WeakKeyDictionary
+
+from roamcheck.checker.core.traces.trace import TraceStep
+from roamcheck.checker.core.verdicts.failures import Cause, original, summarize
+from roamcheck.checker.core.wording.changes import SlotChange
+from roamcheck.nodes.errors import HandlerError
+from roamcheck.nodes.outcomes import HandlerCall
+from roamcheck.programs.runtime.frames import is_users
+from roamcheck.programs.segments import Segment
+
+from .causes import Causes
+from .steps import lives_around
+
+# By the error of a step. A report asks several times, and each would run the program again.
+EXIT_CAUSES: WeakKeyDictionary[Exception, Cause | None] = WeakKeyDictionary()
+
+
+def causes_in(step: TraceStep, node: str) -> Causes:
+    """Return no causes unless `node` is a program that has run in the step."""
+    before, after = lives_around(step)
+    return Causes() if after.get(node) is before.get(node) else after[node].causes
+
+
+def with_sending_lines(step: TraceStep, change: SlotChange) -> SlotChange:
+    if change.sent is None:
+        return change
+    sender, receiver, message = change.sent
+    if not isinstance(message, Segment) or not isinstance(message.data, bytes):
+        return change
+    return change.made_by(causes_in(step, sender).of_send(receiver, message.data))
+
+
+def exit_cause(step: TraceStep) -> Cause | None:
+    """If a step calls `sys.exit`, return the exception that it handles, or else the user's last.
+
+    A server logs the exception of its start-up hook and exits, so nothing but time links the two.
+    """
+    error = step.error
+    if not isinstance(error, HandlerError) or not isinstance(original(error), SystemExit):
+        return None
+    if (handled := original(error).__context__) is not None:
+        passed = [*walk_tb(handled.__traceback__)]
+        for frame, number in ([each for each in passed if is_users(each[0])] or passed[:1])[-1:]:
+            return Cause(summarize(handled), frame.f_code.co_name, frame.f_code.co_filename, number)
+    call = error.source
+    if not isinstance(call, HandlerCall) or (life := lives_around(step)[0].get(call.name)) is None:
+        return None
+    if error not in EXIT_CAUSES:
+        EXIT_CAUSES[error] = life.failing(call).causes.last_error
+    return EXIT_CAUSES[error]

@@ -76,11 +76,9 @@ class Reader:
 
         for request in requests:
             assert isinstance(request, h11.Request)
-            upgrade = [header for header in request.headers if header[0] == b"upgrade"]
+            headers = [(b"host", b""), *(each for each in request.headers if each[0] == b"upgrade")]
             parser = h11.Connection(h11.CLIENT)
-            parser.send(
-                h11.Request(method=request.method, target="/", headers=[("host", ""), *upgrade])
-            )
+            parser.send(h11.Request(method=request.method, target="/", headers=headers))
             parser.send(h11.EndOfMessage())
             yield from self.message(parser)
             if parser.their_state is h11.SWITCHED_PROTOCOL:

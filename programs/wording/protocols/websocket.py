@@ -20,7 +20,7 @@ def frames(stream: Stream, start: int, extensions: bytes, is_from_client: bool) 
     decoder = FrameDecoder(client=not is_from_client, extensions=[deflate] if extensions else [])
     decoder.receive_bytes(stream.data[start:])
     while (frame := decoder.process_buffer()) and frame.frame_finished:
-        assert not isinstance(frame.payload, str)
+        assert isinstance(frame.payload, bytes | bytearray)
         payload = bytes(frame.payload)
         subject = "" if frame.message_finished else "(to be continued)"
         if frame.opcode is Opcode.CLOSE and payload:

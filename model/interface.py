@@ -227,6 +227,8 @@ class Predicate:
     test: Callable[[tuple[Value, ...]], bool] | None = field(
         default=None, compare=False, repr=False
     )
+    # Takes values for which a user's function is false, and a `Describe`; see `explaining.py`.
+    explain: Callable[..., list[str]] | None = field(default=None, compare=False, repr=False)
 
     @property
     def observed(self) -> dict[Slot, Projection | None]:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import sys
+from contextlib import nullcontext
 from dataclasses import replace
 from pathlib import Path
 
@@ -17,6 +18,7 @@ from roamcheck.app.options import (
 )
 from roamcheck.app.restart import restart_for_trace
 from roamcheck.checker import recordings
+from roamcheck.checker.core.loading.breakpoints import SkippedBreakpoints, skipping_breakpoints
 from roamcheck.checker.core.presenter import export
 from roamcheck.checker.core.results.schedule import replay_schedule
 from roamcheck.checker.core.storage.files import FileError
@@ -80,6 +82,8 @@ def replay_command(
 ) -> None:
     """Re-execute TRACE step by step, show what changed, and re-evaluate its property.
 
+    A breakpoint() in a node then stops in the debugger, once for each time that the run passes it.
+
     Exit code: 0 the steps and the violation reproduce, 2 bad input, 4 it does not replay.
 
     With --steps-only: 0 the violation is gone, 1 it remains or a handler raises, 2 bad input,
@@ -94,6 +98,8 @@ def replay_command(
         )
         sys.exit(run_schedule(path, model, protocol, lines))
     validate_options(step, interactive, form, is_json=lines.quiet)
+    breakpoints = SkippedBreakpoints()
+    click.get_current_context().with_resource(breakpoints.expected())
     try:
         with report.redirect_model_output():
             system, recording = recordings.load_recording(path, model, protocol)
@@ -112,18 +118,30 @@ def replay_command(
         if is_users_code and "--steps-only" not in str(error):
             report.warn("note: --steps-only runs the same schedule against changed code")
         sys.exit(ExitCode.DISAGREES)
+    click.get_current_context().with_resource(skipping_breakpoints())
     for warning in trace.warnings:
         report.warn(f"note: {printable(path)}: {warning}")
     for record in export.step_records(trace) if json_to else ():
         if step in (None, record["step"]):
             lines.add(record)
     lines.close()
+    if not (interactive or lines.quiet):
+        print_trace(trace, step, form, Path(path))
+    if breakpoints.places:
+        is_text = form in ("text", "steps") and not lines.quiet
+        with nullcontext() if is_text else report.redirect_model_output():
+            stop_at_breakpoints(trace, step if form == "text" else None)
     if interactive:
         interact(Session(system, trace, step or 0))
-    elif not lines.quiet:
-        print_trace(trace, step, form, Path(path))
     if opens:
         open_page(trace, Path(path))
+
+
+def stop_at_breakpoints(trace: Trace, step: int | None) -> None:
+    from roamcheck.checker.core.audit.debugging import debug  # slow to import
+
+    if note := debug(trace, only_step=step):
+        report.warn(f"note: {note}")
 
 
 def run_schedule(

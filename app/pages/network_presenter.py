@@ -207,7 +207,7 @@ def describe_outcome(trace: Trace) -> tuple[str, str]:
     if cause := trace.exit_cause:
         detail += f" Before that: {cause.summary}."
     detail += "".join(f" Note: {note}." for note in trace.notes)
-    table = [*rest.splitlines(), *trace.call_lines(), *trace.waiting_lines()]
+    table = [*rest.splitlines(), *trace.reason_lines(), *trace.call_lines(), *trace.waiting_lines()]
     return headline, "\n".join([*table, detail]) if table else detail
 
 

@@ -6,7 +6,7 @@ import os
 import re
 import sys
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from contextlib import AbstractContextManager
+from contextlib import contextmanager, suppress
 from dataclasses import replace
 from functools import cached_property, partial
 from hashlib import sha256
@@ -19,15 +19,17 @@ from warnings import catch_warnings, warn_explicit
 import pytest
 
 from roamcheck.app import api
+from roamcheck.checker.core.loading.breakpoints import SkippedBreakpoints
 from roamcheck.checker.core.results.replay import enabled_steps
 from roamcheck.checker.core.results.result import PropertyName, Result, property_name
 from roamcheck.checker.core.storage.filenames import safe_stem
-from roamcheck.checker.core.storage.files import write_text
+from roamcheck.checker.core.storage.files import FileError, read_text, write_text
 from roamcheck.checker.core.storage.manifests import NewerVersionError
 from roamcheck.checker.core.support.output import HandlerOutput, output_shown
 from roamcheck.checker.core.support.text import escape_controls
 from roamcheck.checker.core.support.time_limit import TimeLimit
 from roamcheck.checker.core.system.system import System
+from roamcheck.checker.core.traces.stored.folder import read_header
 from roamcheck.checker.core.traces.trace import Trace
 from roamcheck.checker.core.verdicts.exit_code import ExitCode
 from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
@@ -66,6 +68,7 @@ class ModelAssertions:
         self._load = load
         self._engine = engine
         self._output = HandlerOutput()
+        self._breakpoints = SkippedBreakpoints()
         self.is_used = False  # a test that never uses its model fails
 
     @cached_property
@@ -111,7 +114,7 @@ class ModelAssertions:
         """
         # A counterexample saved by an earlier test run can fail the test without a search.
         # It may have become an inherited one, though.
-        for name in () if self._seeks_regressions else names:
+        for name in () if self._seeks_regressions else names or self._saved_properties():
             call_or_fail(self._item, self._replay_saved, name)
         chosen = call_or_fail(self._item, self.result.names_to_assert, *names)
         # With `first`, the violation is why the others are undecided.
@@ -172,10 +175,15 @@ class ModelAssertions:
             fail(self._item, why)
         return self
 
-    def _muted(self) -> AbstractContextManager[None]:
-        """Return a context that hides what handlers print and log, unless pytest has `-s`."""
-        is_captured = self._item.config.getoption("capture", "no") != "no"
-        return self._output.diverted() if is_captured else output_shown()
+    @contextmanager
+    def _muted(self) -> Iterator[None]:
+        """Hide what handlers print and log. With `-s`, show it, and collect their breakpoints."""
+        if self._item.config.getoption("capture", "no") != "no":
+            with self._output.diverted():
+                yield
+        else:
+            with output_shown(), self._breakpoints.expected():
+                yield
 
     def _check(self, engine: EngineChoice) -> Result:
         system = self.system  # what the model prints while it is loaded is not hidden
@@ -264,10 +272,10 @@ class ModelAssertions:
             prop = self.result[name]
             with self._muted():  # describing a trace may call the model's code
                 problem = why_not(name)
-                path = self._save(name, prop.trace) if prop.trace and not prop.ok else None
+                trace = None if prop.ok else prop.trace
+                path = self._save(name, trace, is_failure=problem is not None) if trace else None
             if problem is not None:
-                saved = [] if path is None else [f"trace: {path}"]
-                problems.append("\n".join([problem, *self._handler_output(prop.trace), *saved]))
+                problems.append(self._failure_text(problem, prop.trace, path))
                 is_undecided |= prop.undecided
         if is_undecided and (reason := self._why_stopped()):
             problems.append("\n".join(reason))
@@ -275,13 +283,44 @@ class ModelAssertions:
             fail(self._item, "\n\n".join(problems))
         return self
 
-    def _trace_paths(self, name: str) -> Iterator[Path]:
-        """Yield the possible files for this test's counterexample; none without a trace folder.
+    def _failure_text(self, problem: str, trace: Trace | None, path: Path | None) -> str:
+        """Return the problem, the handlers' output and how to replay it. Stop at breakpoints."""
+        lines = [problem, *self._handler_output(trace)]
+        if trace is None or path is None:
+            return "\n".join(lines)
+        from .replay_commands import replay_command  # slow to import
+
+        if self._breakpoints.places:
+            from roamcheck.checker.core.audit.debugging import debug
+
+            lines += filter(None, [debug(trace)])
+        command = replay_command(self._item, cast(System, trace.system), path)
+        return "\n".join([*lines, f"trace: {path}", "to replay it:", f"  {command}"])
+
+    @property
+    def _folder(self) -> str | None:
+        return cast("str | None", self._item.config.option.roamcheck_traces)
+
+    @property
+    def _test_stem(self) -> str:
+        return re.sub(r"[^\w.+-]+", "-", self._item.nodeid).strip("-")
+
+    def _saved_properties(self) -> list[str]:
+        """Return the required properties for which this test may have saved a counterexample."""
+        names = []
+        for path in sorted(Path(self._folder).glob("*.jsonl")) if self._folder else ():
+            with suppress(FileError):
+                if path.name.startswith(self._test_stem[:60]):
+                    names.append(str(read_header(read_text(str(path))).get("property")))
+        selected = self.system.selected or names
+        return [n for n in dict.fromkeys(names) if n in selected and self.system.is_required(n)]
+
+    def _trace_paths(self, name: str, folder: str | Path | None) -> Iterator[Path]:
+        """Yield the possible files for this test's counterexample; none without a `folder`.
 
         `name` is the property. After the first file come numbered ones, without end.
         """
-        folder = self._item.config.option.roamcheck_traces
-        stem = re.sub(r"[^\w.+-]+", "-", self._item.nodeid).strip("-")
+        stem = self._test_stem
         stem = stem if stem.endswith(name) else f"{stem}.{safe_stem(name)}"
         # File names are limited in length. The hash keeps shortened names distinct.
         if len(stem) >= MAX_STEM_LENGTH:
@@ -290,10 +329,15 @@ class ModelAssertions:
             yield Path(folder) / f"{stem}.jsonl"
             yield from (Path(folder) / f"{stem}.{number}.jsonl" for number in count(2))
 
-    def _save(self, name: str, trace: Trace) -> Path | None:
+    def _save(self, name: str, trace: Trace, is_failure: bool) -> Path | None:
         """Write the trace without overwriting another one of this test, and return its path."""
+        folder: str | Path | None = self._folder
+        if folder is None and is_failure:
+            from .replay_commands import spare_folder
+
+            folder = spare_folder(self._item.config)
         written = self._item.stash.setdefault(WRITTEN, {})
-        for path in self._trace_paths(name):
+        for path in self._trace_paths(name, folder):
             text = trace.dumps()
             # `written` maps this test's files to their text. Take the first path that is free, or
             # that already holds the same trace.
@@ -316,7 +360,7 @@ class ModelAssertions:
     def _replay_saved(self, key: PropertyName) -> None:
         """Fail at once if the counterexample of an earlier test run still replays."""
         name = self.system.stored_name(property_name(key))
-        path = next(self._trace_paths(name), None)
+        path = next(self._trace_paths(name, self._folder), None)
         if path is None or not path.is_file():
             return
         try:
@@ -331,7 +375,7 @@ class ModelAssertions:
             with self._muted():
                 self._publish(trace, path)
                 problem = f"{name} is still violated by the saved counterexample\n{trace}"
-            fail(self._item, "\n".join([problem, *self._handler_output(trace), f"trace: {path}"]))
+            fail(self._item, self._failure_text(problem, trace, path))
 
 
 class LogAssertions:

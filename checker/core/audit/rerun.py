@@ -166,6 +166,7 @@ class LiveRerun(Rerun):
         for _ in range(MAX_STARTS):
             self.take_output()
             self.kept = ""
+            self.random_state = self.executor.rng.getstate()  # with which this start repeats
             self.state = self.executor.start()
             self.keep_output()
             output = self.kept

@@ -144,6 +144,18 @@ def timed_calls() -> Iterator[None]:
         raise ModelError(watch.failure)
 
 
+@contextmanager
+def untimed_calls() -> Iterator[None]:
+    """Suspend the active `timed_calls` blocks, because a person is stepping through the code."""
+    watches = WATCHDOG.watches[:]
+    WATCHDOG.watches.clear()
+    try:
+        yield
+    finally:
+        WATCHDOG.watches[:0] = watches
+        WATCHDOG.start()
+
+
 def configured_timeout() -> float:
     """Return the seconds that one call of user code may take; 0 means no limit."""
     text = os.environ.get(TIMEOUT_VARIABLE)

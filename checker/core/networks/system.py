@@ -9,6 +9,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, ClassVar, Self
 
 from roamcheck.checker.core.hooks import CheckerHooks
+from roamcheck.checker.core.loading.breakpoints import skipping_breakpoints
 from roamcheck.checker.core.loading.projects import Project
 from roamcheck.checker.core.loading.watchdog import watch_user_code
 from roamcheck.checker.core.storage.filenames import TraceFiles
@@ -211,7 +212,8 @@ class NetworkSystem(BuildableNetwork):
         """Make the model's own modules importable, and keep its code from hanging or doing harm."""
         project = self.project or self.import_context
         modules = nullcontext() if project is None else project.imports()
-        with modules, self.runtime.running(), watch_user_code(self.network.harmless):
+        guards = watch_user_code(self.network.harmless)
+        with skipping_breakpoints(), modules, self.runtime.running(), guards:
             yield
 
     def builder(self) -> NetworkBuilder:

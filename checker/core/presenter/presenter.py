@@ -238,7 +238,8 @@ class NodePresenter(Presenter):
 
     def changes(self, step: TraceStep) -> list[SlotChange]:
         stored = replace(self, is_stored=True)
-        return stored.differences(replace(step, presenter=stored))
+        with self.imports():  # a program is restored by running it
+            return stored.differences(replace(step, presenter=stored))
 
     def displayed_changes(self, step: TraceStep) -> list[SlotChange]:
         with self.imports():

@@ -238,6 +238,8 @@ class PropertyResult:
             "required": self.required,
             "bounded": self.bounded,
         }
+        if trace is not None and violation and (reasons := trace.reason_lines()):
+            record["explanation"] = "\n".join(reasons)
         if trace is not None and violation and (tasks := trace.waiting_tasks):
             record["waiting"] = [*tasks]
         if trace is not None and (silenced := trace.silenced_timers):

@@ -10,7 +10,7 @@ import builtins
 import os
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from contextlib import AbstractContextManager
+from contextlib import AbstractContextManager, suppress
 from dataclasses import field, replace
 from functools import partial
 from pathlib import Path
@@ -37,7 +37,7 @@ from roamcheck.model.compiler.execution import Event
 from roamcheck.model.interface import Model, PropertyKind, State, Step, Value
 from roamcheck.model.network import TERMINATES
 from roamcheck.model.text import stable_str
-from roamcheck.nodes.errors import HandlerError
+from roamcheck.nodes.errors import HandlerError, ModelError
 from roamcheck.nodes.interface import NodeState
 from roamcheck.nodes.learned import Learned
 from roamcheck.nodes.records import record
@@ -519,6 +519,19 @@ class Trace:
         values = tuple((name, excerpt(text)) for name, text in violation.values)
         return f"{first} …" if rest else str(Violation(first, values))
 
+    def reason_lines(self) -> list[str]:
+        """Return which element or part makes the property false, if that can be told."""
+        prop = next((p for p in self.model.properties if p.name == self.property), None)
+        if prop is None or self.violation is None:
+            return []
+        from .reasons import reason_lines
+
+        trace = self.unfolded
+        # The guards raise only as their block ends.
+        with suppress(ModelError), self.system.imports():
+            return reason_lines(self.model, prop, self.violation, trace.vectors, trace.loop_start)
+        return []
+
     def call_lines(self) -> list[str]:
         """Return the table of calls of each `History` that the violation names."""
         states = self.vectors
@@ -545,7 +558,7 @@ class Trace:
         first, *rest = violation.conjunct.rstrip("\n").split("\n")
         return [
             f"   {self.outcome}: {first}".rstrip(),
-            *(INDENT + line for line in rest),
+            *(INDENT + line for line in (*rest, *self.reason_lines())),
             *(
                 INDENT + line
                 for name, text in violation.values
@@ -667,7 +680,7 @@ class Presenter(ABC):
         return ()
 
     def natural_folds(self, trace: Trace) -> Sequence[Fold]:
-        """Return the runs of steps between deviations that a reader can skip."""
+        """Return the runs of steps that a reader of a trace with deviations can skip."""
         return ()
 
     def advised_deviations(self, trace: Trace) -> int | None:

@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
+from dis import get_instructions
 from functools import cached_property, partial, reduce
 from inspect import Parameter, unwrap
 from itertools import product
@@ -37,6 +38,8 @@ from .projections import PropertyReads
 
 if TYPE_CHECKING:
     from roamcheck.nodes.analysis.none_results import OtherResults
+
+    from .explaining import Describe
 
 PropertyFunction = Callable[..., bool | str | None]
 OTHER_CLASS = Violation("the nodes have other classes in this execution")
@@ -392,6 +395,13 @@ def make_predicate(
         arguments = bind(values)
         return to_violation(call(arguments), func, arguments, bindings, property_kind)
 
+    def explain(values: tuple[Any, ...], describe: Describe) -> list[str]:
+        if is_one_comparison(func):
+            return []
+        from . import explaining  # slow to import
+
+        return explaining.explain(compiler, func, bind(values), bindings, describe)
+
     return Predicate(
         tuple(range(len(compiler.names)) if takes_net else slots.values()),
         check,
@@ -399,7 +409,15 @@ def make_predicate(
         projections=reads.projections(slots),
         # A goal is marked by a violation, so its predicate fails where the function holds.
         test=lambda values: (call(bind(values)) is True) == is_goal,
+        explain=None if is_goal else explain,
     )
+
+
+def is_one_comparison(func: PropertyFunction) -> bool:
+    """Return whether a function has no branch and returns a comparison, and so has no parts."""
+    code = getattr(func, "__code__", None)
+    names = [each.opname for each in get_instructions(code)] if code else []
+    return names[-2:] == ["COMPARE_OP", "RETURN_VALUE"] and not any("JUMP" in n for n in names)
 
 
 def guarded_call(

@@ -18,7 +18,7 @@ from dataclasses import replace
 from functools import partial
 from operator import itemgetter
 from types import UnionType
-from typing import Any, NamedTuple, Union, get_args, get_origin
+from typing import TYPE_CHECKING, Any, NamedTuple, Union, get_args, get_origin
 
 from roamcheck.model.compiler.execution import Outcome
 from roamcheck.model.compiler.network_compiler import NetworkCompiler
@@ -50,6 +50,9 @@ from .properties import (
     required_parameters,
     to_violation,
 )
+
+if TYPE_CHECKING:
+    from .explaining import Describe
 
 MOMENTS = ("before", "after")
 # In a parameter's name, these say which of the two it is.
@@ -180,6 +183,15 @@ class NodeCheck(NamedTuple):
             PropertyKind.EVERY_STEP,
         )
 
+    def explain(self, values: tuple[Any, ...], describe: Describe) -> list[str]:
+        from .explaining import explain  # only a trace needs it
+
+        (state,) = values
+        function = self.function
+        arguments = function.arguments(state.before.node, state.node)
+        bindings = function.bindings(self.node)
+        return explain(function.compiler, function.func, arguments, bindings, describe)
+
 
 class StepChecks:
     """Marks the nodes whose change violates a step property.
@@ -216,7 +228,9 @@ class StepChecks:
     def predicate(self, check: NodeCheck) -> Predicate:
         slot = self.compiler.slot[check.node]
         # All unmarked values look alike, so steps that pass stay invisible to the reductions.
-        return Predicate((slot,), check.violation, projections={slot: mark_key})
+        return Predicate(
+            (slot,), check.violation, projections={slot: mark_key}, explain=check.explain
+        )
 
     # ---- steps -----------------------------------------------------------------------------------
 

@@ -1,0 +1,91 @@
+"""The shell command that replays a test's counterexample.
+
+`roamcheck replay` must load the model by itself. If only the test can build it, the command runs
+that test with the folder of its trace, which the assertion then replays before any search.
+"""
+
+from __future__ import annotations
+
+import os
+import shlex
+import shutil
+import sys
+import tempfile
+from pathlib import Path
+
+import pytest
+
+from roamcheck.app.results import replay_options
+from roamcheck.checker.core.networks.loading import split_target
+from roamcheck.checker.core.networks.system import NetworkSystem
+from roamcheck.checker.core.system.system import System
+
+SPARE_FOLDER = pytest.StashKey[Path]()
+SEARCH_OPTIONS = ("engine", "examples", "seed", "max_states")
+
+
+def spare_folder(config: pytest.Config) -> Path:
+    """Return where the traces of failures go without --roamcheck-traces. No run reads them back."""
+    if SPARE_FOLDER not in config.stash:
+        try:
+            folder = config.cache.mkdir("roamcheck")
+        except (AttributeError, OSError):  # the cache is turned off, or read-only
+            folder = Path(tempfile.mkdtemp(prefix="roamcheck-traces-"))
+        config.stash[SPARE_FOLDER] = folder
+    return config.stash[SPARE_FOLDER]
+
+
+def replay_command(item: pytest.Item, system: System, path: Path) -> str:
+    """Return it on one line, with absolute paths, since a test may have changed its directory."""
+    options = replay_options(system)
+    if is_patched(item) or not is_loadable(system):
+        return shlex.join(pytest_words(item, path))
+    folders = [*map(str, item.config.getini("pythonpath"))] if options else []
+    for index in range(1, len(options), 2):
+        file, _ = split_target(options[index])
+        if os.path.isfile(file):
+            options[index] = os.path.abspath(file) + options[index].removeprefix(file)
+        elif isinstance(system, NetworkSystem) and system.project is not None:  # a module's name
+            folders += system.project.roots
+    command = shlex.join([*program("roamcheck"), "replay", str(path), *options])
+    if not folders:
+        return command
+    folders += filter(None, [os.environ.get("PYTHONPATH")])
+    return f"PYTHONPATH={shlex.quote(os.pathsep.join(folders))} {command}"
+
+
+def is_loadable(system: System) -> bool:
+    """Return whether a file or module defines the model, and a trace has all its parameters."""
+    if isinstance(system, NetworkSystem):
+        has_objects = any(text.startswith("<object ") for text in system.params.values())
+        return system.file is not None and not has_objects
+    variant = getattr(getattr(system, "config", None), "variant", None)
+    return variant is None or variant.file is not None
+
+
+def is_patched(item: pytest.Item) -> bool:
+    """Return whether `monkeypatch` has changed more than the directory."""
+    patches = getattr(item, "funcargs", {}).get("monkeypatch")
+    return any(getattr(patches, name, None) for name in ("_setattr", "_setitem", "_savesyspath"))
+
+
+def pytest_words(item: pytest.Item, path: Path) -> list[str]:
+    config = item.config
+    _, separator, name = item.nodeid.partition("::")
+    # `-s` lets a breakpoint prompt. Without `=`, pytest would take the folder for one of tests.
+    words = [f"{item.path}{separator}{name}", "-s", f"--roamcheck-traces={path.parent}"]
+    if config.inipath is None:  # the trace is named after the test's path from there
+        words.append(f"--rootdir={config.rootpath}")
+    for option in SEARCH_OPTIONS:
+        if (value := getattr(config.option, f"roamcheck_{option}")) is not None:
+            words.append(f"--roamcheck-{option.replace('_', '-')}={value}")
+    # `python -m` has also made the modules of the working directory importable.
+    is_module = Path(sys.argv[0]).name == "__main__.py"
+    return [*([sys.executable, "-m", "pytest"] if is_module else program("pytest")), *words]
+
+
+def program(name: str) -> list[str]:
+    """Return the words that start a program of this environment, which may not be activated."""
+    found = shutil.which(name)
+    is_own = found is not None and Path(found).parent == Path(sys.executable).parent
+    return [name] if is_own else [sys.executable, "-m", name]

@@ -1,0 +1,239 @@
+"""Run a trace under the debugger, so that a `breakpoint()` stops each time that it is passed.
+
+A trace does not store the choices of its steps, and finding them runs handlers in vain. So a silent
+rehearsal finds them first, as for `rerun.py`. New objects then go straight through the trace. Their
+coroutines live from step to step, so `next` can pass an `await`.
+
+The barrier still stands, but live objects have no profile hook, and the watchdog is paused.
+"""
+
+from __future__ import annotations
+
+import builtins
+import pdb
+import sys
+from collections.abc import Callable, Iterator
+from contextlib import ExitStack, contextmanager, redirect_stdout, suppress
+from functools import partial
+from pkgutil import resolve_name
+from types import FrameType
+from typing import IO, Any, NamedTuple
+
+from roamcheck.checker.core.live.executor import Unrepeatable
+from roamcheck.checker.core.loading.breakpoints import SkippedBreakpoints, debugger_name
+from roamcheck.checker.core.loading.watchdog import untimed_calls
+from roamcheck.checker.core.results.rebuilt import path_in
+from roamcheck.checker.core.support.output import HandlerOutput, output_shown
+from roamcheck.checker.core.support.text import escape_controls
+from roamcheck.checker.core.system.system import ModelBuilder, System
+from roamcheck.checker.core.traces.trace import Trace
+from roamcheck.model.interface import Model
+from roamcheck.nodes.analysis.origins import origin_of
+from roamcheck.nodes.class_node import CURRENT
+from roamcheck.nodes.errors import RebuildModel, RoamcheckError, UsageError
+from roamcheck.nodes.guards.barrier import THIS_THREAD
+
+from .lockstep import NO_CLAIMS, Inconclusive
+from .network_lockstep import NetworkLockstep
+from .rerun import LiveRerun, attempt
+from .run import lockstep_for
+
+CANNOT_GO_ON = (Unrepeatable, Inconclusive, RoamcheckError, KeyError)
+INPUT = input
+
+
+class Rehearsal(NamedTuple):
+    """How live objects follow a trace, or as much of it as they can."""
+
+    random_state: Any  # with which the executor starts in the trace's initial state
+    steps: list[tuple[int, tuple[int, ...]]]  # the executor's step, and its choices
+
+
+class Debugger(pdb.Pdb):
+    """Stops only in the code under test, and shows no frame of the checker."""
+
+    def __init__(self) -> None:
+        super().__init__(nosigint=True)
+        self.heading = ""  # of the current step, until it has been shown
+        self.is_muted = False
+        self.has_quit = False
+
+    def hook(self, *, header: str | None = None) -> None:
+        if header is not None:
+            self.message(header)
+        if not self.has_quit:
+            self.set_trace(sys._getframe(1))
+
+    def is_visible(self, frame: FrameType) -> bool:
+        is_generated = frame.f_code.co_filename.startswith("<")  # such as a dataclass's `__eq__`
+        return origin_of(frame.f_globals).is_checked and not is_generated
+
+    def stop_here(self, frame: FrameType) -> bool:
+        return not self.is_muted and self.is_visible(frame) and super().stop_here(frame)
+
+    def break_here(self, frame: FrameType) -> bool:
+        return not self.is_muted and super().break_here(frame)
+
+    def get_stack(self, f: Any, t: Any) -> tuple[list[tuple[FrameType, int]], int]:
+        stack, position = super().get_stack(f, t)
+        current = stack[position]
+        shown: list[tuple[FrameType, int]] = []
+        for entry in stack:
+            if entry[0].f_code is perform.__code__:
+                shown.clear()
+            elif entry is current or self.is_visible(entry[0]):
+                shown.append(entry)
+        return shown, shown.index(current)
+
+    def interaction(self, *arguments: Any) -> None:  # type: ignore[override]
+        if self.heading:
+            self.message(self.heading)
+            self.heading = ""
+        # What is typed is not the program's doing: printing a reading of the clock would ask for a
+        # finer model, and a refused call would end the run.
+        effects: Any = CURRENT.value
+        before = effects and (effects.precision.needed, effects.refusal)
+        super().interaction(*arguments)
+        if effects is not None:
+            effects.precision.needed, effects.refusal = before
+
+    def do_quit(self, arg: str) -> bool:
+        """Stop debugging. No exception is raised, since the program might catch it."""
+        self.has_quit = True
+        self.clear_all_breaks()
+        self.set_continue()
+        return True
+
+    do_q = do_exit = do_quit
+
+    def do_EOF(self, arg: str) -> bool:  # noqa: N802
+        self.message("")
+        return self.do_quit(arg)
+
+
+def debug(trace: Trace, only_step: int | None = None) -> str | None:
+    """Run the trace, and stop at its breakpoints. Return a note if it cannot be run to its end."""
+    assert isinstance(trace.system, System)
+    builder = trace.system.builder()
+    debugger = Debugger()
+    hook = own_hook() or debugger.hook
+    # Ticks that are folded into a step count as that step.
+    headings = [(0, "step 0: the nodes start")]
+    for step in trace.steps:
+        heading = escape_controls(f"step {step.number}: {step}")
+        headings += [(step.number, heading)] * (len(step.ticks) + 1)
+    skipping = SkippedBreakpoints()
+    done = 0  # of the headings
+    has_begun = False
+
+    def mute(is_muted: bool) -> None:
+        number, _ = headings[min(done, len(headings) - 1)]
+        debugger.is_muted = is_muted or only_step not in (None, number)
+        sys.breakpointhook = skipping if debugger.is_muted else hook
+
+    def run(model: Model) -> None:
+        nonlocal done, has_begun
+        if has_begun:  # what is typed at the prompt may end the run, but must not restart it
+            return
+        rehearsal = rehearse(builder, model, trace)
+        has_begun = True
+        with suppress(RebuildModel, *CANNOT_GO_ON), at_terminal(debugger.stdout):
+            try:
+                stages = perform(builder, model, rehearsal, trace.property, mute)
+                for _, debugger.heading in headings:
+                    mute(False)
+                    if next(stages, None) is None or debugger.has_quit:
+                        return
+                    done += 1
+                debugger.heading = f"at the end: {trace.property}"
+                next(stages, None)
+            finally:
+                mute(True)
+
+    with suppress(*CANNOT_GO_ON):
+        builder.with_model(run)
+    if debugger.has_quit or done == len(headings):
+        return None
+    return f"the debugged run ends in step {headings[done][0]}"
+
+
+def own_hook() -> Callable[..., Any] | None:
+    """Import the debugger that PYTHONBREAKPOINT names, unless that is pdb. Raises UsageError."""
+    name = debugger_name()
+    if name in ("", "pdb.set_trace"):
+        return None
+    try:
+        return resolve_name(name if "." in name else f"builtins.{name}")  # type: ignore[no-any-return]
+    except (ImportError, AttributeError, ValueError) as error:
+        raise UsageError(f"PYTHONBREAKPOINT={name} cannot be imported: {error}") from None
+
+
+def live_lockstep(builder: ModelBuilder, model: Model) -> NetworkLockstep:
+    lockstep = lockstep_for(builder, model, None, NO_CLAIMS)
+    assert isinstance(lockstep, NetworkLockstep)
+    return lockstep
+
+
+def rehearse(builder: ModelBuilder, model: Model, trace: Trace) -> Rehearsal:
+    with HandlerOutput().diverted():
+        runner = LiveRerun(model, str, live_lockstep(builder, model))
+        path = path_in(model, trace)
+        state = model.initial_states[path.initial]
+        runner.start(state)
+        steps = []
+        with suppress(Unrepeatable, Inconclusive):
+            for index in path.steps:
+                after = attempt(model, index, state, str)
+                runner.step(index, after)
+                steps.append(
+                    (runner.lockstep.counterparts[index], (*runner.executor.scripts.taken,))
+                )
+                if isinstance(after, tuple):
+                    state = after
+    return Rehearsal(runner.random_state, steps)
+
+
+def perform(
+    builder: ModelBuilder,
+    model: Model,
+    rehearsal: Rehearsal,
+    name: str | None,
+    note_rebuild: Callable[[bool], None],
+) -> Iterator[bool]:
+    """Yield after the start and after each step. Then evaluate the property `name`."""
+    executor = live_lockstep(builder, model).executor
+    if (objects := executor.objects) is not None:
+        # An object that has deferred an input gets its earlier ones again.
+        objects.before_rebuild = partial(note_rebuild, True)
+        objects.on_rebuild = lambda _: note_rebuild(False)
+    executor.rng.setstate(rehearsal.random_state)
+    state = executor.start()
+    yield True
+    for index, script in rehearsal.steps:
+        next(executor.scripts.runs(script))
+        after = attempt(executor.model, index, state, str)
+        if after is not None and not isinstance(after, tuple):
+            return
+        state = after or state
+        yield True
+    if name in executor.direct:
+        executor.is_flagged(name, state)
+
+
+@contextmanager
+def at_terminal(stdout: IO[str]) -> Iterator[None]:
+    """Let a debugger prompt and wait within a step, and remove its trace function afterwards."""
+
+    def read_line(prompt: object = "") -> str:
+        rule, THIS_THREAD.program_rule = THIS_THREAD.program_rule, None  # it refuses `input`
+        try:
+            with redirect_stdout(stdout):
+                return INPUT(prompt)
+        finally:
+            THIS_THREAD.program_rule = rule
+
+    with ExitStack() as undo, untimed_calls(), output_shown():
+        undo.callback(sys.settrace, sys.gettrace())
+        undo.callback(setattr, builtins, "input", builtins.input)
+        builtins.input = read_line
+        yield

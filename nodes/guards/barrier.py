@@ -20,9 +20,10 @@ import threading
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import ExitStack, contextmanager
 from functools import cache, partial
+from importlib.machinery import ExtensionFileLoader
 from inspect import CO_ASYNC_GENERATOR, CO_COROUTINE
 from types import CodeType, FrameType
-from typing import Any, NamedTuple, TypeVar
+from typing import TYPE_CHECKING, Any, NamedTuple, TypeVar
 
 from roamcheck.nodes.analysis.origins import (
     OWN_PROGRAMS,
@@ -34,12 +35,24 @@ from roamcheck.nodes.analysis.origins import (
 )
 from roamcheck.nodes.class_node import CURRENT
 from roamcheck.nodes.errors import Interruption, ModelError
-from roamcheck.nodes.inspection import stored_attribute
+from roamcheck.nodes.inspection import own_dict, stored_attribute
 from roamcheck.nodes.runtime import RUNTIME_PACKAGES
 
 from .external import declaration
 from .interception import Diversions, listen_to_events
-from .outside import DESCRIPTOR_USES, EVENTS, FUNCTIONS, Harm, Rule, names_a_file
+from .outside import (
+    C_CALLS,
+    C_LIBRARY,
+    DESCRIPTOR_USES,
+    EVENTS,
+    FUNCTIONS,
+    Harm,
+    Rule,
+    names_a_file,
+)
+
+if TYPE_CHECKING:
+    from .native_sockets import NativeSockets
 
 T = TypeVar("T")
 
@@ -80,6 +93,7 @@ REGISTRATIONS: dict[str, Callable[..., object]] = {
     "_signal.signal": lambda *_: 0,  # SIG_DFL
 }
 OPEN = "_io.open"
+FIND_SYMBOL = "ctypes.dlsym"
 # A program must not even create a real socket, or wait for the real world.
 PROGRAM_EVENTS = (
     *("socket.__new__", "socket.getaddrinfo", "socket.gethostbyaddr", "socket.gethostbyname"),
@@ -112,6 +126,8 @@ class Block:
         self.streams = (sys.stdout, sys.stderr)  # a command may redirect them, and still print here
         self.failure: str | None = None
         self.query: str | None = None  # the first read of a real file from C, which no guard sees
+        self.doubt: str | None = None  # a warning about C code that is beyond the barrier
+        self.older_threads = running_threads()
 
     def allows(self, rule: Rule) -> bool:
         return rule.name in self.harmless or (rule.harm is Harm.FILE and "open" in self.harmless)
@@ -192,6 +208,8 @@ def raise_barrier() -> None:
     install_audit_hook()
     LOWERING.callback(DIVERSIONS.remove)
     DIVERSIONS.install()
+    if any(map(is_foreign_extension, [*sys.modules.values()])):
+        divert_c_library()
     gc.callbacks.append(note_collection)
     LOWERING.callback(gc.callbacks.remove, note_collection)
     # A handler that rotates its file or has a thread cannot be stopped halfway.
@@ -204,7 +222,7 @@ def raise_barrier() -> None:
 
 @cache
 def install_audit_hook() -> None:
-    listen_to_events({**EVENTS, **dict.fromkeys(PROGRAM_EVENTS)}, on_operation)
+    listen_to_events({**EVENTS, **dict.fromkeys((*PROGRAM_EVENTS, FIND_SYMBOL))}, on_operation)
 
 
 def note_collection(phase: str, _: object) -> None:
@@ -228,6 +246,89 @@ def current_block() -> Block | None:
     return blocks[-1] if blocks and not THIS_THREAD.is_live else None
 
 
+# ---- Sockets of C libraries ----------------------------------------------------------------------
+
+
+def is_foreign_extension(module: object) -> bool:
+    """Return whether a module may bring C code from beyond the standard library and the checker."""
+    spec = own_dict(module).get("__spec__")
+    if spec is None or not isinstance(getattr(spec, "loader", None), ExtensionFileLoader):
+        return getattr(spec, "name", None) == "ctypes"
+    return top_level(spec.name) not in (*sys.stdlib_module_names, "roamcheck")
+
+
+@cache
+def native_sockets() -> NativeSockets | None:
+    """Most checks load no C library, and need not pay for this."""
+    if "CS_GNU_LIBC_VERSION" not in os.confstr_names or sys.maxsize < 2**32:
+        return None
+    try:
+        os.confstr("CS_GNU_LIBC_VERSION")
+        from .native_sockets import NativeSockets
+    except (ImportError, OSError):  # Python lacks ctypes, or the C library is not GNU's
+        return None
+    return NativeSockets(on_operation, on_c_thread)
+
+
+def divert_c_library() -> None:
+    """Stop the sockets of all C libraries, until the barrier is lowered."""
+    was_deciding, THIS_THREAD.is_deciding = THIS_THREAD.is_deciding, True
+    try:
+        with LOCK:
+            if (sockets := native_sockets()) is not None:
+                if not sockets.diverted:
+                    LOWERING.callback(sockets.remove)
+                sockets.install()
+    finally:
+        THIS_THREAD.is_deciding = was_deciding
+
+
+def on_extension(module: object) -> None:
+    if not THIS_THREAD.is_deciding and is_foreign_extension(module):
+        divert_c_library()
+
+
+def running_threads() -> set[str]:
+    try:
+        return set(os.listdir("/proc/self/task"))
+    except OSError:
+        return set()
+
+
+def on_c_thread(function: str, library: str) -> bool:
+    """Return whether a library's own thread may use a socket. No stack tells for whom it works."""
+    block = current_block()
+    name = C_CALLS[function]
+    if block is None or name in block.harmless:
+        return True
+    text = f"a thread of {library or 'a C library'} calls {function}()"
+    if str(threading.get_native_id()) in block.older_threads:
+        block.doubt = block.doubt or (
+            f"{text}, which was made to fail, so a step that uses the library may see an error that"
+            " no real run has; connect in a function instead of at import, and stub that"
+        )
+    else:
+        block.failure = block.failure or (
+            f"{text}, which would {Harm.SOCKET.value}: stub the call that makes the client"
+        )
+    return False
+
+
+def doubts() -> Iterator[str]:
+    """Yield the warnings about C code whose sockets may have a part in the verdict."""
+    if (block := current_block()) is not None and block.doubt is not None:
+        yield block.doubt
+    if native_sockets.cache_info().currsize and native_sockets() is None:
+        from .drivers import may_dial
+
+        modules = filter(is_foreign_extension, [*sys.modules.values()])
+        if names := sorted({top_level(each.__name__) for each in modules if may_dial(each)}):
+            yield (
+                f"the C code of {', '.join(names)} may use real sockets, which cannot be stopped on"
+                " this platform; stub each call that connects"
+            )
+
+
 # ---- Deciding ------------------------------------------------------------------------------------
 
 
@@ -244,22 +345,31 @@ def on_operation(path: str, frame: FrameType | None, arguments: tuple[Any, ...])
 
 @cache
 def load_library_rules() -> list[str]:
-    """Add the rules for NumPy and pyarrow, which a small check never needs. Return their paths."""
+    """Add the rules for libraries, which a small check never needs. Return their paths."""
+    from .drivers import DRIVER_FUNCTIONS
     from .library_files import LIBRARY_FUNCTIONS, LIBRARY_READS
 
-    RULES.update(LIBRARY_FUNCTIONS)
+    RULES.update(LIBRARY_FUNCTIONS | DRIVER_FUNCTIONS)
     READS.update(LIBRARY_READS)
-    return [*LIBRARY_FUNCTIONS, *LIBRARY_READS]
+    return [*LIBRARY_FUNCTIONS, *LIBRARY_READS, *DRIVER_FUNCTIONS]
 
 
 RULES = {**FUNCTIONS, **EVENTS}
+RULES |= {C_LIBRARY + function: Rule(name, Harm.DIAL) for function, name in C_CALLS.items()}
 READS: set[str] = set()  # the functions that read a file from C
 DIVERSIONS = Diversions(
-    [*FUNCTIONS, *REGISTRATIONS, *DESCRIPTOR_USES, OPEN], load_library_rules, on_operation
+    [*FUNCTIONS, *REGISTRATIONS, *DESCRIPTOR_USES, OPEN],
+    load_library_rules,
+    on_operation,
+    on_extension,
 )
 
 
 def decide(path: str, frame: FrameType | None, arguments: tuple[Any, ...]) -> object:
+    if path == FIND_SYMBOL:  # the checker itself finds only the interpreter's functions so
+        if BLOCKS and getattr(arguments[0], "_name", None) is not None:
+            divert_c_library()
+        return None
     if THIS_THREAD.program_rule is not None:
         THIS_THREAD.program_rule(path, frame, arguments)
     if (block := current_block()) is None or not (frames := frames_under_test(frame)):
@@ -284,11 +394,20 @@ def decide(path: str, frame: FrameType | None, arguments: tuple[Any, ...]) -> ob
         return len(arguments[1])
     caller = find_caller(frame)
     advice = ADVICE.get(rule.harm, "model it as a message or a node, or stub the call")
+    name = caller.function or rule.name
+    if rule.harm is Harm.DIAL:
+        from . import drivers
+
+        call = drivers.library_call(frames[0])
+        name = name if call is None else call.name
+        if name in block.harmless:
+            return None
+        advice = drivers.advice(call, has_stubs=getattr(CURRENT.value, "node", None) is not None)
     if rule.harm is Harm.FILE and THIS_THREAD.program_rule is not None:
         advice = OPEN_IN_PROGRAM
     if any(str(each.f_globals.get("__name__")).startswith(IMPORTERS) for each in frames):
         advice = "import that module at the top of the model, or move the call out of its top level"
-    text = f"calls {caller.function or rule.name}() {caller.place}, which would {rule.harm.value}"
+    text = f"calls {name}() {caller.place}, which would {rule.harm.value}"
     text = f"{text}: {advice}"
     if effects := CURRENT.value:
         effects.refusal = effects.refusal or text

@@ -37,7 +37,9 @@ PUBLIC_MODULES = {
     "_struct": "struct",
     "numpy._core._multiarray_umath": "numpy",
 }
-LIBRARIES = ("numpy", "pyarrow")
+LIBRARIES = ("numpy", "pyarrow", "grpc", "zmq", "confluent_kafka")
+IMMUTABLE_TYPE = 1 << 8  # in `type.__flags__`
+FLAGS_WORD = 21  # the position of `tp_flags` in a `PyTypeObject`
 LOAD_EXTENSION = "_imp.exec_dynamic"
 
 
@@ -61,17 +63,24 @@ class Diversions:
     """Passes the calls of functions to `listener`, between `install` and `remove`.
 
     A path is "module.function" or "module.Class.method". Its module need not be loaded yet. A colon
-    ends the name of a module in a package, as in "package.module:function".
+    ends the name of a module in a package, as in "package.module:function". "module.Class.*"
+    stands for the constructor and all public methods, which are only replaced in their class.
 
     `library_paths` returns further paths. It is called only once one of `LIBRARIES` is loaded.
+    `on_load` gets each extension module that is loaded, before its code runs.
     """
 
     def __init__(
-        self, paths: list[str], library_paths: Callable[[], Iterable[str]], listener: Listener
+        self,
+        paths: list[str],
+        library_paths: Callable[[], Iterable[str]],
+        listener: Listener,
+        on_load: Callable[[object], None],
     ) -> None:
         self.paths = paths
         self.library_paths = library_paths
         self.listener = listener
+        self.on_load = on_load
         self.installed: set[str] = set()
         self.replaced: list[tuple[object, str, object]] = []  # the owner, name and original
         self.overrides: list[tuple[type, str]] = []
@@ -81,7 +90,8 @@ class Diversions:
         paths = {*self.paths, LOAD_EXTENSION}
         if any(name in sys.modules for name in LIBRARIES):
             paths.update(self.library_paths())
-        for path in paths - self.installed:
+        # A class that is replaced hides its methods, so those come first.
+        for path in sorted(paths - self.installed, reverse=True):
             module, _, member = path.partition(":" if ":" in path else ".")
             *classes, name = member.split(".")
             owner: Any = sys.modules.get(module)
@@ -89,6 +99,10 @@ class Diversions:
                 continue
             for kind in classes:
                 owner = getattr(owner, "__dict__", {}).get(kind)
+            if name == "*" and owner is not None:
+                self.installed.add(path)
+                self.replace_methods(path, owner)
+                continue
             function: Any = getattr(owner, "__dict__", {}).get(name)
             if function is None and not (isinstance(owner, type) and hasattr(owner, name)):
                 continue
@@ -108,6 +122,12 @@ class Diversions:
                 if getattr(holder, name, None) is function:
                     self.replaced.append((holder, name, function))
                     force_attribute(holder, name, wrapper)
+
+    def replace_methods(self, path: str, kind: type) -> None:
+        for name, method in [*vars(kind).items()]:
+            if callable(method) and (name in ("__init__", "__exit__") or not name.startswith("_")):
+                self.replaced.append((kind, name, method))
+                force_attribute(kind, name, self.wrapper(path, method))
 
     def replace_code(self, method: FunctionType, notify: Callable[..., object]) -> None:
         code = method.__code__
@@ -141,6 +161,8 @@ class Diversions:
         # A handler may be the first to import `sqlite3`, whose functions exist only after this.
         [module] = arguments
         name = module.__name__
+        if module not in self.loading:
+            self.on_load(module)
         # As NumPy loads, it warns about a C function that is replaced, and not diverted.
         is_library = name.startswith(LIBRARIES if native.is_built() else "pyarrow")
         if module in self.loading or not (
@@ -165,6 +187,13 @@ def force_attribute(owner: object, name: str, value: object) -> None:
     if isinstance(owner, type):
         import ctypes  # slow to load
 
+        if name == "__init__":  # it is called through a slot, which only `setattr` updates
+            flags = (ctypes.c_ulong * (FLAGS_WORD + 1)).from_address(id(owner))
+            immutable = owner.__flags__ & IMMUTABLE_TYPE
+            flags[FLAGS_WORD] ^= immutable
+            setattr(owner, name, value)
+            flags[FLAGS_WORD] |= immutable
+            return
         [namespace] = gc.get_referents(vars(owner))
         namespace[name] = value
         ctypes.pythonapi.PyType_Modified(ctypes.py_object(owner))

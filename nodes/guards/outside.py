@@ -34,6 +34,7 @@ CREATES_NO_FILE = rf"{IN_MEMORY}|file:.*[?&]mode=r[ow]\b"
 class Harm(Enum):
     FILE = "change a real file"
     SOCKET = "use a real socket"
+    DIAL = "use a real socket from C"
     PROCESS = "start a real process"
     THREAD = "run code in another thread"
     SIGNAL = "signal a real process"
@@ -204,6 +205,14 @@ EVENTS = {
     **THREAD_STARTS,
     **rules(Harm.SIGNAL, "os.kill os.killpg signal.pthread_kill"),
     "os.exec": Rule("os.exec", Harm.EXIT),
+}
+C_LIBRARY = "libc."
+# By function of the C library: the call of Python that does the same, as `harmless` names it.
+C_CALLS = {
+    **dict.fromkeys(("connect", "getaddrinfo"), "socket.connect"),
+    **dict.fromkeys(("send", "sendto", "sendmsg", "sendmmsg", "write", "writev"), "socket.send"),
+    "listen": "socket.listen",
+    "shutdown": "socket.shutdown",
 }
 # By the functions that raise no audit event.
 FUNCTIONS = {

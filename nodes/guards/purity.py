@@ -22,6 +22,7 @@ from roamcheck.nodes.errors import ModelError
 from roamcheck.nodes.inspection import stored_attribute
 from roamcheck.nodes.runtime import runtime_of
 
+from . import barrier
 from .external import (
     SUSPECT_NAMES,
     declaration,
@@ -390,6 +391,7 @@ class Guards:
     def observed_warnings(self) -> Iterator[str]:
         """Yield the warnings about what the code has been seen to do."""
         yield from self.doubts()
+        yield from barrier.doubts()
         if self.stale_cache is not None:
             yield (
                 f"{self.stale_cache} is cached by the address of a mutable object, and stale"

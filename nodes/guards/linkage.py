@@ -1,0 +1,157 @@
+"""Divert the calls that shared libraries make to the C library, on 64-bit Linux.
+
+A library calls `connect` through a *slot*, into which the dynamic linker has written its address.
+So another address in that slot diverts the call, whichever code in the library makes it.
+
+A library may also be loaded in the middle of a call, as an ODBC driver is, and dial at once. For
+that case the C library's own table of symbols is changed, from which the linker fills new slots.
+"""
+
+from __future__ import annotations
+
+import ctypes
+import mmap
+import os
+import struct
+from collections.abc import Collection, Iterator
+from ctypes import CFUNCTYPE, POINTER, c_char_p, c_int, c_size_t, c_uint16, c_uint64, c_void_p
+from functools import cache
+from typing import Any, NamedTuple
+
+# From <elf.h>.
+PT_LOAD, PT_DYNAMIC, PT_GNU_RELRO = 1, 2, 0x6474E552
+PF_X, PF_W = 1, 2
+DT_PLTRELSZ, DT_STRTAB, DT_SYMTAB, DT_RELA, DT_RELASZ, DT_JMPREL = 2, 5, 6, 7, 8, 23
+DT_STRSZ, DT_RELACOUNT = 10, 0x6FFFFFF9
+SEGMENT = struct.Struct("IIQQQQQQ")
+RELOCATION = struct.Struct("QQq")
+SYMBOL = struct.Struct("IBBHQQ")
+SYMBOL_VALUE_OFFSET = 8
+
+LIBC = ctypes.PyDLL("libc.so.6")  # these calls are short, so they keep the GIL
+
+
+class Header(ctypes.Structure):
+    """The start of `struct dl_phdr_info`."""
+
+    _fields_ = (("base", c_uint64), ("path", c_char_p), ("table", c_void_p), ("count", c_uint16))
+
+
+class Segment(NamedTuple):
+    kind: int
+    flags: int
+    start: int
+    size: int
+
+
+class SharedObject(NamedTuple):
+    path: str  # empty for the interpreter itself
+    base: int
+    segments: tuple[Segment, ...]
+
+    def write(self, address: int, value: int) -> None:
+        """Store a pointer, even in a page that the linker has made read-only."""
+        page = address - address % mmap.PAGESIZE
+        protection = self.protection(address, page)
+        protect(page, protection | mmap.PROT_WRITE)
+        c_uint64.from_address(address).value = value
+        protect(page, protection)
+
+    def protection(self, address: int, page: int) -> int:
+        protection = mmap.PROT_READ
+        for kind, flags, start, size in self.segments:
+            if (
+                kind == PT_GNU_RELRO
+                and start - mmap.PAGESIZE < page <= start + size - mmap.PAGESIZE
+            ):
+                return mmap.PROT_READ
+            if kind == PT_LOAD and start <= address < start + size:
+                protection |= mmap.PROT_WRITE if flags & PF_W else 0
+                protection |= mmap.PROT_EXEC if flags & PF_X else 0
+        return protection
+
+
+def protect(page: int, protection: int) -> None:
+    if LIBC.mprotect(c_void_p(page), c_size_t(mmap.PAGESIZE), protection):
+        raise OSError("the system does not let a library's tables be changed")
+
+
+def shared_objects() -> list[SharedObject]:
+    """Return all that the process has loaded."""
+    found = []
+
+    def note(pointer: Any, _size: int, _data: object) -> int:
+        header = pointer.contents
+        rows = SEGMENT.iter_unpack(ctypes.string_at(header.table, header.count * SEGMENT.size))
+        segments = tuple(
+            Segment(kind, flags, header.base + start, size)
+            for kind, flags, _, start, _, _, size, _ in rows
+        )
+        found.append(SharedObject(os.fsdecode(header.path), header.base, segments))
+        return 0
+
+    LIBC.dl_iterate_phdr(CFUNCTYPE(c_int, POINTER(Header), c_size_t, c_void_p)(note), None)
+    return found
+
+
+@cache
+def slots(shared: SharedObject, names: Collection[str]) -> list[tuple[str, int]]:
+    """Return the name and the address of each slot through which one of `names` is called."""
+    tags = dict(dynamic_entries(shared))
+
+    def table(tag: int) -> int:
+        """The linker makes these addresses absolute, unless their segment is read-only."""
+        return tags[tag] if tags[tag] >= shared.base else tags[tag] + shared.base
+
+    relocations = b""
+    if DT_JMPREL in tags:
+        relocations += ctypes.string_at(table(DT_JMPREL), tags[DT_PLTRELSZ])
+    if DT_RELA in tags:
+        unnamed = tags.get(DT_RELACOUNT, 0) * RELOCATION.size  # most of them, and they come first
+        relocations += ctypes.string_at(table(DT_RELA) + unnamed, tags[DT_RELASZ] - unnamed)
+    found = []
+    if relocations:  # its slots are written later, so it must never be unloaded
+        LIBC.dlopen(os.fsencode(shared.path), os.RTLD_LAZY | os.RTLD_NOLOAD)
+    rows = [*RELOCATION.iter_unpack(relocations)]
+    imported = {}
+    for index in {info >> 32 for _, info, _ in rows}:
+        entry = ctypes.string_at(table(DT_SYMTAB) + index * SYMBOL.size, SYMBOL.size)
+        offset, _, _, section, _, _ = SYMBOL.unpack(entry)
+        if section == 0:  # it is defined elsewhere
+            imported[index] = ctypes.string_at(table(DT_STRTAB) + offset).decode(errors="replace")
+    for offset, info, addend in rows:
+        if (name := imported.get(info >> 32, "")) in names and not addend:
+            found.append((name, shared.base + offset))
+    return found
+
+
+def dynamic_entries(shared: SharedObject) -> Iterator[tuple[int, int]]:
+    for segment in shared.segments:
+        if segment.kind == PT_DYNAMIC:
+            for tag, value in struct.iter_unpack(
+                "qQ", ctypes.string_at(segment.start, segment.size)
+            ):
+                if not tag:
+                    return
+                yield tag, value
+
+
+def address_of(function: Any) -> int:
+    return ctypes.cast(function, c_void_p).value or 0
+
+
+@cache
+def exports(shared: SharedObject, names: Collection[str]) -> list[tuple[str, int]]:
+    """Return each of `names` that is defined here, with the address that holds its offset."""
+    tags = dict(dynamic_entries(shared))
+    symbols, texts = tags[DT_SYMTAB], tags[DT_STRTAB]  # the second begins where the first ends
+    rows = SYMBOL.iter_unpack(
+        ctypes.string_at(symbols, (texts - symbols) // SYMBOL.size * SYMBOL.size)
+    )
+    found = []
+    for index, (offset, _, _, section, _, _) in enumerate(rows):
+        if offset >= tags[DT_STRSZ]:
+            break
+        if section and (name := ctypes.string_at(texts + offset).decode(errors="replace")) in names:
+            found.append((name, symbols + index * SYMBOL.size + SYMBOL_VALUE_OFFSET))
+    return found

@@ -25,10 +25,11 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager
 from dis import get_instructions
 from itertools import count, pairwise
-from types import FrameType, ModuleType
+from types import BuiltinFunctionType, FrameType, ModuleType
 from typing import Any
 
 from roamcheck.nodes.class_node import CURRENT
+from roamcheck.nodes.guards.interception import IMMUTABLE_TYPE
 from roamcheck.nodes.inspection import is_a
 from roamcheck.nodes.objects.class_layout import TWIN_OF
 from roamcheck.nodes.objects.forms import ATOMS
@@ -38,7 +39,7 @@ from roamcheck.nodes.overriding import override
 from .frames import is_program_code, is_users
 from .set_watch import SetWatch
 
-IMMUTABLE_TYPE = 1 << 8  # CPython's Py_TPFLAGS_IMMUTABLETYPE
+BASE_TYPE, HAS_GC = 1 << 10, 1 << 14  # CPython's Py_TPFLAGS_BASETYPE and Py_TPFLAGS_HAVE_GC
 UNSET = object()
 DEFAULT_NAMES = ("Task", "")  # from `create_task`, and from `Task(...)`
 ONE_ORDER = "only one iteration order of each set is tried"
@@ -149,7 +150,7 @@ class ConstantHashes:
 
     def can_patch(self, kind: Any) -> bool:
         """Return whether a class hashes by address, can be changed, and is shared by all copies."""
-        if kind.__hash__ is not object.__hash__ or kind.__flags__ & IMMUTABLE_TYPE:
+        if kind.__hash__ is not object.__hash__ or not can_have_twin(kind):
             return False
         layout, name = self.references.describe(kind)
         # Leave alone nodes, and classes whose instances are code (`is_program`), such as
@@ -291,6 +292,18 @@ def hashed_parts(members: Iterable[Any]) -> Iterator[Any]:
             yield from hashed_parts(tuple.__iter__(member))
         elif kind not in ATOMS:
             yield member
+
+
+def can_have_twin(kind: type) -> bool:
+    """A class that is written in C may forbid changes or subclasses, or differ from any subclass.
+
+    Its objects cannot change class unless the collector tracks them, as it does a subclass's.
+    A metaclass with a constructor in C cannot be bypassed.
+    """
+    if kind.__flags__ & (IMMUTABLE_TYPE | BASE_TYPE | HAS_GC) != BASE_TYPE | HAS_GC:
+        return False
+    constructors = (vars(meta).get("__new__") for meta in type.mro(type(kind))[:-2])
+    return not any(isinstance(each, BuiltinFunctionType) for each in constructors)
 
 
 def twin_of(kind: Any) -> type:

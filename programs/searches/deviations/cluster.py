@@ -41,7 +41,7 @@ from roamcheck.programs.live.planned.plans import Plan
 
 from .epilogue import Epilogues
 from .gate import check_levels
-from .levels import DeviationSearch, urgency
+from .levels import DeviationSearch, push
 from .outcomes import PlanOutcome
 from .progress import level_name, position
 from .runner import PlanRunner
@@ -147,8 +147,7 @@ class Template:
             outcome = outcomes[plan] = self.outcome(plan)
             if outcome is not None:
                 has_news |= not outcome.news <= self.jobs.known
-                stack += [each for each in reversed(outcome.branches) if each.level <= level]
-                stack.sort(key=urgency)
+                push(stack, outcome.branches, level)
         # The next job may come earlier in the search, where this news would still be unknown.
         if has_news:
             self.worker.process.close()

@@ -76,11 +76,10 @@ class DeviationSearch:
             self.root = plan  # with its habits
         if plan.level == self.level:
             self.known.update(each.level for each in branches)
-        self.stack += [each for each in reversed(branches) if each.level <= self.level]
+        push(self.stack, branches, self.level)
         if not self.stack:
-            self.stack = self.repetitions.remaining()
+            self.stack = sorted(self.repetitions.remaining(), key=urgency)
             self.known[self.level] += len(self.stack)
-        self.stack.sort(key=urgency)
         if not self.stack:
             self.known[self.level] = self.done[self.level]
             higher = [level for level in self.known if level > self.level]
@@ -89,6 +88,13 @@ class DeviationSearch:
                 self.level = min(higher)
                 self.known_at_first = self.known[self.level]
                 self.stack = [self.root]
+
+
+def push(stack: list[Plan], branches: list[Plan], level: int) -> None:
+    """Add the branches up to a level, each at its place in the order."""
+    if needed := [each for each in reversed(branches) if each.level <= level]:
+        stack += needed
+        stack.sort(key=urgency)
 
 
 def urgency(plan: Plan) -> tuple[int, bool]:

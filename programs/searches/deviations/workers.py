@@ -28,7 +28,7 @@ from roamcheck.programs.live.planned.known_states import Entry
 from roamcheck.programs.live.planned.plans import End, Plan
 from roamcheck.programs.model.nodes import ProgramNodes
 
-from .levels import DeviationSearch
+from .levels import DeviationSearch, push
 from .outcomes import PlanOutcome, outcome_of
 from .runner import PlanRunner, failing
 
@@ -152,13 +152,17 @@ class PlanWorkers(ABC):
 def open_plans(
     outcomes: Mapping[Plan, PlanOutcome | None], stack: list[Plan], level: int
 ) -> Iterator[Plan]:
-    """Yield the plans without an outcome, about in the order in which the search needs them."""
-    for plan in reversed(stack):
+    """Yield the plans without an outcome, in the order in which the search will ask for them.
+
+    One that ran sooner would lack the known states of those before it, and so run further.
+    """
+    stack = [*stack]
+    while stack:
+        plan = stack.pop()
         if plan not in outcomes:
             yield plan
         elif (outcome := outcomes[plan]) is not None:
-            branches = [each for each in reversed(outcome.branches) if each.level <= level]
-            yield from open_plans(outcomes, branches, level)
+            push(stack, outcome.branches, level)
 
 
 class ForkedWorker:
@@ -169,7 +173,7 @@ class ForkedWorker:
         self.speculator: Speculator | None = None
         self.process = ForkedFunction(self.answer)
         self.plan: Plan | None = None  # that it is running
-        self.is_stale = False  # a new copy would know more
+        self.is_stale = False  # if so, a new copy takes its place
         self.sent = len(runner.known.entries)  # it has so many of the marks
 
     def begin(self, plan: Plan, level: int) -> None:
@@ -198,7 +202,7 @@ class ForkedWorkers(PlanWorkers):
         self.workers: list[ForkedWorker] = []
         self.outcomes: dict[Plan, PlanOutcome | None] = {}  # that the search has yet to ask for
         self.version: object = None  # what those are valid for
-        self.known: frozenset[Hashable] = frozenset()  # when the workers were last renewed
+        self.news: frozenset[Hashable] = frozenset()  # of the last outcome that it has got
 
     @override
     def outcome(
@@ -210,8 +214,8 @@ class ForkedWorkers(PlanWorkers):
         if version != self.version:
             self.close()
             self.version = version
-        if (known := knowledge(runner)) != self.known:
-            self.known = known
+        # By now the search has run that plan too. What it has not learned would spoil all outcomes.
+        if self.news and not self.news <= knowledge(runner):
             for worker in self.workers:
                 worker.is_stale = True
         plan = search.stack[-1]
@@ -221,7 +225,9 @@ class ForkedWorkers(PlanWorkers):
             heed()
             self.collect(POLL_SECONDS)
             self.hand_out(runner, search)
-        return self.outcomes.pop(plan)
+        outcome = self.outcomes.pop(plan)
+        self.news = frozenset() if outcome is None else outcome.news
+        return outcome
 
     def hand_out(self, runner: PlanRunner, search: DeviationSearch) -> None:
         """Give each idle worker the next plan that has no outcome."""
@@ -251,7 +257,7 @@ class ForkedWorkers(PlanWorkers):
                     raise WorkerDied(f"a worker process {error}; try fewer --workers") from None
                 self.outcomes[worker.plan] = outcome
                 worker.plan = None
-                worker.is_stale |= outcome is None or bool(outcome.news)
+                worker.is_stale |= outcome is None
 
     @override
     def close(self) -> None:

@@ -61,7 +61,7 @@ class ProgramSavepoint(SparingSavepoint):
     The loop's tasks need no rewinding, since none of them runs meanwhile.
     """
 
-    def __init__(self, effects: Effects) -> None:
+    def __init__(self, effects: Any) -> None:
         self.globals = effects.references.globals
         # Swapping the program's globals out stores them in its loop and its remains.
         with self.globals.applied(None):

@@ -373,7 +373,7 @@ def first_deciding(results: Iterable[Result], decisive: bool) -> Result:
 
 @lru_cache(maxsize=256)
 def compiled(text: str, mode: str = "eval") -> CodeType:
-    return compile(text, "<condition>", mode)  # type: ignore[no-any-return]
+    return compile(text, "<condition>", mode)
 
 
 @lru_cache(maxsize=64)

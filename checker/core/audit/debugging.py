@@ -85,7 +85,7 @@ class Debugger(pdb.Pdb):
                 shown.append(entry)
         return shown, shown.index(current)
 
-    def interaction(self, *arguments: Any) -> None:  # type: ignore[override]
+    def interaction(self, *arguments: Any) -> None:
         if self.heading:
             self.message(self.heading)
             self.heading = ""

@@ -120,7 +120,7 @@ def value_text(value: Any, names: Mapping[int, str], depth: int = 0) -> str:
         first = [*islice(texts, MAX_ITEMS + 1)]
         return ", ".join(first if len(first) <= MAX_ITEMS else [*first[:-1], "…"])
 
-    kind = type(value)
+    kind: Any = type(value)
     if has_own_repr(kind) and is_user_code(kind):
         return readable_repr(value)
     if isinstance(value, dict):

@@ -30,9 +30,12 @@ from .view import Arrow, Row, TraceView, truncate
 
 Point = tuple[float, float]
 NEARBY_ARROWS = 12  # how many earlier and later arrows a label avoids; keeps the layout fast
+GAP = 8  # pixels between two labels side by side, which would otherwise read as one
 MIN_PITCHES = ((5, 104), (7, 72), (inf, 64))  # up to this many lifelines: pixels between lifelines
 PARALLEL_PITCH = 200  # parallel connections need room for their bars and names
 ROW_HEIGHTS = ((12, 46), (24, 38), (inf, 32))  # up to this many steps: pixels per row
+MAX_ONE_LINE = 40  # characters of a step's description; a longer one needs `TWO_LINES` pixels
+TWO_LINES = 38
 FATE_LABELS = {
     LOST: "lost",
     DROPPED: "dropped",
@@ -51,6 +54,7 @@ MARKERS = "".join(
 CHARACTER_WIDTHS = {
     **dict.fromkeys(" ijlIJ.,:;'", 3.6),
     **dict.fromkeys("frt()[]-/!", 4.5),
+    **dict.fromkeys("0123456789{}bdghnpqu", 7.0),
     **dict.fromkeys("mwMW=+<>#%&@~^", 10.5),
 }
 
@@ -134,6 +138,8 @@ def fit_chart(view: TraceView) -> Chart:
     wanted = max(int(longest) + 16, PARALLEL_PITCH if has_parallel_connections(view) else 0)
     pitch = max(min_pitch, min(wanted, 480 // max(1, lifelines)))
     base_height = next(pixels for limit, pixels in ROW_HEIGHTS if view.last <= limit)
+    if any(len(row.brief) > MAX_ONE_LINE for row in view.rows):
+        base_height = max(base_height, TWO_LINES)
     # Add height to the rows until every arrow has room for a label, or else keep the tallest.
     for extra in (0, 14, 30):
         chart = Chart(view, pitch, base_height + extra)
@@ -195,7 +201,7 @@ class Chart:
         """Return the vertical centre of a step's row."""
         return self.row_height * (step + 0.5)
 
-    def box_inside(self, x: float, y: float, width: float, height: float = 14) -> Box:
+    def box_inside(self, x: float, y: float, width: float, height: float = 16) -> Box:
         """Return a box at (x, y), shifted sideways if it would leave the chart."""
         return Box(min(max(x, width / 2 + 2), self.width - width / 2 - 2), y, width, height)
 
@@ -262,12 +268,16 @@ class Chart:
             self.space.release(self.labels.pop(index)[1])
         scale = 1.15 if self.view.arrows[index].is_highlighted else 1  # bold
         nearby = self.nearby_arrows(index)
+        left, right = sorted((self.starts[index][0], self.tips[index][0]))
+
+        def faults(box: Box) -> tuple[bool, bool]:
+            """Far beyond its arrow's ends, or on another arrow, a label seems to be another's."""
+            overhang = max(left - box.x, box.x - right) + box.width / 2
+            is_astray = right - left > GAP and overhang > box.width / 4
+            return is_astray, any(box.is_crossed_by(*segment) for segment in nearby)
+
         for text in texts:
-            # A label on top of another arrow would seem to belong to that arrow.
-            boxes = sorted(
-                self.label_positions(index, scale * text_width(text) + 4),
-                key=lambda box: any(box.is_crossed_by(*segment) for segment in nearby),
-            )
+            boxes = sorted(self.label_positions(index, scale * text_width(text) + GAP), key=faults)
             if box := self.space.reserve_first_free(boxes):
                 self.labels[index] = text, box
                 return
@@ -291,7 +301,7 @@ class Chart:
         (x1, y1), (x2, y2) = self.starts[index], self.tips[index]
         # Offsets (dx, dy) from a point on the arrow to the centre of the label.
         beside: list[Point] = [(width / 2 + 5, 0), (-width / 2 - 5, 0)]
-        along: list[Point] = [(0, -8), (0, 9), (0, 0)]
+        along: list[Point] = [(0, -8), (0, 9), (0, 0), (0, -16), (0, 16)]
         is_steep = abs(y2 - y1) > 0.8 * abs(x2 - x1)
         for dx, dy in beside + along if is_steep else along + beside:
             # Try the middle of the arrow first, then work towards its ends.
@@ -336,9 +346,9 @@ class Chart:
         label goes near the row in which it opens, on the side away from the lifeline.
         """
         text = bar.label
-        width = text_width(bar.label)
-        x = bar.x + (width / 2 + 9) * bar.side
-        boxes = (Box(x, self.y(bar.opened) + dy, width, 14) for dy in (10, 24, -8))
+        width = text_width(bar.label) + GAP
+        x = bar.x + (width / 2 + 5) * bar.side
+        boxes = (self.box_inside(x, self.y(bar.opened) + dy, width) for dy in (10, 24, -8))
         box = self.space.reserve_first_free(boxes)
         return bar.svg(self.y) + (draw_text(text, box, "number") if box else "")
 
@@ -358,12 +368,12 @@ class Chart:
         left, right = (self.x[end] for end in link)
         x = (left + right) / 2
         line = f'd="M{left} {y}H{right}"'
-        self.space.reserve(Box(x, y - 7, 60, 26))  # covers the label and the cross
-        label = Box(x, y - 13, 60, 14)
+        text = row.link_label or ("link up" if row.is_link_up else "link down")
+        label = self.box_inside(x, y - 13, text_width(text) + GAP, 14)
+        self.space.reserve(label._replace(y=y - 7, height=26))  # covers the cross too
         if row.is_link_up:
-            text = draw_text(row.link_label or "link up", label)
-            return f'<path class="link-up" {line}/>{text}'
-        text = draw_text(row.link_label or "link down", label, "bad")
+            return f'<path class="link-up" {line}/>{draw_text(text, label)}'
+        text = draw_text(text, label, "bad")
         return f'<path class="link-down" {line}/>{draw_cross(x, y)}{text}'
 
     def draw_step(self, number: int, row: Row) -> str:

@@ -1,4 +1,4 @@
-"""The chart of a trace with one row for each run of natural steps.
+"""The chart of a trace with one row for each run of folded steps.
 
 A page has both charts, and shows one at a time. Its script always works on the whole trace.
 """

@@ -112,7 +112,7 @@ class TraceView:
     next_rows: tuple[Row, ...] = ()  # steps that may come next
     deviations_title: str = ""
     deviations: tuple[Passage, ...] = ()
-    folds: tuple[Passage, ...] = ()  # the runs of natural steps
+    folds: tuple[Passage, ...] = ()  # the runs of steps that a reader can skip
 
     @property
     def last(self) -> int:

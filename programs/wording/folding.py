@@ -19,9 +19,10 @@ from roamcheck.checker.core.traces.trace import Fold, Trace, TraceStep
 from roamcheck.checker.core.wording.changes import SlotChange
 from roamcheck.model.compiler.dialling import sends_of
 from roamcheck.nodes.interface import Close
+from roamcheck.programs.runtime.describe import Scene
 from roamcheck.programs.segments import Post, Segment
 
-from .steps import lives_around, task_moves
+from .steps import lives_around, programs_in, task_moves
 
 # By the kind of an orderly segment.
 VERBS = {"connect": "open", "accept": "open", "confirm": "open", "eof": "close", "close": "close"}
@@ -40,8 +41,13 @@ def kind_of(message: object) -> str:
     return "close" if isinstance(message, Close) else ""
 
 
-def is_orderly(message: object) -> bool:
-    return kind_of(message) in VERBS
+def verb_of(step: TraceStep, message: object) -> str | None:
+    """Return "open" or "close" for an orderly message of this step, and None for any other."""
+    return "open" if step.presenter.is_greeting(message) else VERBS.get(kind_of(message))
+
+
+def are_orderly(step: TraceStep, messages: Iterable[object]) -> bool:
+    return all(verb_of(step, message) for message in messages)
 
 
 def inputs_of(step: TraceStep) -> list[object]:
@@ -61,11 +67,41 @@ def traffic(step: TraceStep) -> Iterator[object]:
     yield from (message for _, _, message in discarded_sends(slots, step))
 
 
+def is_users_file(name: str) -> bool:
+    """Return whether `short_path` has named a file of the user's: a library's has a folder."""
+    return "/" not in name
+
+
+def library_moves(step: TraceStep) -> Iterator[SlotChange]:
+    """Yield the lines on tasks that run no code of the user's, or stay in one call of a library."""
+    before, after = lives_around(step)
+    were_up = programs_in(step.model, step.before, only_up=True)
+    for name, life in after.items():
+        if life is before[name]:
+            continue
+        old = before[name].scene if name in were_up else Scene()
+        places = {wait.task: wait.place for wait in old.waits}
+        internal = {task for task, place in places.items() if not is_users_file(place.line.file)}
+        for wait in life.scene.waits:
+            earlier = places.get(wait.task)
+            stays = earlier is not None and earlier.line == wait.place.line
+            if not is_users_file(wait.place.line.file) or (stays and wait.place.inside):
+                internal.add(wait.task)
+            else:
+                internal.discard(wait.task)
+        scenes = (
+            scene._replace(waits=tuple(wait for wait in scene.waits if wait.task in internal))
+            for scene in (old, life.scene)
+        )
+        yield from (SlotChange(name, text) for text in task_moves(*scenes))
+
+
 def routine_changes(step: TraceStep) -> Iterator[SlotChange]:
     """Yield the changes of a step that may go unmentioned, provided that its traffic is orderly.
 
     They are the lines about connections, messages in flight, tasks that move on, and orderly
-    requests. A changed attribute or file is not among them, and so keeps its step visible.
+    requests. A changed attribute or file is not among them, and so keeps its step visible. So does
+    a close that wakes the user's code, which may clean up what a later connection needs.
     """
     presenter = step.presenter
     assert isinstance(presenter, NodePresenter)
@@ -73,8 +109,10 @@ def routine_changes(step: TraceStep) -> Iterator[SlotChange]:
     yield from message_changes(step)
     # A life is a program's inputs so far, and is new if it ran. Its scene says where tasks wait.
     before, after = lives_around(step)
+    opens = all(verb_of(step, each) == "open" for each in inputs_of(step))
+    yield from library_moves(step)
     for name, life in after.items():
-        if life is not before[name]:
+        if opens and life is not before[name]:
             moves = task_moves(before[name].scene, life.scene)
             yield from (SlotChange(name, text) for text in moves)
     for slot, spec in enumerate(step.model.layout.slots):
@@ -82,20 +120,25 @@ def routine_changes(step: TraceStep) -> Iterator[SlotChange]:
         if spec.name.startswith("(links of "):
             queue: Any = step.after[slot]
             dials = (dial for request in queue for dial in sends_of(request))
-            if all(map(is_orderly, dials)):
+            if are_orderly(step, dials):
                 yield from presenter.slot_changes(step, slot, is_channel=False)
 
 
-def only_connects(step: TraceStep) -> bool:
-    """Return whether a step does nothing but open or close connections.
+def has_orderly_inputs(step: TraceStep) -> bool:
+    """Return whether a step is a part of a handshake or a close, whatever else it leads to.
 
     It must serve a request, deliver a segment, or tell a node that a connection has ended
-    ("notice"). All that it receives and sends must be orderly, and all its lines routine.
+    ("notice").
     """
     if served_request(step) is None and step.action not in (*DELIVERIES, "notice"):
         return False
     inputs = inputs_of(step)
-    if not inputs or not all(map(is_orderly, [*inputs, *traffic(step)])):
+    return bool(inputs) and are_orderly(step, inputs)
+
+
+def only_connects(step: TraceStep) -> bool:
+    """Return whether all that a step receives and sends is orderly, and all its lines routine."""
+    if not has_orderly_inputs(step) or not are_orderly(step, traffic(step)):
         return False
     return {*step.displayed_changes} <= {*routine_changes(step)}
 
@@ -103,11 +146,14 @@ def only_connects(step: TraceStep) -> bool:
 def summary(run: Sequence[TraceStep]) -> str:
     """Return the line for consecutive steps. Like one for several ticks, it has the last number.
 
-    For example: "a and b open and close connections (steps 3–8)". A single step keeps its headline.
+    A single step keeps its headline.
     """
     last = run[-1]
-    if len(run) == 1:
-        return f"{last.label:>4}  {last}"
+    return f"{last.label:>4}  {last if len(run) == 1 else connections_text(run)}"
+
+
+def connections_text(run: Sequence[TraceStep]) -> str:
+    """Say "a and b open and close connections (steps 3–8)"."""
     # Each node with its peer: the target of its request, or the sender of its input.
     ends = (
         (name, arguments[0].other if event == "served" else arguments[0])
@@ -116,33 +162,39 @@ def summary(run: Sequence[TraceStep]) -> str:
         if event in ("served", "receive")
     )
     *others, name = sorted({name for pair in ends for name in pair})
-    verbs = " and ".join(dict.fromkeys(VERBS[kind_of(inputs_of(step)[0])] for step in run))
+    verbs = " and ".join(dict.fromkeys(str(verb_of(step, inputs_of(step)[0])) for step in run))
     text = f"{', '.join(others)} and {name} {verbs} connections"
-    return f"{last.label:>4}  {text} (steps {run[0].number}–{last.number})"
+    return f"{text} (steps {run[0].number}–{run[-1].number})"
+
+
+def kept_steps(trace: Trace) -> set[int]:
+    """Return the steps that are never folded: the deviations, and the last step or the cycle."""
+    end = trace.length - 1 if trace.loop_start is None else trace.loop_start
+    deviating = (number for each in trace.deviation_texts for number in each.steps)
+    return {*deviating, *range(end + 1, trace.length + 1)}
 
 
 def folded(
-    trace: Trace, lines: Sequence[Iterable[str]], natural: Sequence[Fold]
+    trace: Trace, lines: Sequence[Iterable[str]], rounds: Sequence[Fold]
 ) -> Iterator[Iterable[str]]:
     """Yield the `lines` of each of `trace.merged_steps`; none for a step that another includes.
 
-    The last step and those of a cycle are the violation, so they keep theirs. `natural` are further
-    runs to fold, whatever their steps do.
+    `rounds` are further runs to fold, whatever their steps do.
 
     The merged steps are those displayed, with consecutive ticks as one. The result still has one
     entry for each, so a folded run gives empty ones and then its summary.
     """
-    end = trace.length - 1 if trace.loop_start is None else trace.loop_start
-    rows = zip(trace.merged_steps, lines, strict=True)
-    folds = {number: fold for fold in natural for number in fold.steps}
-    deviating = {number for each in trace.deviation_texts for number in each.steps}
+    kept = kept_steps(trace)
+    rows = zip(trace.merged_steps, map(list, lines), strict=True)
+    folds = {number: fold for fold in rounds for number in fold.steps}
 
-    def fold_of(step: TraceStep) -> Fold | bool:
-        if step.number > end or step.number in deviating:
+    def fold_of(step: TraceStep, text: Sequence[str]) -> Fold | bool:
+        if step.number in kept:
             return False
-        return folds.get(step.number) or only_connects(step)
+        is_bare_handshake = len(text) == 1 and has_orderly_inputs(step)
+        return folds.get(step.number) or is_bare_handshake or only_connects(step)
 
-    for fold, group in groupby(rows, lambda row: fold_of(row[0])):
+    for fold, group in groupby(rows, lambda row: fold_of(*row)):
         run, texts = zip(*group, strict=True)
         if fold:
             yield from [()] * (len(run) - 1)

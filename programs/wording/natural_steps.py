@@ -1,67 +1,112 @@
-"""Choose the steps of a trace with deviations that tell its story, and sum up the others.
+"""Choose the steps of a trace with deviations that a reader can skip.
 
-Most of such a trace is the natural run, which the user's own tests have seen. What matters is each
-deviation, what follows from it at once, the last changes of the user's data, and the end.
+Nobody knows which steps a violation depends on. A stale read changes nothing that a trace shows:
+its value lives in a local variable, or in a library, and does harm many steps later. So a step is
+never folded for being natural, or far from a deviation. Only two kinds of run are:
+
+* Steps that do nothing but open or close connections.
+* Idle rounds. Those repeat the round before them, message for message, and change none of the
+  user's data. The first round stays, so the fold only has to count the others.
+
+Jobs that one program runs in a row also share a line, which names them all.
 """
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator, Sequence
-from itertools import groupby, pairwise
+from collections.abc import Collection, Hashable, Iterator, Sequence
+from itertools import groupby
 
+from roamcheck.checker.core.presenter.tcp_text import step_end
 from roamcheck.checker.core.support.text import plural
 from roamcheck.checker.core.traces.elapsed import format_seconds, is_tick
-from roamcheck.checker.core.traces.fates import DELIVERIES
 from roamcheck.checker.core.traces.trace import Fold, Trace, TraceStep
-from roamcheck.checker.core.verdicts.deviation import DeviationKind
 from roamcheck.checker.core.wording.changes import slot_differences
 from roamcheck.nodes.interface import NodeState
-from roamcheck.programs.timing import JOB, RESUMING
+from roamcheck.nodes.values.identity import identity
 
-from .folding import VERBS, inputs_of, kind_of, only_connects, served_request
-from .steps import lives_around
+from .folding import connections_text, inputs_of, kept_steps, only_connects, traffic
+from .steps import is_loop_timeout, job_run_by, lives_around
 
-# How many steps stay visible, not counting those that only connect, close or let time pass.
-BEFORE_DEVIATION = 1
-AFTER_DEVIATION = 2
-AT_END = 2
-LAST_CHANGES = 3
 MIN_FOLD = 3  # a summary of fewer steps would save nothing
+MAX_ROUND = 200  # steps; each length is tried at each step
 
 
-def natural_folds(trace: Trace) -> Iterator[Fold]:
+def natural_folds(trace: Trace) -> list[Fold]:
+    """Return the folds of a page, in the order of the trace."""
     if trace.deviations is None:
-        return
-    shown = telling_steps(trace)
-    for is_shown, group in groupby(trace.merged_steps, lambda step: step.number in shown):
-        run = [*group]
-        if not is_shown and len(run) >= MIN_FOLD:
-            steps = range(run[0].number - run[0].count + 1, run[-1].number + 1)
-            yield Fold(steps, summary(len(steps), run))
+        return []
+    steps = trace.merged_steps
+    folds = [*idle_rounds(trace)]
+    taken = {*kept_steps(trace), *(number for fold in folds for number in fold.steps)}
+    for connects, group in groupby(steps, lambda s: s.number not in taken and only_connects(s)):
+        if connects and len(run := [*group]) >= MIN_FOLD:
+            folds.append(Fold(numbers_of(run), connections_text(run)))
+
+    def job_owner(step: TraceStep) -> str | None:
+        is_quiet_job = step.number not in taken and is_job(step) and not changes_data(step)
+        return step.arguments["node"] if is_quiet_job else None
+
+    for owner, group in groupby(steps, job_owner):
+        if owner is not None and len(run := [*group]) >= MIN_FOLD:
+            folds.append(Fold(numbers_of(run), jobs_text(run)))
+    return sorted(folds, key=lambda fold: fold.steps.start)
 
 
-def telling_steps(trace: Trace) -> Collection[int]:
-    events = [s for s in trace.steps if not is_tick(s.step) and not only_connects(s)]
-    numbers = [step.number for step in events]
-    shown = {trace.length, *numbers[-AT_END:]}
-    shown.update([step.number for step in events if changes_data(step)][-LAST_CHANGES:])
-    # Restarts, heals and the model's moves are natural too, but a reader would miss them.
-    shown.update(step.number for step in events if not step.step.kind.is_node_step)
-    for deviation in trace.deviation_texts:
-        shown.update(deviation.steps)
-        shown.update([n for n in numbers if n < deviation.steps[0]][-BEFORE_DEVIATION:])
-        later = [step for step in events if step.number > deviation.steps[0]]
-        shown.update(step.number for step in later[:AFTER_DEVIATION])
-        if deviation.kind is DeviationKind.FAULT:
-            # Both ends notice it, and then a timer usually begins the recovery.
-            shown.update([step.number for step in later if step.action == "notice"][:2])
-            shown.update([step.number for step in later if noun_of(step) == "timer"][:1])
-    if trace.loop_start is not None:
-        shown.update(range(trace.loop_start + 1, trace.length))
-    for step, following in pairwise(trace.steps):
-        if is_tick(step.step) and not is_tick(following.step) and following.number in shown:
-            shown.add(step.number)
-    return shown
+def numbers_of(run: Sequence[TraceStep]) -> range:
+    """Return the numbers of consecutive steps, of which the first may stand for several ticks."""
+    return range(run[0].number - run[0].count + 1, run[-1].number + 1)
+
+
+def idle_rounds(trace: Trace) -> Iterator[Fold]:
+    """Yield a fold for each run of whole rounds that repeat the visible round before them."""
+    steps = trace.merged_steps
+    kept = kept_steps(trace)
+    codes: dict[Hashable, int] = {}  # so that rounds are cheap to compare
+    keys = [codes.setdefault(likeness(step, kept), len(codes)) for step in steps]
+    visible_from = 0
+    start = 1
+    while start < len(steps):
+        lengths = range(1, min(start - visible_from, MAX_ROUND) + 1)
+        repeats = {length: repetitions(keys, start, length) for length in lengths}
+        length = max(lengths, key=lambda length: length * repeats[length])
+        run = steps[start : start + length * repeats[length]]
+        # Jobs of one name may do different things, such as the queries of a database.
+        if len(run) >= MIN_FOLD and not all(map(is_job, run)):
+            yield Fold(numbers_of(run), rounds_text(steps[start - length : start], run))
+            start += len(run)
+            visible_from = start
+        start += 1
+
+
+def is_job(step: TraceStep) -> bool:
+    return is_loop_timeout(step) and job_run_by(step) is not None
+
+
+def repetitions(keys: Sequence[int], start: int, length: int) -> int:
+    """Count how often the `length` keys before `start` follow each other again from there."""
+    end = start
+    while end < len(keys) and keys[end] == keys[end - length]:
+        end += 1
+    return (end - start) // length
+
+
+def likeness(step: TraceStep, kept: Collection[int]) -> Hashable:
+    """Return what two steps share if one repeats the other. One that must be shown is like none."""
+    if is_tick(step.step):
+        return step.number if step.number in kept else ("tick", step.seconds)
+    if step.number in kept or not step.step.kind.is_node_step or changes_data(step):
+        return step.number
+    before, after = lives_around(step)
+    scenes = [life.scene for name, life in after.items() if life is not before[name]]
+    # Tasks are numbered as they begin, so their names differ from round to round.
+    places = tuple(wait.place for scene in scenes for wait in scene.waits)
+    timers = tuple((timer.seconds, timer.place) for scene in scenes for timer in scene.fired)
+    cause = job_run_by(step) if is_loop_timeout(step) else identity(step.consumed)
+    messages = tuple(map(identity, (*inputs_of(step), *traffic(step))))
+    choices = tuple(step.presenter.choices(step))
+    # A step's own label may tell where a state stores the connection, which varies.
+    nodes = tuple(map(step.arguments.get, ("node", "from", "to")))
+    return step.action, nodes, step_end(step), cause, messages, places, timers, choices
 
 
 def changes_data(step: TraceStep) -> bool:
@@ -73,21 +118,18 @@ def changes_data(step: TraceStep) -> bool:
     return any(life.scene.files != after[name].scene.files for name, life in before.items())
 
 
-def summary(count: int, run: Sequence[TraceStep]) -> str:
-    """Say "9 natural steps: 1 dial, 4 messages, 1 timer in 2 s"."""
-    nouns = [*filter(None, map(noun_of, run))]
-    text = ", ".join(plural(nouns.count(noun), noun) for noun in dict.fromkeys(nouns))
-    seconds = sum(step.seconds for step in run)
+def rounds_text(first: Sequence[TraceStep], others: Sequence[TraceStep]) -> str:
+    """Say "steps 5–8 repeat 3 times in 6 s (steps 9–20)"."""
+    shown, folded = numbers_of(first), numbers_of(others)
+    subject = f"steps {shown[0]}–{shown[-1]} repeat" if shown[1:] else f"step {shown[0]} repeats"
+    times = plural(len(others) // len(first), "more time")
+    seconds = round(sum(step.seconds for step in others), 6)
     duration = f" in {format_seconds(seconds)}" if seconds else ""
-    return f"{count:,} natural steps{duration}: {text}".removesuffix(": ")
+    return f"{subject} {times}{duration} (steps {folded[0]}–{folded[-1]})"
 
 
-def noun_of(step: TraceStep) -> str | None:
-    """Return what a summary counts a step as. A handshake or a close counts once."""
-    if request := served_request(step):
-        return {"connect": "dial", "close": "close"}.get(kind_of(request), "message")
-    if step.action in DELIVERIES and not any(kind_of(each) in VERBS for each in inputs_of(step)):
-        return "message"
-    if step.action == "timeout" and step.consumed not in RESUMING:
-        return "job" if str(step.consumed).startswith(JOB) else "timer"
-    return None
+def jobs_text(run: Sequence[TraceStep]) -> str:
+    """Say "api: 4 jobs run: execute, commit (steps 3–6)"."""
+    names = ", ".join(dict.fromkeys(str(job_run_by(step)) for step in run))
+    span = f"steps {run[0].number}–{run[-1].number}"
+    return f"{run[0].arguments['node']}: {len(run)} jobs run: {names} ({span})"

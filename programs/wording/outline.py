@@ -1,7 +1,8 @@
 """A program's public attributes as traces show them: a copy from which the loop is cut off.
 
 Nearly every object of asyncio leads to the loop, and from there to all else. In the copy each is
-replaced by a few words, so that the usual printers and comparisons of class nodes apply.
+replaced by a few words, so that the usual printers and comparisons of class nodes apply. So is a
+library's *machinery*, such as a client or a pool, whose insides the user has never seen.
 
 A `Verbatim` holds such words, and prints as them.
 """
@@ -10,12 +11,15 @@ from __future__ import annotations
 
 import asyncio
 import gc
-from collections import deque
+from collections import defaultdict, deque
+from collections.abc import Mapping
+from functools import cache
+from inspect import CO_ASYNC_GENERATOR, CO_COROUTINE
 from itertools import count
 from types import CoroutineType, FrameType, FunctionType, MethodType, ModuleType
 from typing import Any
 
-from roamcheck.nodes.analysis.origins import Origin, module_origin
+from roamcheck.nodes.analysis.origins import Origin, module_origin, origin_of
 from roamcheck.nodes.inspection import (
     contents_of,
     is_a,
@@ -56,12 +60,18 @@ def outline(program: Any) -> Outline:
         # Leave out caches, private attributes, and what a library keeps in the user's objects.
         is_library = module_origin(type(value).__module__) is Origin.LIBRARY
         is_library |= label in COPIES.hold(program).shared.sealed_labels
+        is_library |= is_wrapper(COPIES.hold(program).shared.owned[label].target)
         is_internal = is_library or name.endswith("()") or "._" in name
         if is_own and not is_internal and not (type(value) is tuple and len(value) == RANDOM_WORDS):
             vars(result)[f"global {name}"] = copier.copy(value)
     for name in RULES:  # the verdict states them
         vars(result).pop(name, None)
     return result
+
+
+def is_wrapper(owner: object) -> bool:
+    """Return whether the owner of a global such as "charge.statistics" is a library's decorator."""
+    return type(owner) is FunctionType and origin_of(owner.__globals__) is not Origin.USER
 
 
 class Copier:
@@ -71,10 +81,18 @@ class Copier:
         self.program = program
         self.copies: dict[int, Any] = {id(program): Verbatim("<self>")}  # by address
         self.serials = count()
+        # A cache that outlasts the copy would keep the classes alive.
+        self.is_machinery = cache(is_machinery)
+        self.inherited_names = cache(inherited_names)
 
     def public_attributes(self, value: object) -> dict[str, Any]:
-        named = attributes(value).items()
-        return {name: self.copy(part) for name, part in named if not name.startswith("_")}
+        """Return copies of the attributes that the user knows, and of a mapping's items."""
+        named = attributes(value)
+        inherited = self.inherited_names(type(value))
+        shown = [name for name in named if not name.startswith("_") and name not in inherited]
+        if inherited and is_a(value, Mapping):  # its library keeps the items in an attribute
+            shown += [name for name, part in named.items() if is_a(part, dict)][:1]
+        return {name: self.copy(named[name]) for name in shown}
 
     def copy(self, value: Any) -> Any:
         """Return a value with all that leads to the event loop replaced by summaries.
@@ -123,8 +141,9 @@ class Copier:
     def leads_to_loop(self, value: object) -> bool:
         """Return whether a value refers, however indirectly, to something that must be cut off.
 
-        That is the program, running code, or an object of asyncio or of the virtual loop. A value
-        too large to search counts too. Classes and modules are skipped: they lead everywhere.
+        That is the program, running code, machinery, or an object of asyncio or of the virtual
+        loop. A value too large to search counts too. Classes and modules are skipped: they lead
+        everywhere.
         """
         queue = [value]
         seen = set()
@@ -136,6 +155,8 @@ class Copier:
                 part is self.program
                 or is_a(part, CoroutineType | FrameType)
                 or f"{type(part).__module__}.".startswith(LOOP_MODULES)
+                or self.is_machinery(type(part))
+                or self.inherited_names(type(part))
                 or len(seen) > MAX_VISITS
             ):
                 return True
@@ -147,6 +168,40 @@ class Copier:
 
 class Queue(list[Any]):
     """The items of an `asyncio.Queue`."""
+
+
+def is_machinery(kind: type) -> bool:
+    """Return whether a class of a library does work, rather than hold the user's data.
+
+    Such a class has asynchronous methods, or is opened and closed by `with`. One of the latter that
+    compares by content is data. The standard library's locks and files have short texts.
+    """
+    if module_origin(kind.__module__) in (Origin.USER, Origin.STANDARD):
+        return False
+    members = {name: part for base in kind.__mro__[-2::-1] for name, part in vars(base).items()}
+    functions = (part for part in members.values() if type(part) is FunctionType)
+    if any(each.__code__.co_flags & (CO_COROUTINE | CO_ASYNC_GENERATOR) for each in functions):
+        return True
+    return "__exit__" in members and "__eq__" not in members
+
+
+def inherited_names(kind: type) -> set[str]:
+    """Return the names that a user's class gets from a library's, and does not mention itself.
+
+    A stand-in that extends a library's server thus shows its data, but not that server's settings.
+    """
+    if module_origin(kind.__module__) is not Origin.USER:
+        return set()
+    names: dict[Origin, set[str]] = defaultdict(set)
+    for base in kind.__mro__:
+        members = vars(base)
+        functions = (part for part in members.values() if type(part) is FunctionType)
+        used = (name for function in functions for name in function.__code__.co_names)
+        declared = members.get("__annotations__")
+        names[module_origin(base.__module__)].update(
+            members, used, declared if type(declared) is dict else ()
+        )
+    return names[Origin.LIBRARY] - names[Origin.USER]
 
 
 def empty_instance(kind: type) -> object | None:

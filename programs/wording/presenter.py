@@ -40,9 +40,9 @@ from roamcheck.programs.runtime.describe import bytes_text, segment_text
 from roamcheck.programs.segments import Post, Segment
 
 from .deviations import deviation_texts
-from .folding import folded, served_request
+from .folding import folded, is_users_file, served_request
 from .lines import causes_in, exit_cause, with_sending_lines
-from .natural_steps import natural_folds
+from .natural_steps import idle_rounds, natural_folds
 from .silence import silence_notes
 from .slowness import Advice, slowness_advice
 from .steps import (
@@ -113,7 +113,9 @@ class ProgramPresenter(NodePresenter):
         Programs start before step 1, so this is shown as step 0. It also says which have paused
         with their loop still busy, and which have crashed while starting.
         """
-        tasks = [f"{INDENT}{t['node']}: {t['task']} {t['text']}" for t in trace.tasks(0)]
+        is_compact = trace.deviations is not None and not trace.shows_every_step
+        shown = (t for t in trace.tasks(0) if is_users_file(t["at"]) or not is_compact)
+        tasks = [f"{INDENT}{t['node']}: {t['task']} {t['text']}" for t in shown]
         paused = paused_programs(trace.model, trace.vectors[0])
         tasks += [f"{INDENT}{name}: {OVERLAP}" for name in paused]
         with self.rerunning():
@@ -157,6 +159,12 @@ class ProgramPresenter(NodePresenter):
         return self.transcript.title(message.data, self.step_number, sender, receiver)
 
     @override
+    def is_greeting(self, message: Any) -> bool:
+        if self.transcript is None or not isinstance(message, Segment):
+            return False
+        return self.transcript.is_greeting(message.data, self.step_number)
+
+    @override
     def decodings(self, trace: Trace) -> Mapping[int, Decoded]:
         from .protocols.transcript import Transcript
 
@@ -166,12 +174,6 @@ class ProgramPresenter(NodePresenter):
             if (text := super().description(transcript.messages[index].payload)) is not None:
                 decodings[index] = decoded._replace(text=text, label=text)
         return decodings
-
-    @override
-    def is_greeting(self, message: Any) -> bool:
-        if self.transcript is None or not isinstance(message, Segment):
-            return False
-        return self.transcript.is_greeting(message.data, self.step_number)
 
     @override
     def describes_messages(self, state: State) -> bool:
@@ -254,14 +256,18 @@ class ProgramPresenter(NodePresenter):
 
     @override
     def join(self, trace: Trace, steps: Sequence[Iterable[str]]) -> str:
-        """Join the lines of all steps, with one for each run that is natural, opens or closes."""
+        """Join the lines of all steps, with one for each run that repeats, opens or closes."""
         with self.rerunning_trace():
             if trace.shows_every_step:
                 return super().join(trace, steps)
-            natural = self.natural_folds(trace)
-            text = super().join(trace, [*folded(trace, steps, natural)])
-        hint = note_lines("roamcheck replay --to steps shows the folded steps") if natural else []
-        return "\n".join([text, *hint])
+            if trace.deviations is None:
+                return super().join(trace, [*folded(trace, steps, ())])
+            from .compact_steps import CompactSteps
+
+            rounds = [*idle_rounds(trace)]
+            short = [*CompactSteps(trace).lines(steps, rounds)]
+            text = super().join(trace, [*folded(trace, short, rounds)])
+        return "\n".join([text, *note_lines("roamcheck replay --to steps shows each step in full")])
 
     @contextmanager
     def rerunning_trace(self) -> Iterator[None]:
@@ -277,7 +283,7 @@ class ProgramPresenter(NodePresenter):
     @override
     def natural_folds(self, trace: Trace) -> Sequence[Fold]:
         with self.rerunning_trace():
-            return [*natural_folds(trace)]
+            return natural_folds(trace)
 
     def advice(self, trace: Trace) -> list[Advice]:
         has_latency = self.network is not None and self.network.latency is not None
@@ -317,7 +323,7 @@ class ProgramPresenter(NodePresenter):
 
         Other traces have no `waiting_tasks`. One with a `loop_start` ends where its cycle begins.
         """
-        lines = []
+        lines: list[str] = []
         for node, tasks in groupby(trace.waiting_tasks, itemgetter("node")):
             shown = [*tasks]
             internal = [task for task in shown if not is_users_file(task["at"])]

@@ -1,4 +1,4 @@
-"""A counterexample begins with its deviations, and folds the natural steps."""
+"""A counterexample begins with its deviations, and folds only what is idle."""
 
 import json
 import re
@@ -57,11 +57,11 @@ def reported(tmp_path_factory):
 def test_replay_tells_the_same_story_and_can_unfold_it(reported):
     (deviation,) = reported["deviations"]
     folded = roamcheck("replay", reported["trace"], "--model", MODEL).stdout
-    assert f"{deviation['text']} (step 11) 0 the programs start" in " ".join(folded.split())
-    assert "   …  8 natural steps: 1 dial, 5 messages\n   9  " in folded
+    assert f"{deviation['text']} (step 15) 0 the programs start" in " ".join(folded.split())
+    assert "   …  steps 4–5 repeat 3 more times (steps 6–11)\n  12  " in folded
     assert "--to steps" in folded
     whole = roamcheck("replay", reported["trace"], "--model", MODEL, "--to", "steps").stdout
-    assert re.findall(r"^ +(\d+)  ", whole, re.MULTILINE) == [*map(str, range(12))]
+    assert re.findall(r"^ +(\d+)  ", whole, re.MULTILINE) == [*map(str, range(16))]
 
 
 @pytest.mark.parametrize(

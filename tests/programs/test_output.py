@@ -60,8 +60,21 @@ def test_steps_that_only_open_or_close_connections_share_a_line():
     text = str(trace)
     assert trace.length == 10
     assert "   1  client dials server:7000\n   2  " in text
-    assert "   7  client and server close and open connections (steps 5–7)\n   8  " in text
+    assert "on connection 0\n        client: main waits for a connection" in text  # a close
     assert text.count("client→server: + b'hi\\n'") == 2
+
+    def second_is_silent(server):
+        return not server.served
+
+    class Eager(Client):
+        async def main(self):
+            await asyncio.open_connection("server", 7000)
+            await super().main()
+
+    nodes = {"client": Eager(), "server": Server()}
+    network = Network(nodes, transport="tcp", always=[second_is_silent])
+    (trace,) = check(network, first=True, audit=0).traces.values()
+    assert "client and server open connections (steps 1–" in str(trace)
 
 
 def test_an_accept_that_changes_an_attribute_is_not_folded():

@@ -27,7 +27,7 @@ class Client(Program):
 
     async def main(self):
         reader, writer = await asyncio.open_connection("server", 80)
-        for _ in range(3):
+        for _ in range(5):
             writer.write(b"hello")
             await reader.read(100)
         writer.write(b"<b>")

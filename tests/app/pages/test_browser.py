@@ -95,19 +95,19 @@ def test_clicking_nodes_messages_and_steps_shows_details(tab: Any, trace_url: st
     assert tab.locator("#more").inner_text() == ""
 
 
-def test_natural_steps_unfold_when_one_is_selected(tab: Any, tmp_path: Path) -> None:
+def test_idle_rounds_unfold_when_one_is_selected(tab: Any, tmp_path: Path) -> None:
     trace = deviating_trace()
     trace.save(tmp_path / "trace.jsonl")
     tab.goto(export.write_page(trace, tmp_path / "trace.jsonl").as_uri())
     assert "b'<b>' from client to server is delayed" in tab.locator(".deviations").inner_text()
     rows = tab.locator("ol li:visible")
-    assert rows.count() == 5
+    assert rows.count() == 11
     tab.locator(".wide .folded .m text", has_text="<b>").click()
     assert tab.locator("#more h2").inner_text() == "b'<b>' from client to server"
     tab.locator("[data-fold] em").click()
     assert rows.count() == trace.length + 1
     tab.locator("#unfold").uncheck()
-    assert rows.count() == 5
+    assert rows.count() == 11
     selected = tab.locator("ol [aria-current]").bounding_box()
     assert tab.locator("#band").bounding_box()["y"] == selected["y"]
 

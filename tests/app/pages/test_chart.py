@@ -2,15 +2,18 @@
 
 from dataclasses import dataclass, replace
 from itertools import combinations
+from xml.etree import ElementTree
 
 import pytest
 
 from roamcheck import Network, Tell, Walk, check
-from roamcheck.app.pages.chart import Box, Chart, fit_chart
+from roamcheck.app.pages.chart import Box, Chart, fit_chart, text_width
 from roamcheck.app.pages.export import view_of
+from roamcheck.app.pages.folding import folded_view
 from roamcheck.app.pages.labels import message_labels
 from roamcheck.app.pages.view import INITIAL_ROW, Row
 from roamcheck.checker.core.presenter.export import step_records
+from support.deviating import deviating_trace
 
 
 @dataclass(frozen=True)
@@ -92,3 +95,29 @@ def test_link_down_text_is_reworded_for_display_but_unchanged_in_json():
     trace = dropped_burst(1)
     assert view_of(trace).rows[2].changes == ("c: link to a goes down",)
     assert {"slot": "c", "what": "its link to a falls"} in step_records(trace)[1]["changes"]
+
+
+def drawn_texts(svg):
+    """Return a box for each text of a chart, from its markup rather than from the layout."""
+    texts = ElementTree.fromstring(svg).iter("text")
+    return [Box(float(t.get("x")), float(t.get("y")), text_width(t.text), 13) for t in texts]
+
+
+@pytest.mark.integration
+@pytest.mark.parametrize("flaw", ["delay", "merge", "fault"])
+def test_no_two_texts_of_a_chart_of_programs_overlap(flaw):
+    view = view_of(deviating_trace(flaw))
+    labels = ("POST /charges 8840718e-6569-413f… #1", "POST /charges #1")
+    view = replace(
+        view,
+        arrows=tuple(replace(arrow, labels=labels) for arrow in view.arrows),
+        rows=tuple(replace(row, link_label="connect #1000") for row in view.rows),
+    )
+    wide = fit_chart(view)
+    assert len(wide.labels) == len(view.arrows)
+    for each in (view, folded_view(view)):
+        for pitch in (wide.pitch, 100, 60):
+            chart = Chart(each, pitch, wide.row_height)
+            boxes = drawn_texts(chart.svg())
+            assert not [pair for pair in combinations(boxes, 2) if Box.overlaps(*pair)]
+            assert all(box.width / 2 <= box.x <= chart.width - box.width / 2 for box in boxes)

@@ -399,7 +399,7 @@ def decide(path: str, frame: FrameType | None, arguments: tuple[Any, ...]) -> ob
         from . import drivers
 
         call = drivers.library_call(frames[0])
-        name = name if call is None else call.name
+        name = call.name if call is not None and call.name else name
         if name in block.harmless:
             return None
         advice = drivers.advice(call, has_stubs=getattr(CURRENT.value, "node", None) is not None)

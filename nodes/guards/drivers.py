@@ -84,11 +84,14 @@ class LibraryCall(NamedTuple):
     is_awaited: bool = False
 
 
+UNNAMED = LibraryCall("", can_be_stubbed=False)
+
+
 def library_call(frame: FrameType) -> LibraryCall | None:
     """Return the call by which the user's code has entered the library that `frame` belongs to.
 
     Only the user's line tells which name to stub: `psycopg.connect` and `Connection.connect` run
-    the same code, and a stub for one leaves the other as it is.
+    the same code, and a stub for one leaves the other as it is. Return None in a library's task.
     """
     entry = None
     for each, _ in walk_stack(frame):
@@ -102,7 +105,7 @@ def library_call(frame: FrameType) -> LibraryCall | None:
         if origin is Origin.LIBRARY:
             entry = each
     if entry is None:
-        return None
+        return UNNAMED
     name = entry.f_code.co_qualname
     return LibraryCall(
         f"{entry.f_globals['__name__']}.{name}", "<" not in name, is_coroutine(entry)

@@ -1,5 +1,6 @@
 """How traces show values, shared objects, choices and the node for which a property fails."""
 
+import re
 from dataclasses import dataclass, field
 from enum import Enum
 
@@ -9,6 +10,10 @@ from roamcheck import Inject, Network, Node, check
 from roamcheck.app.pages.network_presenter import change_lines, describe_outcome
 from roamcheck.checker.core.presenter import export
 from roamcheck.checker.core.wording import readable
+
+
+def without_lines(text):
+    return re.sub(r" \(at [^()]+:\d+\)", "", text)
 
 
 class Status(Enum):
@@ -99,13 +104,13 @@ def test_value_is_shown_as_its_author_would(message, text, monkeypatch):
     if isinstance(message, Endless):
         monkeypatch.setattr(readable, "MAX_REPR_SECONDS", 0.01)
     trace = keeping(message)
-    assert [line.strip() for line in repr(trace).splitlines()] == [
+    assert [line.strip() for line in without_lines(repr(trace)).splitlines()] == [
         f"1  a receives input {text}",
         f"a: last: None → {text}",
         "empty is violated: it is false for a",
         f"a = Keeper(last={text})",
     ]
-    assert change_lines(trace.steps[0]) == [f"a: last: None → {text}"]
+    assert change_lines(trace.steps[0], trace.system.presenter) == [f"a: last: None → {text}"]
 
 
 def test_stored_texts_keep_their_wording():
@@ -146,7 +151,7 @@ class Owner(Node):
 
 def test_shared_objects_hidden_attributes_and_choices():
     trace = counterexample(Network({"a": Owner()}, moves=[Inject("a", 0)], always=[empty]))
-    assert [*map(str, trace.steps[0].displayed_changes)] == [
+    assert [without_lines(str(change)) for change in trace.steps[0].displayed_changes] == [
         "a: chooses 8 among 7, 8",
         "a: current: <self.boxes[1]> → <self.boxes[2]>",
         "a: boxes[1].item: 1 → 5",

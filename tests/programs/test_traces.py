@@ -113,7 +113,7 @@ def test_a_step_names_its_timers_and_the_public_attributes(stuck):
     assert "a: transfer waits for 2 s at `await asyncio.sleep(2)`" in lines
     for task in ("transfer", "transfer#2"):
         assert f"a: the 2 s timer from `await asyncio.sleep(2)` fires and wakes {task}" in lines
-    assert "a: accounts['x'].balance: 0 → -1" in lines
+    assert any(line.startswith("a: accounts['x'].balance: 0 → -1 (at `") for line in lines)
 
 
 def test_no_output_shows_the_loop(stuck, tmp_path):

@@ -29,13 +29,15 @@ from importlib import import_module
 from queue import Queue
 from typing import TYPE_CHECKING, Any, NamedTuple, Protocol
 
-from roamcheck.nodes.class_node import CURRENT, Effects, Node, handler_effects
+from roamcheck.nodes.class_node import CURRENT, Effects, Node, handler_effects, reachable
+from roamcheck.nodes.inspection import is_a
 from roamcheck.nodes.objects.freezing import freeze
 from roamcheck.nodes.overriding import override
 from roamcheck.programs.timing import JOB
 
 from .addresses import Address
 from .lasting import watched_by
+from .precision import precision_of
 from .refusals import BLOCKING, JOB_WAITS, RUNNING, Refused, refuse, stop
 from .sockets.endpoint import Socket, may_happen
 from .sockets.kernel import Kernel
@@ -52,6 +54,7 @@ ATOMIC = "each executor job of {} runs in one piece, with no thread switch"
 INSTANT = "executor jobs of {} take no time, except in time.sleep"
 REPEATED = "a job of {} that dials runs again from its start when the answer comes"
 UNDONE = "what a job of {} does before it dials takes effect only when its last answer comes"
+UNREADABLE = "no job of {} changes an unreadable object before it dials"
 INIT_EXECUTOR = ThreadPoolExecutor.__init__
 RESULT = Future.result
 
@@ -72,6 +75,13 @@ class JobLoop(Protocol):
 
 class JobOwner(Protocol):
     _loop: JobLoop  # of the program, which each stub gets as its first argument
+
+
+class ShowsContents:
+    """A stand-in that cannot be frozen, but can show whether a job has changed it."""
+
+    def _contents(self) -> bytes:
+        raise NotImplementedError
 
 
 class Unanswered(BaseException):
@@ -396,8 +406,13 @@ def program_state() -> object:
     def state() -> object:
         # Swapping the program's globals out stores them in the node, where `freeze` finds them.
         with effects.references.globals.applied(None):
-            form = freeze(effects.node, effects.references, lenient=True).form
-        return form, len(effects.sends)
+            frozen = freeze(effects.node, effects.references, lenient=True)
+            hidden = []
+            if frozen.unreadable:
+                precision_of(effects).assume(effects.name, UNREADABLE)
+                parts = reachable(effects.node)
+                hidden = sorted(each._contents() for each in parts if is_a(each, ShowsContents))
+        return frozen.form, hidden, len(effects.sends)
 
     return effects.unguarded(state)  # the guards must not see the checker's own calls
 

@@ -38,6 +38,7 @@ from roamcheck.nodes.guards.outside import NAMES_ANOTHER_FILE, names_a_file
 from roamcheck.nodes.overriding import override
 from roamcheck.programs.disk import calls
 from roamcheck.programs.disk.tree import Detail, own_disk, portable, refuse_real
+from roamcheck.programs.runtime.jobs import ShowsContents
 from roamcheck.programs.runtime.readers import Reader
 from roamcheck.programs.runtime.refusals import RUNNING
 
@@ -249,7 +250,7 @@ class Connection(Shortcuts, Mirror, sqlite3.Connection):
         return Detail(self._session.clock, super().total_changes).read()
 
 
-class MemoryConnection(Shortcuts, sqlite3.Connection):
+class MemoryConnection(Shortcuts, ShowsContents, sqlite3.Connection):
     """A connection without a file, such as ":memory:". It needs only its thread and its clock."""
 
     _stored_label = ""  # in traces, as for any class of the standard library
@@ -266,6 +267,13 @@ class MemoryConnection(Shortcuts, sqlite3.Connection):
                 database += "&mode=memory"
         super().__init__(database, **options)
         add_functions(self, lambda function: function)  # the program's time and randomness
+
+    @override
+    def _contents(self) -> bytes:
+        try:
+            return sqlite3.Connection.serialize(self)[100:]  # the header counts the commits
+        except sqlite3.Error:  # it is empty or closed
+            return b""
 
 
 class MemoryCursor(sqlite3.Cursor):

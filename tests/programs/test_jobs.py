@@ -217,6 +217,20 @@ def test_a_job_that_cannot_run_in_one_piece_is_refused(work, reason, tmp_path):
         checked(tmp_path, f"await asyncio.to_thread(lambda: {work})", [""])
 
 
+def test_a_write_to_a_database_in_memory_is_not_repeated_unnoticed(tmp_path):
+    body = """
+import sqlite3
+db = sqlite3.connect(":memory:", check_same_thread=False)
+db.execute("create table t(a)")
+def dial():
+    db.execute("insert into t values (1)")
+    socket.create_connection(("echo", 1))
+await asyncio.to_thread(dial)
+"""
+    with pytest.raises(ModelError, match="cannot be undone"):
+        checked(tmp_path, body, [""])
+
+
 @pytest.mark.integration
 def test_a_job_whose_dial_depends_on_a_later_change_is_refused(tmp_path):
     body = """

@@ -12,7 +12,7 @@ from __future__ import annotations
 import asyncio
 import gc
 from collections import defaultdict, deque
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from functools import cache
 from inspect import CO_ASYNC_GENERATOR, CO_COROUTINE
 from itertools import count
@@ -60,8 +60,9 @@ def outline(program: Any) -> Outline:
         # Leave out caches, private attributes, and what a library keeps in the user's objects.
         is_library = module_origin(type(value).__module__) is Origin.LIBRARY
         is_library |= label in COPIES.hold(program).shared.sealed_labels
-        is_library |= is_wrapper(COPIES.hold(program).shared.owned[label].target)
         is_internal = is_library or name.endswith("()") or "._" in name
+        if is_own and not is_internal and "." in name:
+            is_internal = is_on_wrapper(program, label)
         if is_own and not is_internal and not (type(value) is tuple and len(value) == RANDOM_WORDS):
             vars(result)[f"global {name}"] = copier.copy(value)
     for name in RULES:  # the verdict states them
@@ -69,9 +70,19 @@ def outline(program: Any) -> Outline:
     return result
 
 
-def is_wrapper(owner: object) -> bool:
-    """Return whether the owner of a global such as "charge.statistics" is a library's decorator."""
-    return type(owner) is FunctionType and origin_of(owner.__globals__) is not Origin.USER
+def is_on_wrapper(program: Any, label: str) -> bool:
+    """Return whether a global such as "charge.statistics" is kept by a library's decorator.
+
+    Its target is the decorator's function, or a container among that function's attributes.
+    """
+    shared = COPIES.hold(program).shared
+    target = shared.owned[label].target
+    functions = (w.target for w in shared.scan.watches if type(w.target) is FunctionType)
+    return any(
+        origin_of(function.__globals__) is not Origin.USER
+        for function in functions
+        if any(part is target for part in (function, *vars(function).values()))
+    )
 
 
 class Copier:
@@ -82,8 +93,8 @@ class Copier:
         self.copies: dict[int, Any] = {id(program): Verbatim("<self>")}  # by address
         self.serials = count()
         # A cache that outlasts the copy would keep the classes alive.
-        self.is_machinery = cache(is_machinery)
-        self.inherited_names = cache(inherited_names)
+        self.is_machinery: Callable[[type], bool] = cache(is_machinery)
+        self.inherited_names: Callable[[type], set[str]] = cache(inherited_names)
 
     def public_attributes(self, value: object) -> dict[str, Any]:
         """Return copies of the attributes that the user knows, and of a mapping's items."""

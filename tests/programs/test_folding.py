@@ -165,7 +165,9 @@ def counted(function):
     @functools.wraps(function)
     def wrapper():
         wrapper.pool_size = 3
+        wrapper.statistics["pool_size"] = 3
         return function()
+    wrapper.statistics = {}
     return wrapper
 """
 SERVICE = """

@@ -33,6 +33,10 @@ class Digested:
         """Return the digest for files and for numbering outcomes: one without private names."""
         return self.digest
 
+    def unsorted_portable_digest(self) -> str:
+        """Return the `portable_digest` of releases up to 0.5, which kept the order of classes."""
+        return self.portable_digest()
+
     def has_released_digest(self) -> bool:
         """Return whether releases up to 0.4 computed the same `portable_digest`."""
         return True

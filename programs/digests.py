@@ -20,7 +20,7 @@ from types import FunctionType
 
 from roamcheck.nodes.analysis.origins import Origin, is_user_code, module_name, module_origin
 from roamcheck.nodes.objects.adapters import FRAMES
-from roamcheck.nodes.objects.forms import LINK, MAPPING, REFERENCE, Record, Term, digest
+from roamcheck.nodes.objects.forms import LINK, MAPPING, REFERENCE, TUPLE, Record, Term, digest
 from roamcheck.nodes.objects.portable import MAX_DEPTH, PROGRAM_FIELDS, Label, Summarizer
 from roamcheck.nodes.overriding import override
 from roamcheck.programs.disk.files import FileIO
@@ -87,7 +87,19 @@ class ProgramSummarizer(Summarizer):
             }
             names = stored.keys()
             values = stored.values()
+        elif self.sorts_classes and is_of_library(kind):
+            values = map(self.with_sorted_classes, values)
         return super().record((style, name, content, names, values), depth)
+
+    def with_sorted_classes(self, term: Term) -> Term:
+        """Classes hash by address, so redis-py's `tuple(set(errors))` differs between processes."""
+        if type(term) is tuple and term[0] == TUPLE and all(map(self.is_class, term[1])):
+            return TUPLE, tuple(sorted(term[1]))
+        return term
+
+    def is_class(self, term: Term) -> bool:
+        is_reference = type(term) is tuple and term[0] == REFERENCE
+        return is_reference and isinstance(self.references.resolve(term[1]), type)
 
 
 class DetailedSummarizer(ProgramSummarizer):
@@ -102,8 +114,7 @@ class DetailedSummarizer(ProgramSummarizer):
     @override
     def record(self, record: Record, depth: int) -> Term:
         """Leave out a library's objects, whose caches depend on what the process has run before."""
-        kind = self.references.resolve(record[1])
-        if module_origin(module_name(kind)) is Origin.LIBRARY and not is_program_class(kind):
+        if is_of_library(self.references.resolve(record[1])):
             return ""
         return super().record(record, depth)
 
@@ -140,6 +151,10 @@ class DetailedSummarizer(ProgramSummarizer):
 
     def linked_records(self, terms: tuple[Term, ...]) -> list[Record]:
         return [self.form[term[1] + 1] for term in terms if type(term) is tuple and term[0] == LINK]
+
+
+def is_of_library(kind: object) -> bool:
+    return module_origin(module_name(kind)) is Origin.LIBRARY and not is_program_class(kind)
 
 
 def is_runtime(item: object) -> bool:

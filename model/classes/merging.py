@@ -77,6 +77,12 @@ class MergedSnapshot(Snapshot):
     def portable_digest(self) -> str:
         return repr((self.portable_summary[0], self.variants[0].timers, self.has_failed))
 
+    def unsorted_portable_digest(self) -> str:
+        state = self.variants[0]
+        summarizer = state.summarizer()
+        summarizer.sorts_classes = False
+        return repr((summarizer.summary(), state.timers, self.has_failed))
+
     def has_released_digest(self) -> bool:
         return self.portable_summary[1]
 

@@ -97,6 +97,7 @@ class Summarizer:
         self.references = references
         self.linked: dict[tuple[int, int], Term] = {}  # by record number and remaining depth
         self.is_as_released = True  # false once it has omitted what releases up to 0.4 included
+        self.sorts_classes = True  # in a library's objects, unlike releases up to 0.5
 
     def summary(self) -> str:
         return digest(self.term(self.form[0], MAX_DEPTH))

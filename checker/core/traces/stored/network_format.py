@@ -17,6 +17,7 @@ import sys
 from collections.abc import Mapping
 from dataclasses import is_dataclass
 from enum import Enum
+from functools import partial
 from hashlib import sha256
 from typing import TYPE_CHECKING, Any
 
@@ -63,25 +64,26 @@ def exact_digest(state: State) -> str:
     return short_hash(canonical(without_origin(state)))
 
 
-def portable_digest(state: State) -> str:
+def portable_digest(state: State, sorts_classes: bool = True) -> str:
     """Return a coarser digest of the state, which is the same in every version of Python."""
     # An unordered channel is sorted by exact digests, so the order within a slot is left out.
+    text = partial(portable_text, sorts_classes=sorts_classes)
     slots = [
-        sorted(map(portable_text, value)) if type(value) is tuple else portable_text(value)
+        sorted(map(text, value)) if type(value) is tuple else text(value)
         for value in without_origin(state)
     ]
     return short_hash(json.dumps(slots).encode())
 
 
-def portable_text(value: Any) -> str:
+def portable_text(value: Any, sorts_classes: bool) -> str:
     if type(value) in SCALARS:
         return ascii(value)  # what `repr` escapes depends on the version of Unicode
     if isinstance(value, Digested):
-        return value.portable_digest()
+        return value.portable_digest() if sorts_classes else value.unsorted_portable_digest()
     if isinstance(value, Enum):
         return ascii(value._name_)
     if isinstance(value, tuple | frozenset) or is_dataclass(type(value)):
-        return digest_text(value, portable_text)
+        return digest_text(value, partial(portable_text, sorts_classes=sorts_classes))
     from roamcheck.nodes.objects.portable import portable_value_digest  # most models need none
 
     return portable_value_digest(value)

@@ -121,7 +121,8 @@ class NetworkRecording(Recording):
             return False
         if self.is_followed_portably:
             portable = self.inputs["portable_digests"]
-            return number < len(portable) and portable[number] == portable_digest(state)
+            digests = (portable_digest(state, sorts_classes) for sorts_classes in (True, False))
+            return number < len(portable) and portable[number] in digests
         exact = self.inputs.get("exact_digests") or ()
         if number < len(exact) and "python" not in self.inputs:  # written by release 0.2
             return former_digests(state) == (exact[number], self.stored_digest(number))

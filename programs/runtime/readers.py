@@ -210,7 +210,7 @@ READERS: dict[type, Reader] = {
 }
 
 
-def read_engine(engine: Any) -> Iterator[object]:
+def read_engine(engine: Any) -> list[object]:
     """Read an engine of SQLAlchemy by its pool. Whoever has taken a connection is unreadable."""
     pool = engine.pool
     kind = type(pool).__name__
@@ -223,13 +223,18 @@ def read_engine(engine: Any) -> Iterator[object]:
         records = []
     else:
         raise UnsupportedState(f"a {kind}")
-    yield from (kind, engine.url.render_as_string(), dict(engine.get_execution_options()))
-    yield vars(pool).get("_overflow")  # counts the connections, so that a leak shows
+    parts: list[object] = [
+        kind,
+        engine.url.render_as_string(),
+        dict(engine.get_execution_options()),
+    ]
+    parts.append(vars(pool).get("_overflow"))  # counts the connections, so that a leak shows
     for each in records:
-        yield from (each.driver_connection, each.fresh, vars(each).get("info"))
+        parts += each.driver_connection, each.fresh, vars(each).get("info")
         # The times by which the pool decides whether to replace the connection.
         if pool._recycle > -1 or pool._invalidate_time or each._soft_invalidate_time:
-            yield each.starttime, pool._invalidate_time, each._soft_invalidate_time
+            parts.append((each.starttime, pool._invalidate_time, each._soft_invalidate_time))
+    return parts
 
 
 class EngineParts(list[object]):

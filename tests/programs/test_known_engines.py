@@ -62,3 +62,13 @@ def test_an_idle_engine_closes_a_cycle_under_a_stated_assumption(is_global):
 def test_the_state_of_a_pooled_connection_counts(is_global):
     network = Network({"poller": Poller(is_global, rows=8)}, eventually_always=[is_done])
     assert check(network, deviations=0).ok
+
+
+class Keeper(Program):
+    async def main(self):
+        self.engine = sqlalchemy.create_engine("sqlite://", poolclass=sqlalchemy.StaticPool)
+        await asyncio.sleep(1)
+
+
+def test_an_engine_with_another_pool_is_merely_unreadable():
+    assert check(Network({"keeper": Keeper()}, always=[lambda keeper: True]), deviations=0).ok

@@ -29,6 +29,7 @@ import gc
 import weakref
 from collections import deque
 from collections.abc import Callable, Sequence
+from contextlib import suppress
 from functools import cached_property
 from typing import Any, NamedTuple, cast
 
@@ -241,12 +242,17 @@ class ProgramTable(table.LocalStateTable):
         derivation: Derivation,
         is_guarded: bool,
         runner: type[ScriptedCall] = ProgramCall,
+        is_warm: bool = False,
     ) -> Ran:
         """Restore a node, run one step, and keep the resulting program as a spare.
 
         The step runs again if it shows that it needed more preparation: it has changed a global of
         which it had no copy, or put into a set an object that was still hashed by its address.
         It also runs again if it may have seen that its spare had another history.
+
+        A sealed package may read the clock to fill one of its shared caches. Each reading moves the
+        clock, so no later run could repeat that step. If the next run takes fewer such readings,
+        the step therefore runs again, but only once: `is_warm` says that it has.
 
         Return the call's record and its result: a transition, a failure, or None if it was
         deferred.
@@ -261,6 +267,8 @@ class ProgramTable(table.LocalStateTable):
         with definition.kind.__runtime__.uncollected():
             effects = table.prepare_call(definition, derivation, is_guarded, runner)
             failure = None
+            precision = precision_of(definition)
+            earlier_readings = precision.sealed_readings
             try:
                 is_handled = effects.run(derivation.call, is_guarded)
             except NodeFailure as error:
@@ -276,6 +284,10 @@ class ProgramTable(table.LocalStateTable):
             if self.stop_mixing_if_due(effects) or len(hashes.twins) != rehashed_classes:
                 self.drop_spares()
                 return self.run(definition, derivation, is_guarded, runner)
+            readings = precision.sealed_readings - earlier_readings
+            may_be_cold = readings and is_guarded and not is_warm
+            if may_be_cold and count_sealed_readings(definition, derivation) < readings:
+                return self.run(definition, derivation, is_guarded, runner, is_warm=True)
             if frozen is None:
                 return effects, failure
             result = self.transition(effects, derivation, frozen)
@@ -402,6 +414,16 @@ class ProgramTable(table.LocalStateTable):
 
         if draws := compiled_draws(definition.kind, run_from_start):
             raise ModelError(refusal(definition.name, definition.kind, draws))
+
+
+def count_sealed_readings(definition: NodeDefinition, derivation: Derivation) -> int:
+    """Run a step on another copy, and return how often sealed packages read its clock."""
+    precision = precision_of(definition)
+    effects = table.prepare_call(definition, derivation, is_guarded=False, runner=ProgramCall)
+    earlier_readings = precision.sealed_readings
+    with suppress(NodeFailure):
+        effects.run(derivation.call)
+    return precision.sealed_readings - earlier_readings
 
 
 def may_mix_histories(definition: NodeDefinition, program: Node) -> bool:

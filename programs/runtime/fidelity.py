@@ -1,7 +1,8 @@
 """Old traces need the stand-ins of their time.
 
 Up to release 0.5, TLS closed at once, the sets of `asyncio.wait` had one order, jobs shared the
-loop's `threading.local` values, and programs shared the listeners on SQLAlchemy's classes.
+loop's `threading.local` values, and programs shared the listeners on SQLAlchemy's classes. To
+compile a statement of SQLAlchemy took a microsecond.
 
 So the first step that meets one of these has the model rebuilt with a setting, which its traces
 then store. A trace without that setting is replayed with the former stand-ins.

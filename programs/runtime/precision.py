@@ -72,6 +72,7 @@ class Precision(Caveats):
         self.first_date = ""  # who has made an inexact date, and where
         self.date_decision = ""  # the place of a decision by some date
         self.reading_count = 0  # on a common clock, of those that could notice a delay
+        self.sealed_readings = 0  # those by sealed packages that have made a clock drift
         self.kinds_read: dict[str, set[bool]] = {}  # by node; True stands for the wall clock
         self.clock_readers: set[str] = set()  # the nodes whose own code has read the clock
         # The warnings of exceptions that were only logged, by class and line; see `logged.py`.

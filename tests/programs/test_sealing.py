@@ -4,7 +4,7 @@ import sys
 
 import pytest
 
-from roamcheck import Network, Node, check
+from roamcheck import Network, Node, check, replay
 from roamcheck.nodes.errors import ModelError
 from support.commands import roamcheck
 from support.one_program import OneProgram
@@ -154,6 +154,66 @@ def test_a_program_with_numbered_ids_leaves_a_sealed_package_its_addresses(libra
     assert program.check(tmp_path).ok
 
 
+STAMPING_LIBRARY = """
+import time
+COMPILED = {}
+CALLS = []
+def compile_once():
+    if not COMPILED:
+        COMPILED["at"] = time.perf_counter()
+def is_first():
+    time.perf_counter()
+    CALLS.append(None)
+    return len(CALLS) == 1
+def alternate():
+    CALLS.append(None)
+    for _ in range(1 + len(CALLS) % 2):
+        time.perf_counter()
+"""
+
+
+@pytest.fixture
+def stamping_library(tmp_path, monkeypatch):
+    folder = tmp_path / "site-packages"
+    folder.mkdir()
+    (folder / "stamps.py").write_text(STAMPING_LIBRARY)
+    monkeypatch.syspath_prepend(folder)
+    yield
+    sys.modules.pop("stamps", None)
+
+
+def stamping_program(call):
+    """The date makes the clock absolute before the library's first use, which then moves it."""
+    body = f"""
+        time.gmtime()
+        await asyncio.sleep(1)
+        self.answer = stamps.{call}()
+        self.result = repr(time.time())
+    """
+    return OneProgram(body, "not subject.result", "import stamps", options="sealed=['stamps']")
+
+
+@pytest.mark.integration
+@pytest.mark.parametrize("options", [{}, {"deviations": 0}])
+def test_a_trace_replays_with_the_caches_of_a_sealed_package_empty(
+    options, stamping_library, tmp_path
+):
+    path = stamping_program("compile_once").write(tmp_path)
+    trace = check(path, **options).traces["as_expected"]
+    trace.save(tmp_path / "trace.jsonl")
+    sys.modules["stamps"].COMPILED.clear()
+    assert replay(tmp_path / "trace.jsonl", path).violation == trace.violation
+    assert sys.modules["stamps"].COMPILED
+
+
+@pytest.mark.parametrize("call", ["is_first", "alternate"])
+def test_reading_the_clock_excuses_no_other_state_of_a_sealed_package(
+    call, stamping_library, tmp_path
+):
+    with pytest.raises(ModelError, match="does something else when it runs again"):
+        stamping_program(call).check(tmp_path)
+
+
 def test_no_other_package_is_sealed_unless_named(library, tmp_path):
     code, text = check_tally(tmp_path, "TALLY", [])
     assert code == 0, text
@@ -184,3 +244,16 @@ class Idle(Node):
 def test_bad_values_are_refused(sealed, message):
     with pytest.raises(ModelError, match=message):
         check(Network({"a": Idle()}, sealed=sealed, terminates=True))
+
+
+@pytest.mark.integration
+def test_to_compile_a_statement_takes_no_time(tmp_path):
+    pytest.importorskip("sqlalchemy")
+    body = """
+        before = time.time_ns()
+        str(sqlalchemy.text("select 1").compile())
+        self.result = int(time.time_ns()) - int(before)
+    """
+    program = OneProgram(body, "subject.result == 1_000", "import sqlalchemy")
+    done = roamcheck("check", program.write(tmp_path), "--deviations", "0", cwd=tmp_path)
+    assert done.returncode == 0, done.stdout + done.stderr

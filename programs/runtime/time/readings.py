@@ -29,8 +29,10 @@ from types import FrameType
 from typing import Any, Protocol
 
 from roamcheck.nodes.class_node import CURRENT, Effects, Node
+from roamcheck.nodes.guards.reachability import is_sealed
 from roamcheck.nodes.learned import ClockSetting
 from roamcheck.nodes.objects.freezing import freeze
+from roamcheck.programs.runtime.fidelity import is_faithful
 from roamcheck.programs.runtime.frames import is_any_named, running_functions
 from roamcheck.programs.runtime.precision import Precision
 
@@ -47,6 +49,9 @@ MAX_DRIFTING_STEPS = 20
 # it takes from there to the timer. A deadline that the program supplies, as to `timeout_at`, has
 # readings beyond these, and rightly so: when it comes due reveals the time.
 READINGS_OF_WAIT = {"BaseEventLoop.call_later": 2, "timeout": 3}
+# These note when a statement was compiled, only to log its age. Whether it is compiled depends on a
+# cache that all programs share, so such a reading must leave no mark on a clock.
+STATEMENT_TIMERS = ("sqlalchemy.sql.compiler.", "sqlalchemy.engine.default.")
 
 
 class Observer(Protocol):
@@ -68,6 +73,14 @@ OBSERVING = Observing()
 def current_observer() -> Observer | None:
     """Return the observer of the running property, unless a step is restoring a node for it."""
     return OBSERVING.observer if CURRENT.value is None else None
+
+
+def may_fill_shared_cache(frame: FrameType) -> bool:
+    """Return whether a sealed package reads the clock here, which it may do only on first use."""
+    effects: Any = CURRENT.value
+    if effects is None or is_harmless(frame):
+        return False
+    return is_sealed(frame.f_globals.get("__name__"), effects.references.sealed)
 
 
 class Readings:
@@ -155,6 +168,8 @@ class Readings:
         module = module_of(frame)
         if module.startswith("logging."):  # a record's time influences nothing
             return in_unit(EPOCH, unit)
+        if module in STATEMENT_TIMERS and is_faithful():
+            return in_unit(EPOCH, unit)
         if module.startswith(LIBRARY) and not as_date:
             self.waiting_calls += READINGS_OF_WAIT.get(frame.f_code.co_qualname, 0)
             return self.read(unit, is_wall)
@@ -162,6 +177,8 @@ class Readings:
         is_exact = self.time.is_on_time or self.is_dormant(frame)
         reading = self.read(unit, is_wall, is_exact)
         self.hand_out(is_wall)
+        if self.level >= ABSOLUTE and may_fill_shared_cache(frame):  # lower levels have no drift
+            self.precision.sealed_readings += 1
         if self.precision.has_common_clock and not self.is_patient and not is_harmless(frame):
             self.precision.reading_count += 1
         if as_date or not self.has_stand_ins:  # what becomes of it cannot be seen

@@ -150,7 +150,7 @@ def debug(trace: Trace, only_step: int | None = None) -> str | None:
             finally:
                 mute(True)
 
-    with suppress(*CANNOT_GO_ON):
+    with trace.system.runtime.uncollected(), suppress(*CANNOT_GO_ON):
         builder.with_model(run)
     if debugger.has_quit or done == len(headings):
         return None

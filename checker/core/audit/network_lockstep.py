@@ -29,6 +29,8 @@ class NetworkLockstep(Lockstep):
     """`compiler` is the one that built the search's model."""
 
     executor: NetworkExecutor
+    # A single pass sees each state once. It only borrows a program, which the next state continues.
+    keeps_copies = True
 
     def __init__(
         self,
@@ -115,13 +117,17 @@ class NetworkLockstep(Lockstep):
     def compare_object(self, name: str, live: Any, snapshot: Any) -> Difference | None:
         if snapshot.has_failed:
             return Difference(name, "has not raised", "has raised an exception")
-        if snapshot not in self.thawed:
-            self.thawed[snapshot] = self.searched(name, snapshot.restore)
+        if not self.keeps_copies:
+            copy = self.searched(name, snapshot.variants[0].peek)
+        elif snapshot in self.thawed:
+            copy = self.thawed[snapshot]
+        else:
+            copy = self.thawed[snapshot] = self.searched(name, snapshot.restore)
         ignore = live.live.definition.kind.ignore
         comparison = Comparison(
             ignore, has_order=not snapshot.is_merged, shapes=self.shapes, are_alike=self.are_alike
         )
-        found = comparison.difference(name, live.restore(), self.thawed[snapshot])
+        found = comparison.difference(name, live.restore(), copy)
         if found is not None:
             return found
         # Two outcomes may differ in nothing but the timers that they have set.

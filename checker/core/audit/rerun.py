@@ -96,7 +96,9 @@ def output_by_step(trace: Trace, take_output: TakeOutput) -> list[str]:
             if isinstance(after, tuple):
                 state = after
 
-    with suppress(Unrepeatable, Inconclusive, RoamcheckError, KeyError):
+    # A collection would change the live programs, which then match no state of the trace.
+    uncollected = trace.system.runtime.uncollected()
+    with uncollected, suppress(Unrepeatable, Inconclusive, RoamcheckError, KeyError):
         builder.with_model(rerun)
     return outputs
 
@@ -151,6 +153,7 @@ class LiveRerun(Rerun):
     def __init__(self, model: Model, take_output: TakeOutput, lockstep: NetworkLockstep) -> None:
         super().__init__(model, take_output)
         self.lockstep = lockstep
+        lockstep.keeps_copies = False
         self.executor = lockstep.executor
         self.state: State = ()
         self.kept = ""  # of the current attempt, from before an object was rebuilt

@@ -42,6 +42,7 @@ if TYPE_CHECKING:
     from roamcheck.nodes.objects.references import References
 
     from .holes import Scope
+    from .import_time import ImportTime
 
 T = TypeVar("T")
 # Code that the scan has cleared runs twice on its first calls, and then at an interval.
@@ -387,6 +388,15 @@ class Guards:
                 self.trial.add_change(name)
         yield from self.notes
         yield from self.trial.warnings()
+        if self.import_time is not None:
+            yield from self.import_time.warnings(self.executed)
+
+    @cached_property
+    def import_time(self) -> ImportTime | None:
+        """Finds the values that nodes share only because they share one import."""
+        from .import_time import ImportTime  # slow to import
+
+        return ImportTime(self.shared, self.kinds)
 
     def observed_warnings(self) -> Iterator[str]:
         """Yield the warnings about what the code has been seen to do."""

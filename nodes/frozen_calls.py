@@ -3,18 +3,20 @@
 The engines memoize handlers, so each call is checked for mutation (`mutation.py`) and
 repeated to detect nondeterminism, unless its code rules that out (`guards/determinism.py`). If
 its input contains sets, it is repeated under their iteration orders (`values/all_orders.py`), and
-different results become alternative outcomes.
+different results become alternative outcomes. The same goes for the sets that it builds
+(`values/built_sets.py`).
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
 from functools import partial
 from typing import Any
 
 from roamcheck.nodes.guards.mutation_guard import MutationGuard
 from roamcheck.nodes.values.all_orders import call_order_free, node_view, single_result, try_orders
+from roamcheck.nodes.values.built_sets import BuiltOrders, in_built_orders
 from roamcheck.nodes.values.identity import (
     SET,
     canonical,
@@ -25,7 +27,13 @@ from roamcheck.nodes.values.identity import (
     node_identity,
     referents,
 )
-from roamcheck.nodes.values.set_order import MAX_ORDERS, convert_sets, note_sampled, order_error
+from roamcheck.nodes.values.set_order import (
+    MAX_ORDERS,
+    Schedule,
+    convert_sets,
+    note_sampled,
+    order_error,
+)
 from roamcheck.nodes.values.sets import CHOICE_SETS, PLAIN_SETS
 
 from .answers import format_outcomes, parse_outcomes, require_hashable
@@ -56,24 +64,71 @@ def handler_outcomes(where: HandlerCall, node: Any, order: SendOrder = FIFO) -> 
     may_mutate = guards is None or guards.add_input(encoding)
     guard = MutationGuard(node, arguments) if may_mutate else None
     known_objects = len(referents)  # the objects seen so far that compare by address
+    has_sets = SET in encoding  # then only on their views can the built sets be told apart
+    seen = BuiltOrders(identity) if guards is not None and guards.explores_built_sets else None
     try:
-        outcomes = call_handler(where, handler, arguments, node)
-    except HandlerError:
+        try:
+            outcomes = call_handler(where, handler, arguments, node, None if has_sets else seen)
+        except HandlerError:
+            if guard is not None:
+                guard.verify(where)
+            if has_sets:  # raise the same exception under every hash seed
+                try_orders(call_on_views(where, node, seen))
+            raise
         if guard is not None:
             guard.verify(where)
-        if SET in encoding:  # raise the same exception under every hash seed
-            try_orders(call_on_views(where, node))
+        # A second call tests determinism. A new lambda or sentinel would differ on each call.
+        repeats = (
+            guards is None or guards.should_repeat() or has_new_objects(outcomes, known_objects)
+        )
+        if has_sets:
+            outcomes = outcomes_in_any_order(where, node, order, outcomes, repeats, seen)
+        elif repeats:
+            require_repeatable(where, outcomes, call_handler(where, handler, arguments, node))
+    except HandlerError as error:
+        if seen is not None and seen.loops:
+            with_built_orders(where, node, order, seen, [error])  # which may raise another
         raise
+    if seen is not None and seen.loops:
+        outcomes = with_built_orders(where, node, order, seen, outcomes)
     if guard is not None:
         guard.verify(where)
-    # A second call tests determinism. A new lambda or sentinel would differ on each call.
-    repeats = guards is None or guards.should_repeat() or has_new_objects(outcomes, known_objects)
-    if SET in encoding:
-        outcomes = outcomes_in_any_order(where, node, order, outcomes, repeats)
-    elif repeats:
-        require_repeatable(where, outcomes, call_handler(where, handler, arguments, node))
-    if guard is not None:
-        guard.verify(where)
+    return outcomes
+
+
+def with_built_orders(
+    where: HandlerCall,
+    node: Any,
+    order: SendOrder,
+    seen: BuiltOrders,
+    native: Sequence[Outcome | HandlerError],
+) -> list[Outcome]:
+    """Return the outcomes of a call that has iterated over built sets, or raise its first error."""
+    may_branch = where.event in MAY_ORDER
+
+    def call(built: BuiltOrders) -> Sequence[Outcome | HandlerError]:
+        try:
+            first = plain_outcomes(node, Schedule().run(call_on_views(where, node, built)))
+            if SET not in node_identity(node) + encode_tuple(where.arguments):
+                return first
+            return outcomes_in_any_order(where, node, order, first, False, built)
+        except HandlerError as error:
+            return [error]
+
+    def key(result: Outcome | HandlerError) -> object:
+        if isinstance(result, HandlerError):
+            return type(result.error)
+        return outcome_key((result[0], order.normalize(result[1], across_receivers=True)))
+
+    found = in_built_orders(call, key, seen, native, may_branch)
+    note_sampled(found.doubted)
+    if (guards := ACTIVE.value) is not None:
+        guards.unsettled_sets |= found.unsettled
+    outcomes = []
+    for result in found.results:
+        if isinstance(result, HandlerError):
+            raise result
+        outcomes.append(result)
     return outcomes
 
 
@@ -109,15 +164,23 @@ def require_repeatable(where: HandlerCall, first: list[Outcome], second: list[Ou
     )
 
 
-def call_on_views(where: HandlerCall, node: Any) -> partial[list[Outcome]]:
+def call_on_views(
+    where: HandlerCall, node: Any, built: BuiltOrders | None
+) -> partial[list[Outcome]]:
     """Return the call with copies of its node and arguments whose set order can be chosen."""
     view = node_view(node)
     arguments = tuple([convert_sets(argument, CHOICE_SETS) for argument in where.arguments])
-    return partial(call_handler, where, where.bind(getattr(view, where.event)), arguments, view)
+    handler = where.bind(getattr(view, where.event))
+    return partial(call_handler, where, handler, arguments, view, built)
 
 
 def outcomes_in_any_order(
-    where: HandlerCall, node: Any, order: SendOrder, native: list[Outcome], should_compare: bool
+    where: HandlerCall,
+    node: Any,
+    order: SendOrder,
+    native: list[Outcome],
+    should_compare: bool,
+    built: BuiltOrders | None,
 ) -> list[Outcome]:
     """Merge the outcomes of all set orders. `native` are those of the interpreter's own order.
 
@@ -148,7 +211,7 @@ def outcomes_in_any_order(
         handler = where.bind(getattr(node, where.event))
         require_repeatable(where, native, call_handler(where, handler, where.arguments, node))
 
-    results, is_complete, places = try_orders(call_on_views(where, node), is_broadcast)
+    results, is_complete, places = try_orders(call_on_views(where, node, built), is_broadcast)
     # No set order had to be chosen.
     if len(results) == 1:
         if should_compare and [*map(outcome_key, native)] != [*map(outcome_key, results[0])]:
@@ -175,21 +238,33 @@ def outcomes_in_any_order(
         # The native order is one of those tried, so a missing outcome suggests nondeterminism.
         if not keyed(native, is_strict=False).keys() <= keyed(merged, is_strict=False).keys():
             require_deterministic()
-    return [  # with plain frozensets in place of the views
+    return plain_outcomes(node, merged)
+
+
+def plain_outcomes(node: Any, outcomes: list[Outcome]) -> list[Outcome]:
+    """Return the outcomes with plain frozensets in place of the views."""
+    return [
         (
             convert_sets(after, PLAIN_SETS, is_node=type(after) is type(node)),
             convert_sets(sends, PLAIN_SETS),
         )
-        for after, sends in merged
+        for after, sends in outcomes
     ]
 
 
 def call_handler(
-    where: HandlerCall | str, handler: Any, arguments: tuple[Any, ...], node: Any
+    where: HandlerCall | str,
+    handler: Any,
+    arguments: tuple[Any, ...],
+    node: Any,
+    built: BuiltOrders | None = None,
 ) -> list[Outcome]:
     """Return the handler's outcomes. Raises HandlerError if it raises, ModelError on misuse."""
     try:
-        return parse_outcomes(traced(handler, *arguments), node, where)
+        if built is None:
+            return parse_outcomes(traced(handler, *arguments), node, where)
+        # A generator runs only while its outcomes are parsed.
+        return built.run(lambda: parse_outcomes(traced(handler, *arguments), node, where))
     except BaseException as error:
         pass_interruption(error)
         raise handler_error(where, handler, arguments, error) from error

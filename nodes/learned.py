@@ -29,7 +29,7 @@ ClockSetting = Literal[
 # See `logged.py`, `object_ids.py`, `sockets/`, `addresses.py`, `fidelity.py` and `jobs.py` in their
 # runtime.
 BehaviourSetting = Literal[
-    "fatal logs", "ids", "former sockets", "ipv6", "stand-ins", "undone jobs"
+    "fatal logs", "ids", "former sets", "former sockets", "ipv6", "stand-ins", "undone jobs"
 ]
 SettingKey = tuple[str, ClockSetting | BehaviourSetting]  # with a node's name, or "" for all nodes
 
@@ -40,6 +40,7 @@ SHORT_WAITS: SettingKey = "", "short waits"  # of the common clock
 # Any input runs the overdue timers of a program. Traces of release 0.5 lack this.
 OVERDUE_TIMERS: SettingKey = "", "overdue"
 FATAL_LOGS: SettingKey = "", "fatal logs"  # an exception that is logged fails a step
+FORMER_SETS: SettingKey = "", "former sets"  # built sets have only the interpreter's order
 FORMER_SOCKETS: SettingKey = "", "former sockets"
 
 

@@ -11,6 +11,8 @@ class CodeGuards(Protocol):
     """What is known about the code of the running call; see `functions.FunctionGuards`."""
 
     sampled_sets: set[str]
+    unsettled_sets: set[str]
+    explores_built_sets: bool
 
     @property
     def can_unfreeze(self) -> bool: ...

@@ -57,6 +57,7 @@ class Runtime:
     served: Collection[str] = ()  # other clock, random and file functions that it answers itself
     sealed: Collection[str] = ()  # as `Network.sealed`, but for every network
     patient_timers: Collection[str] = ()  # without time, they wait until no message is in flight
+    explores_built_sets: bool = True  # in the network's plain nodes; see `built_sets.py`
     run_cut: CutRunner | None = None  # if a call's sends do not show where a crash can cut it
 
     def why_not_handlers_alone(self) -> str | None:

@@ -36,6 +36,7 @@ from roamcheck.nodes.objects.freezing import Frozen, freeze
 from roamcheck.nodes.objects.references import References
 from roamcheck.nodes.outcomes import HandlerCall
 from roamcheck.nodes.recording import untraced
+from roamcheck.nodes.values.built_sets import BuiltOrders
 from roamcheck.nodes.values.identity import attributes, is_atomic
 from roamcheck.nodes.values.set_order import SORT_OR_LIST, order_error
 from roamcheck.nodes.values.sets import ORDERS, ScriptedOrders
@@ -50,6 +51,20 @@ Script = tuple[int, ...]  # the option to take at each choice; later choices tak
 Timers = tuple[tuple[str, Any], ...]  # the running timers, as sorted (name, seconds) pairs
 MAX_CHOICES = 200  # in one run of a handler
 MAX_RUNS = 5_000  # of one handler on one input
+
+
+class OrderedScript(Script):
+    """A script that also fixes the orders of built sets, wherever its call is repeated."""
+
+    built: BuiltOrders
+
+
+def with_orders(script: Script, built: BuiltOrders | None) -> Script:
+    if built is None:
+        return script
+    ordered = OrderedScript(script)
+    ordered.built = built
+    return ordered
 
 
 class NodeDefinition(NamedTuple):
@@ -106,6 +121,10 @@ def member_key(value: Any, references: References) -> str:
     if is_atomic(value):
         return repr(value)
     return repr(untraced(partial(freeze, lenient=True), value, references).form)
+
+
+def member_order(definition: NodeDefinition) -> Callable[[Any], str]:
+    return partial(member_key, references=definition.references)
 
 
 class ScriptedCall(Effects, ScriptedOrders):
@@ -190,6 +209,8 @@ class ScriptedCall(Effects, ScriptedOrders):
                 given = arguments[0] if is_new else None
                 find_copies = guard.watch(self.name, node, self.copies, given)
             run = RUNNERS.get(call.event) or (run_handler if call.cut is None else run_cut_handler)
+            if isinstance(self.script, OrderedScript):
+                run = partial(self.script.built.run, run)
             stubs = None if has_stubs or not definition.stubs.patches else definition.stubs
             if stubs:  # a `with` would cost every class two calls
                 stubs.__enter__()

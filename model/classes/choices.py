@@ -8,15 +8,17 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Sequence
+from functools import partial
 from typing import Any, NamedTuple, TypeVar
 
 from roamcheck.nodes.objects.forms import Form
 from roamcheck.nodes.objects.freezing import freeze
 from roamcheck.nodes.outcomes import HandlerCall
 from roamcheck.nodes.sends import Note, as_pair
+from roamcheck.nodes.values.built_sets import BuiltOrders, results_in_all_orders
 from roamcheck.nodes.values.identity import identity
 
-from .calls import NodeFailure, Script, ScriptedCall, all_choices
+from .calls import NodeFailure, Script, ScriptedCall, all_choices, member_order, with_orders
 from .merging import MergedSnapshot
 from .table import Derivation, LocalState, Transition, result_key
 
@@ -54,14 +56,20 @@ def runs(
 ) -> list[Run]:
     """Return each way in which the call can go; only that of the script `only`, if it is given."""
 
-    def run(script: Script) -> tuple[ScriptedCall, Run | None]:
-        derivation = Derivation(state, call, script)
+    def run(built: BuiltOrders | None, script: Script) -> tuple[ScriptedCall, Run | None]:
+        derivation = Derivation(state, call, with_orders(script, built))
         effects, result = node.merger.table.run(state.definition, derivation, False, RecordedCall)
         assert isinstance(effects, RecordedCall)
         return effects, None if result is None else Run(effects.choices, result, derivation)
 
-    results = all_choices(call, run, run(())) if only is None else [run(only)[1]]
-    return [each for each in results if each is not None]
+    def run_scripts(built: BuiltOrders | None) -> list[Run]:
+        return [*filter(None, all_choices(call, partial(run, built), run(built, ())))]
+
+    if only is not None:
+        return [*filter(None, [run(None, only)[1]])]
+    if not state.definition.guards.explores_built_sets:
+        return run_scripts(None)
+    return results_in_all_orders(run_scripts, member_order(state.definition))
 
 
 def choices_before_failure(node: MergedSnapshot, failure: NodeFailure) -> tuple[Choice, ...]:

@@ -25,7 +25,7 @@ from roamcheck.nodes.guards.purity import Guards
 from roamcheck.nodes.guards.stubs import Stubs
 from roamcheck.nodes.guards.validation import node_class_findings, node_findings, timers_as_data
 from roamcheck.nodes.handlers import has_method, has_user_method
-from roamcheck.nodes.learned import Caveats, Learned
+from roamcheck.nodes.learned import FORMER_SETS, Caveats, Learned
 from roamcheck.nodes.objects.references import References
 from roamcheck.nodes.snapshot import ObjectLayer
 from roamcheck.nodes.values.identity import is_atomic
@@ -98,6 +98,7 @@ class ClassNodes:
         self.guards = self.guards_class(
             kinds, [*network.harmless], self.references, guard_roots(network)
         )
+        self.guards.explores_built_sets = network_runtime(network).explores_built_sets
         self.packer = Packer(self.references)  # makes immutable copies of messages
         # By class, the functions that are replaced while its handlers run.
         self.stubs = {kind: self.stubs_class(kind, self.references) for kind in kinds}
@@ -214,6 +215,8 @@ class Lowering:
     def __init__(self, nodes: ClassNodes, learned: Learned, excluded: Collection[str]) -> None:
         self.nodes = nodes
         nodes.begin_build(learned)
+        if FORMER_SETS in learned.runtime_settings:
+            nodes.guards.explores_built_sets = False
         # Gives node states that differ only in dict order the same snapshot.
         self.merger = Merger(nodes.table, learned, excluded)
         # Properties reuse one copy of each node state, unless a build saw one change its copy.
@@ -257,7 +260,8 @@ class Lowering:
         table = self.nodes.table
         # The warnings are recomputed when new code has run, or a large set was first sampled.
         guards = self.nodes.guards
-        progress = len(guards.executed), [*guards.observed_warnings()], not table.sampled
+        samples = not table.sampled, len(table.unsettled)
+        progress = len(guards.executed), [*guards.observed_warnings()], samples
         if progress != self.inspected:  # the analysis is too slow to repeat at each BFS level
             self.nodes.findings.add_warnings(self.own_warnings())
             self.inspected = progress
@@ -286,7 +290,7 @@ class Lowering:
         guards = self.nodes.guards
         # A state that cannot be rebuilt from its frozen form has ordinary sets, with one order.
         keeps_sets = any(s.has_sets and not s.is_thawable for s in table.states.values())
-        progress = guards.progress(), keeps_sets
+        progress = guards.progress(), keeps_sets, len(table.unsettled)
         if progress != self.analysed:  # the analyses take longer than a seed of a sweep
             self.guard_warnings = [*guards.warnings()]
             self.order_warnings = [*self.find_order_warnings(keeps_sets)]
@@ -308,6 +312,7 @@ class Lowering:
             executed=self.nodes.guards.executed,
             keeps_sets=keeps_sets,
             scope=self.nodes.order_scope(),
+            unsettled=self.nodes.table.unsettled,
         )
 
     def cost_notes(self) -> Iterator[str]:

@@ -20,7 +20,7 @@ from roamcheck.nodes.analysis.usage import Usage
 from roamcheck.nodes.class_node import Node, allocate, has_handler
 from roamcheck.nodes.errors import ModelError
 from roamcheck.nodes.guards.trial import Record
-from roamcheck.nodes.handlers import QUERIES
+from roamcheck.nodes.handlers import MAY_ORDER, QUERIES
 from roamcheck.nodes.objects.freezing import Form, Frozen, UnsupportedState, digest
 from roamcheck.nodes.objects.hash_tables import CHANGED_KEY
 from roamcheck.nodes.objects.text import paths
@@ -28,11 +28,21 @@ from roamcheck.nodes.objects.thawing import thaw
 from roamcheck.nodes.outcomes import HandlerCall
 from roamcheck.nodes.recording import recorded
 from roamcheck.nodes.sends import FIFO
+from roamcheck.nodes.values.built_sets import BuiltOrders, in_built_orders
 from roamcheck.nodes.values.identity import canonical, distinct, identity
 from roamcheck.nodes.values.set_order import order_error
 from roamcheck.nodes.values.sets import CHOICE_SETS
 
-from .calls import NodeDefinition, NodeFailure, Script, ScriptedCall, Timers, all_choices
+from .calls import (
+    NodeDefinition,
+    NodeFailure,
+    Script,
+    ScriptedCall,
+    Timers,
+    all_choices,
+    member_order,
+    with_orders,
+)
 
 if TYPE_CHECKING:
     from roamcheck.nodes.objects.portable import Summarizer
@@ -225,13 +235,16 @@ class LocalStateTable:
         self.runs = 0  # of handlers, since the last garbage collection
         self.runs_per_collection = MIN_RUNS_PER_COLLECTION
         self.sampled: set[str] = set()  # the places at which set orders were left out
+        self.unsettled: set[str] = set()  # see `Reordered`
         self.has_branched = False  # whether any handler has made a choice
         self.sampled_folds: set[str] = set()  # of the current call, if its results should differ
 
     def initial_state(self, definition: NodeDefinition) -> LocalState:
         """Return the state after `__init__`. Its exceptions propagate."""
         call = HandlerCall(definition.name, "__init__")
-        effects, result = self.run_twice(definition, state=None, call=call, script=())
+        seen = BuiltOrders(member_order(definition))
+        script = with_orders((), seen if definition.guards.explores_built_sets else None)
+        effects, result = self.run_twice(definition, state=None, call=call, script=script)
         if isinstance(result, NodeFailure):
             raise result.error
         # None would mean that it deferred, which a constructor cannot.
@@ -243,6 +256,13 @@ class LocalStateTable:
             if result_key(other) != result_key(result):
                 self.sampled.update(place for place, _, _ in effects.loops)
                 break
+
+        def construct(built: BuiltOrders) -> list[Result]:
+            way = Derivation(None, call, with_orders((), built))
+            return [self.run(definition, way, is_guarded=False)[1]]
+
+        if seen.loops:
+            self.reorder(call, construct, seen, [result])
         return result.state
 
     def react(self, state: LocalState, call: HandlerCall, key: str = "") -> tuple[Any, ...]:
@@ -256,16 +276,50 @@ class LocalStateTable:
     def handle(
         self, state: LocalState, call: HandlerCall, run_script: Callable[..., Ran] | None = None
     ) -> tuple[Transition | NodeFailure, ...]:
-        """Run a handler with each sequence of choices, and return the results that do not defer.
+        """Run a handler with all choices and set orders, and return the results that do not defer.
 
         `run_script` takes the place of `run_twice`.
         """
         run = run_script or self.run_twice
+        if not state.definition.guards.explores_built_sets:
+            return self.run_scripts(state, call, run, None)
+        seen = BuiltOrders(member_order(state.definition))
+        results = self.run_scripts(state, call, run, seen)
+        if not seen.loops:
+            return results
+        return self.reorder(call, partial(self.run_scripts, state, call, run), seen, results)
+
+    def reorder(
+        self,
+        call: HandlerCall,
+        run: Callable[[BuiltOrders], Sequence[Result]],
+        seen: BuiltOrders,
+        native: Sequence[Result],
+    ) -> tuple[Transition | NodeFailure, ...]:
+        """Return the results of a call that has iterated over built sets; see `in_built_orders`."""
+        found = in_built_orders(run, result_key, seen, native, may_branch=call.event in MAY_ORDER)
+        self.sampled |= found.doubted
+        self.unsettled |= found.unsettled
+        return tuple(filter(None, found.results))
+
+    def run_scripts(
+        self,
+        state: LocalState,
+        call: HandlerCall,
+        run_script: Callable[..., Ran],
+        built: BuiltOrders | None,
+    ) -> tuple[Transition | NodeFailure, ...]:
+        """As `handle`, for one order of each built set."""
+
+        def run(script: Script) -> Ran:
+            return run_script(state.definition, state, call, with_orders(script, built))
+
         self.sampled_folds.clear()
-        effects, result = first = run(state.definition, state, call, ())
-        if not effects.widths:  # most handlers make no choice
-            return () if result is None else (result,)
-        results = all_choices(call, partial(run, state.definition, state, call), first)
+        effects, result = first = run(())
+        # Most handlers make no choice.
+        results = all_choices(call, run, first) if effects.widths else (result,)
+        if built is not None:
+            built.runs = len(results)  # without the repetitions, which are only a sample
         self.has_branched |= len(results) > 1
         if self.sampled_folds and len({*map(result_key, results)}) > 1:
             self.sampled |= self.sampled_folds

@@ -28,14 +28,16 @@ class NetworkGuards:
         self.notes: dict[str, None] = {}  # the warnings of earlier searches and other processes
         self.texts: dict[str, str] = {}  # by trigger, goal or constraint, a text that it returned
         self.outside: OutsideReads | None = None
-        self.library_holes: dict[int, list[str]] = {0: []}  # by how many functions had run
+        self.library_holes: dict[int, list[str]] = {0: []}  # by how many causes were known
 
     @cached_property
     def steps(self) -> FunctionGuards:
         """For the handlers of frozen nodes, and for function moves."""
         nodes = (node for nodes in self.network.initial_nodes() for node in nodes.values())
         frozen = [type(n) for n in nodes if not isinstance(n, Blueprint) and not is_snapshot(n)]
-        return FunctionGuards([*frozen, *function_moves(self.network)], self.network.harmless)
+        guards = FunctionGuards([*frozen, *function_moves(self.network)], self.network.harmless)
+        guards.explores_built_sets = network_runtime(self.network).explores_built_sets
+        return guards
 
     @cached_property
     def properties(self) -> FunctionGuards:
@@ -76,14 +78,17 @@ class NetworkGuards:
         return [*self.notes | dict.fromkeys(found)]
 
     def library_warnings(self) -> list[str]:
-        """Return the warnings about set orders, if code of a large library has run."""
+        """Return the warnings about set orders, if a large library or a mere sample has run."""
         used = [entry for guards in self.in_use() for entry in guards.used_library_code()]
         used = network_runtime(self.network).with_open_set_orders(used)
-        if len(used) not in self.library_holes:
+        unsettled = {place for guards in self.in_use() for place in guards.unsettled_sets}
+        causes = len(used) + len(unsettled)
+        if causes not in self.library_holes:
             from .set_warnings import set_warnings  # slow to import
 
-            self.library_holes[len(used)] = [*set_warnings(self.network, observed=used)]
-        return self.library_holes[len(used)]
+            found = set_warnings(self.network, observed=used, unsettled=unsettled)
+            self.library_holes[causes] = [*found]
+        return self.library_holes[causes]
 
     def renewed(self) -> NetworkGuards:
         """Return guards that accept the shared state as it is now, and keep the warnings."""

@@ -465,7 +465,7 @@ class NetworkLayout(NodeLayout):
         if not any(is_snapshot(node) for nodes in self.initial_nodes for node in nodes.values()):
             from .set_warnings import set_warnings
 
-            warnings += set_warnings(self.net)
+            warnings += set_warnings(self.net, unsettled=())
         return warnings
 
     def openers_without_handler(self) -> list[str]:

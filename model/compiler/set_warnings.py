@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Collection, Iterable, Iterator
 from inspect import unwrap
 from typing import Any
 
@@ -12,6 +12,7 @@ from roamcheck.nodes.analysis.syntax_trees import Compiled
 from roamcheck.nodes.class_node import Blueprint
 from roamcheck.nodes.guards.holes import FULL_SCOPE, Scope, find_order_holes
 from roamcheck.nodes.guards.reachability import Scan
+from roamcheck.nodes.guards.sets.explored import ExploredScope
 from roamcheck.nodes.values.all_orders import node_view
 from roamcheck.nodes.values.set_order import convert_sets
 from roamcheck.nodes.values.sets import CHOICE_SETS
@@ -27,6 +28,7 @@ def set_warnings(
     keeps_sets: bool = False,
     scope: Scope = FULL_SCOPE,
     observed: Iterable[Compiled] = (),
+    unsettled: Collection[str] | None = None,
 ) -> Iterator[str]:
     """Yield the warnings for all handlers, properties and function moves.
 
@@ -36,6 +38,9 @@ def set_warnings(
 
     Of a large library that the other code uses, only the functions in `observed` are read. So
     `NetworkGuards` asks again when some of those have run.
+
+    A caller that runs handlers in the orders of their built sets passes `unsettled`, the places at
+    which that has proved nothing. It is not warned of the other iterations that those runs see.
     """
     nodes = [node for nodes in network.initial_nodes() for node in nodes.values()]
     frozen = [node for node in nodes if not isinstance(node, Blueprint)]
@@ -55,6 +60,9 @@ def set_warnings(
     if class_scan is None:  # else they are copied for each delivery
         inputs += [convert_sets(message, CHOICE_SETS) for message in messages]
     functions = [unwrap(getattr(function, "func", function)) for function in properties]
+    if unsettled is not None and network_runtime(network).explores_built_sets:
+        kinds = [node.kind if isinstance(node, Blueprint) else type(node) for node in nodes]
+        scope = ExploredScope(scan, kinds, [*properties, *function_moves(network)], unsettled)
     return find_order_holes(
         scan,
         executed={*executed, *ran},

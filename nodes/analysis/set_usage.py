@@ -363,6 +363,8 @@ def classify(node: ast.AST, parent: ast.AST) -> Usage | Aggregate:
     match parent if comprehension else node:
         case ast.Call(ast.Name(name), [argument], keywords) if name in AGGREGATES:
             is_direct = isinstance(argument, ast.Name | ast.Attribute | ast.BinOp | ast.Subscript)
+            is_direct |= isinstance(argument, ast.Set | ast.SetComp)
+            is_direct |= ast.unparse(getattr(argument, "func", argument)) in ("set", "frozenset")
             # With a key, members may tie, and their order then shows in the result.
             if any(keyword.arg not in ("default", "reverse") for keyword in keywords):
                 return Usage.FOLD
@@ -520,9 +522,14 @@ def is_addressed_to(pair: ast.expr, member: ast.expr) -> bool:
 def has_effects(node: ast.AST) -> bool:
     """Return whether some syntax shows an effect by itself, whatever its callees do."""
     return any(
-        isinstance(part, ast.NamedExpr | ast.Await) or called_name(part) in MUTATORS
+        isinstance(part, ast.NamedExpr | ast.Await) or is_mutating_call(part)
         for part in ast.walk(node)
     )
+
+
+def is_mutating_call(node: ast.AST) -> bool:
+    takes_from_queue = called_name(node) == "get" and not getattr(node, "args", ())  # it has no key
+    return takes_from_queue or called_name(node) in MUTATORS
 
 
 def called_name(node: ast.AST) -> str:

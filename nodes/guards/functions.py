@@ -84,6 +84,7 @@ class FunctionGuards(Guards):
             self.import_time = None  # a property runs in no real process
         self.serials: set[str] = set()  # of the objects that `add_input` has seen
         self.sampled_sets: set[str] = set()  # the places at which set orders were left out
+        self.unsettled_sets: set[str] = set()  # see `Reordered`
         self.holes: dict[int, list[str]] = {}  # by how much code had run when they were sought
 
     @property

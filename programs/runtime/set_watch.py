@@ -2,20 +2,14 @@
 
 The source shows where code may iterate over a set, but not whether that set ever has two members,
 and so two orders. Nor does a state show it, since a set may be filled and emptied within a step.
-
-Programs have built-in sets, and no hook of Python's reports an iteration. So during a step, the C
-slot `tp_iter` of `set` and `frozenset` leads to `iterate`. Only a C function can fill a slot, and
-a callback of ctypes would crash on Ctrl-C. We borrow the one by which Python calls a class's
-`__pos__`, a method that sets do not use. Subclasses have their own slot, and are not seen.
 """
 
 from __future__ import annotations
 
 import ast
 import asyncio
-import ctypes
 import sys
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from functools import cache, lru_cache
 from itertools import islice
@@ -26,19 +20,18 @@ from roamcheck import native
 from roamcheck.nodes.analysis.origins import Origin, origin_of
 from roamcheck.nodes.analysis.set_usage import called_name, catches, is_logging, syntax_at
 from roamcheck.nodes.analysis.usage import Iteration
-from roamcheck.nodes.guards.interception import force_attribute
 from roamcheck.nodes.recording import untraced
+from roamcheck.nodes.values.set_slots import (
+    diverted_iterations,
+    listen,
+    plain_iterator,
+    stop_listening,
+)
 
 if native.is_built():
     from roamcheck.native import extension
 
-ITER_SLOT = 62  # CPython's Py_tp_iter
-POSITIVE_SLOT = 32  # Py_nb_positive
-ITER_WORD = 25  # the position of `tp_iter` in a type, after the header of any object
 WATCHES: list[SetWatch] = []  # that of the running step is the last
-slot_function = ctypes.PYFUNCTYPE(ctypes.c_void_p, ctypes.py_object, ctypes.c_int)(
-    ("PyType_GetSlot", ctypes.pythonapi)
-)
 
 
 class Sighting:
@@ -77,22 +70,18 @@ class SetWatch:
 
     def __init__(self) -> None:
         self.sightings: dict[tuple[int, int], Sighting] = {}  # by the code's address, and offset
-        self.slots = iteration_slots()
 
     @contextmanager
     def applied(self) -> Iterator[None]:
         """Watch one step."""
         if native.is_built():
             extension.divert_function(set.pop, before_pop)  # until the barrier is lowered
-        before = [(slot, slot.value) for slot, _ in self.slots]
         WATCHES.append(self)
+        outer = listen(note_caller)
         try:
-            for slot, diverted in self.slots:
-                slot.value = diverted
             yield
         finally:
-            for slot, original in before:
-                slot.value = original
+            stop_listening(outer)
             WATCHES.remove(self)
 
     def note(self, members: list[Any], frame: FrameType) -> None:
@@ -115,65 +104,19 @@ def note_caller(members: Any, frame: FrameType) -> None:
         WATCHES[-1].note([*plain_iterator(members)], frame)
 
 
-def plain_iterator(members: Any) -> Iterator[Any]:
-    base: Any = set if issubclass(type(members), set) else frozenset
-    iterator: Iterator[Any] = base.__iter__(members)  # which does not go through the slot
-    return iterator
-
-
-def iterate(members: Any) -> Iterator[Any]:
-    if len(members) > 1:
-        untraced(note_caller, members, sys._getframe(1))
-    return plain_iterator(members)
-
-
 def before_pop(members: Any) -> None:
     if WATCHES and set.__len__(members) > 1:
         untraced(note_caller, members, sys._getframe(1))
 
 
-def slot_field(kind: type, word: int) -> ctypes.c_void_p:
-    """Return a writable view of the pointer at a position in a type."""
-    offset = object.__basicsize__ + word * ctypes.sizeof(ctypes.c_void_p)
-    return ctypes.c_void_p.from_address(id(kind) + offset)
-
-
-@cache
-def iteration_slots() -> list[tuple[ctypes.c_void_p, int]]:
-    """Return each slot and the address that diverts it; none if types have another layout."""
-    diverted = slot_function(type("Lender", (), {"__pos__": iterate}), POSITIVE_SLOT)
-    slots = {kind: slot_field(kind, ITER_WORD) for kind in (set, frozenset)}
-    if any(slot.value != slot_function(kind, ITER_SLOT) for kind, slot in slots.items()):
-        return []
-    for kind in slots:
-        force_attribute(kind, "__pos__", iterate)
-    return [(slot, diverted) for slot in slots.values()]
-
-
 @cache
 def visible_iterations() -> frozenset[Iteration]:
-    """Return the forms that a watch sees. Some releases of Python copy a set without the slot."""
-
-    def is_seen(*uses: Callable[[Any], object]) -> bool:
-        for use in uses:
-            watch = SetWatch()
-            with watch.applied():
-                use({1, 2})
-            if not watch.sightings:
-                return False
-        return True
-
-    def probe(expression: str) -> Any:
-        return eval(f"lambda s: {expression}", {"__name__": "<probe>"})  # as if the user's
-
-    return frozenset(form for form, texts in PROBES.items() if is_seen(*map(probe, texts)))
-
-
-PROBES = {
-    Iteration.LOOP: ("[x for x in s]", "[x for x in frozenset(s)]", "min(s)", "sum(s)"),
-    Iteration.COPY: ("list(s)", "tuple(s)", "[0, *s]", "[*frozenset(s)]", "max(*s)"),
-    Iteration.POP: ("s.pop()",),
-}
+    """Return the forms that a watch sees. Only the extension can divert `pop`."""
+    pop = eval("lambda s: s.pop()", {"__name__": "<probe>"})  # as if the user's
+    watch = SetWatch()
+    with watch.applied():
+        pop({1, 2})
+    return diverted_iterations() | ({Iteration.POP} if watch.sightings else set())
 
 
 def is_sortable(members: Sequence[Any]) -> bool:

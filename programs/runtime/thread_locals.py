@@ -2,7 +2,7 @@
 
 Python keys those values by the real thread, and the checker keeps its own there too, so they cannot
 be exchanged all at once. Nor is there a list of such objects. So while a job runs, the C slots by
-which their attributes are read and written lead here, as in `set_watch.py`. For the length of one
+which their attributes are read and written lead here, as in `set_slots.py`. For the length of one
 access, the object then holds the values of the job's `PoolThread`.
 
 Which thread of a pool takes a job is a choice. It is made only when the job first could tell, so
@@ -25,12 +25,12 @@ from typing import Any, NamedTuple
 from roamcheck.nodes.analysis.origins import Origin, module_origin
 from roamcheck.nodes.class_node import handler_effects
 from roamcheck.nodes.inspection import thread_dict
+from roamcheck.nodes.values.set_slots import slot_field, slot_function
 from roamcheck.programs.redirection import type_modified
 
 from .fidelity import is_faithful
 from .frames import is_program_code, module_of, running_frames
 from .refusals import RUNNING
-from .set_watch import slot_field, slot_function
 
 MAX_THREADS = 2  # of one pool; enough for a job both to find and to miss what another has left
 FEW_THREADS = f"the jobs of {{}} run in at most {MAX_THREADS} threads of each pool"

@@ -38,7 +38,7 @@ class Member(Node):
         pass
 
 def network():
-    nodes = {{"group": Group(), "a": Member(), "b": Member()}}
+    nodes = {{"group": Group(), "a": Member(), **{{name: Member() for name in "bcde"}}}}
     return Network(nodes, moves=[Inject("group", "go")])
 """
 STORED_OR_BUILT = pytest.mark.parametrize("members", ["self.members", "set('abcde')"])
@@ -85,12 +85,12 @@ def test_order_that_is_also_kept(use, members, tmp_path):
 @pytest.mark.parametrize(("message", "count"), [("1", 0), ("self.sent", 1), ("self.numbered()", 1)])
 def test_broadcast_that_logs_and_counts(message, count, tmp_path):
     use = f"for to in s: log.debug(to); self.send(to, {message}); self.sent += 1"
-    assert len(warnings_of(use, "set('ab')", tmp_path)) == count
+    assert len(warnings_of(use, "set('abcde')", tmp_path)) == count
 
 
 @pytest.mark.parametrize(
     ("members", "cure"),
-    [("self.members", "sorted(self.members)"), ("{None, 1}", "[None, 1]")],
+    [("self.members", "sorted(self.members)"), ("{None, 1, 2, 3, 4}", "[None, 1, 2, 3, 4]")],
 )
 def test_both_cures_of_the_advice_work(members, cure, tmp_path):
     use = "self.order = [*s]"

@@ -122,7 +122,7 @@ EXPLORED = [
     "return f'{s}'",
     "return repr([s])",
 ]
-# The last line is the one to name.
+# The last line is the one to name, or the one before a bare result, unless the orders are run.
 WARNED = [
     "return hash('key') % 64",
     "return sorted('ab', key=hash)",
@@ -131,13 +131,13 @@ WARNED = [
     "return set(s).pop()",
     "return tuple(frozenset(s))",
     "return [*({'w'} | KINDS)]",
-    "return [*(KINDS - s)]",
+    "return [*(KINDS - {'x'})]",
     "return [p for p in TABLE.keys() - {'x'}]",
     "keys = TABLE.keys()\nreturn list(keys & KINDS)",
     "return tuple(KINDS)",
     "return tuple(CONFIG.items)",
     "return [*pair()]",
-    "p, q = frozenset('ab')",
+    "p, q = frozenset('ab'); return p",
     "x = set()\nx.update('ab')\nreturn ''.join(x)",
     "x = frozenset()\nfor p in 'ab': x |= {p}\nreturn list(x)",
     "x = []\nif s: x = {1, 2}\nreturn list(x)",
@@ -156,14 +156,14 @@ WARNED = [
     "return any(map(lambda t: [*t][0] == 'x', [KINDS]))",
     "x = []\ny = x\ny.append(set(s))\nreturn list(x[0])",
     "def put(x): x.append(set(s))\nx = []\nput(x)\nreturn list(x[0])",
-    "n = 0\nfor p in KINDS: n += 1 if n else TABLE[p]",
+    "n = 0\nfor p in KINDS: n += 1 if n else TABLE[p]\nreturn n",
     "make = set\nreturn list(make('ab'))",
     "def inner(): return set(s)\nreturn list(inner())",
     "return [(p, 0) for p in KINDS][0]",
     "return dict([(p, 0) for p in KINDS])",
     "x = Counter()\nx.update(KINDS)",
     "x = []\nx.extend(KINDS)",
-    "seen = []\nany(seen.append(p) for p in KINDS)",
+    "seen = []\nany(seen.append(p) for p in KINDS); return seen",
     "return max(set('ab'), key=len)",
     "return max(OFFERS[p] for p in set('xy'))",
     "return sum(WEIGHTS[p] for p in KINDS)",
@@ -176,11 +176,11 @@ WARNED = [
     "return [('x', 'y', 'z')].count(tuple(KINDS))",
     "return min(list(KINDS), ['y'])",
     "return set(map(max, KINDS, 'azb'))",
-    "x = {}\nx[tuple(KINDS)] = 0",
+    "x = {}\nx[tuple(KINDS)] = 0; return x",
     "for k in {frozenset(s): 0}: return list(k)",
     "return list({0: set(s)}.popitem()[1])",
     "x = dict.fromkeys('w')\nx.update((p, 0) for p in KINDS)",
-    "x = {}\nfor p in KINDS: x |= {0: p}",
+    "x = {}\nfor p in KINDS: x |= {0: p}\nreturn x",
     "return list(TABLE.get(0, frozenset()) | {1, 2})",
     "x = TABLE.get(0, set())\nx.add('a')\nx.add('b')\nreturn list(x)",
     "return {q[0] for q in combinations(KINDS, 2)}",
@@ -190,14 +190,14 @@ WARNED = [
     "return set.pop(set(s))",
     "return list(set(s).__iter__())",
     "return list(set[str](s))",
-    "def inner(t=set(s)): return list(t)",
+    "def inner(t=set(s)): return list(t)\nreturn inner()",
     "return list(Box(**{'items': set(s)}).items)",
     "x = {}\nx.update(a=set(s))\nreturn list(x['a'])",
     "return sorted({frozenset('x'), frozenset('y')})[0] == {'x'}",
     "x = {p: 0 for p in KINDS}; return list(x)",
-    "x = list(KINDS); x.sort(key=len)",
+    "x = list(KINDS); x.sort(key=len); return x",
     "x = [p for p in KINDS]; return len(x), x[0]",
-    "x = [1, 2, 3, 4]\nfor i in {0, 1}: del x[i]",
+    "x = [1, 2, 3, 4]\nfor i in {0, 1}: del x[i]\nreturn x",
     "x = {frozenset(s)}\nif len(x) == 1: return list(x.pop())",
     "return type(s) in (set, frozenset)",
     "kind = s.__class__\nreturn kind is frozenset",
@@ -288,9 +288,12 @@ def test_stored_set_is_explored_in_every_order(kind, body, check):
 
 @pytest.mark.parametrize(("kind", "body"), cases(WARNED))
 @pytest.mark.sample(80)
-def test_order_that_is_not_explored_is_located(kind, body, check):
+def test_order_of_a_built_set_is_explored_or_located(kind, body, check):
     result, file = check(model(kind, body))
-    assert f"{file}:{len(function(body).splitlines())}" in " ".join(result.warnings)
+    ends_with_result = body.endswith(("\nreturn n", "\nreturn x", "\nreturn inner()"))
+    line = len(function(body).splitlines()) - ends_with_result
+    is_explored = kind in ("frozen node", "class node", "message") and result["same"].failed
+    assert is_explored or f"{file}:{line}" in " ".join(result.warnings)
 
 
 @every_kind
@@ -320,7 +323,9 @@ BROADCASTS = {
 
 @pytest.mark.parametrize("form", BROADCASTS)
 @pytest.mark.parametrize("is_watched", [False, True])
-def test_broadcast_to_a_constant_set_warns_only_if_its_order_shows(form, is_watched, check):
+def test_broadcast_to_a_constant_set_warns_only_if_an_unexplored_order_shows(
+    form, is_watched, check
+):
     header = "class A(Node)" if form.startswith("class") else "@dataclass(frozen=True)\nclass A"
     result, _ = check(f"""{PRELUDE}PEERS = frozenset("bc")
 {header}:
@@ -332,24 +337,27 @@ class B:
     {"def sent(self, sender, to, message): return self" * is_watched}
 def network(): return Network(dict(a=A(), b=B(), c=B()))
 """)
-    assert ["only one of its orders" in text for text in result.warnings] == [True] * is_watched
+    is_skipped = is_watched and form == "class method"  # there the checker's own code iterates
+    assert ["only one of its orders" in text for text in result.warnings] == [True] * is_skipped
 
 
 @pytest.mark.parametrize(
     "node",
     [
         "class A(Node):\n    def __init__(self): self.s = CONFIG.items",
-        "class A(Node):\n    ignore = ('n',)\n    def __init__(self): self.s = {1, 2}",
+        "class A(Node):\n    ignore = ('n',)\n    def __init__(self): self.s = set('xy')",
         "class Peers(frozenset): pass\n@dataclass(frozen=True)\nclass A:\n    s: Any = Peers('xy')",
     ],
     ids=["constant", "rerun", "subclass"],
 )
-def test_stored_set_that_is_no_view_is_located(node, check):
-    source = f"{PRELUDE}{node}\n    def receive(self, sender, message): assert [*self.s][0]\n"
+def test_stored_set_that_is_no_view_is_explored_or_located(node, check):
+    source = (
+        f"{PRELUDE}{node}\n    def receive(self, sender, message): assert [*self.s][0] != 'x'\n"
+    )
     result, file = check(
         f"{source}def network(): return Network(dict(a=A()), moves=[Tell('a', 0)])"
     )
-    assert f"{file}:{len(source.splitlines())}" in " ".join(result.warnings)
+    assert result.failure or f"{file}:{len(source.splitlines())}" in " ".join(result.warnings)
 
 
 HANDLER = """
@@ -395,10 +403,12 @@ HIDES_ORDER = [
 
 
 @pytest.mark.parametrize("body", SHOWS_ORDER + HIDES_ORDER)
-def test_class_node_is_warned_only_if_an_order_may_show(body, check):
+def test_class_node_branches_or_is_warned_only_if_an_order_may_show(body, check):
     result, file = check(PRELUDE + HANDLER.format(body))
     place = f"{file}:{len(PRELUDE.splitlines()) + 10}"
-    assert [place in text for text in result.warnings] == [True] * (body in SHOWS_ORDER)
+    is_explored = result.stats.quiescent > 2  # the start, and one end
+    assert all(place in text for text in result.warnings)
+    assert (is_explored or bool(result.warnings)) == (body in SHOWS_ORDER)
 
 
 INDIRECT = """
@@ -433,7 +443,7 @@ def second(first, other): return list(other)
 )
 def test_set_is_followed_where_no_call_names_its_receiver(body, shows_order, check):
     result, _ = check(model("class node", body) + INDIRECT)
-    assert ["only one of its orders" in text for text in result.warnings] == [True] * shows_order
+    assert (result["same"].failed or "its orders" in " ".join(result.warnings)) == shows_order
 
 
 @pytest.mark.parametrize("iterator", ["cycle(peers)", "iter(peers)", "(p for p in peers)"])

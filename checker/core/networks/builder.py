@@ -44,7 +44,7 @@ from roamcheck.nodes.errors import (
 )
 from roamcheck.nodes.guards.barrier import keep_finalizable
 from roamcheck.nodes.handler_code import HandlerFunction, handler_functions
-from roamcheck.nodes.learned import NOTHING_LEARNED, RebuildWith
+from roamcheck.nodes.learned import FORMER_SETS, NOTHING_LEARNED, RebuildWith
 from roamcheck.nodes.recording import Recorder, recorded
 from roamcheck.nodes.snapshot import Snapshot
 from roamcheck.nodes.violation import Violation
@@ -170,6 +170,8 @@ class NetworkBuilder(ModelBuilder):
         rewritten by `Lowering` into one of immutable nodes.
         """
         system = self.system
+        if FORMER_SETS in system.learned.runtime_settings:
+            self.guards.steps.explores_built_sets = False
         if not system.network.blueprints():
             compiler = self.make_compiler(system.network, system.learned)
             compiler.reactions = self.reactions

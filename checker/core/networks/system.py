@@ -275,6 +275,8 @@ def stored_inputs(system: NetworkSystem, model: Model) -> dict[str, Any]:
         ),
         "model_digest": system.digest(),
     }
+    if system.runtime.explores_built_sets:
+        inputs["built_sets"] = "explored"
     # Only class nodes (mutable Python objects) have blueprints.
     if system.network.blueprints():
         inputs["hash_seed"] = hash_seed()

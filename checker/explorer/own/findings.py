@@ -85,7 +85,7 @@ class GraphHunter(SeedHunter[GraphRun, GraphFinding]):
         return len(run.graph)
 
     def warnings(self) -> list[str]:
-        return [*self.system.warnings]
+        return [*self.system.warnings, *self.fast.launcher.set_warnings()]
 
     def run(self, seed: int) -> GraphRun:
         rng = Random(seed)

@@ -152,6 +152,14 @@ class ModelCode:
         self.may_dial = any(map(compiler.may_dial, one_of_each.values()))
         self.analysis = lru_cache(64)(self.analyse)
 
+    def set_warnings(self) -> list[str]:
+        """Return all that the source gives, since a fast run does not report what it has seen."""
+        if (classes := self.classes) is None:
+            return [*set_warnings(self.builder.system.network)]
+        initial = dict.fromkeys(s for states in classes.initial_states for s in states.values())
+        nodes = [state.restore(chooses_set_order=True) for state in initial]
+        return [*set_warnings(classes.network, nodes, classes.guards.shared.scan)]
+
     def layout(self, network: Network, scripts: RandomScripts) -> SparseLayout:
         """Build the nodes of a network, and return its layout."""
         (nodes,) = network.initial_nodes()
@@ -217,6 +225,13 @@ class Launcher:
             except BaseException as error:  # in a property or a move
                 pass_interruption(error)
                 raise UserCodeError(format_error(error)) from error
+
+    def set_warnings(self) -> list[str]:
+        if self.obstacle is not None:  # each run is then a search, with warnings of its own
+            return []
+        with self.guarding():
+            code = self.code_of(self.system.network)
+            return [] if code.is_live else code.set_warnings()
 
     def code_of(self, network: Network) -> ModelCode:
         sample = with_few_moves(network)

@@ -1,7 +1,8 @@
 """Tell from the source whether a use of a set is *blind*: it has one result in every order.
 
-A set that is built during a call has only the interpreter's order, so nothing can be learned by
-running the code. A use that is wrongly taken for blind gives a false `holds`; in doubt, it is not.
+This decides where a built set has only the interpreter's order: in properties, moves and programs,
+and in C code that no listener sees. A use that is wrongly taken for blind gives a false `holds`;
+in doubt, it is not.
 """
 
 from __future__ import annotations
@@ -120,9 +121,10 @@ class Definitions:
                 match getattr(decorator, "func", decorator):
                     case ast.Attribute(ast.Name(generic), "register"):  # as of `singledispatch`
                         self.by_name.setdefault(generic, []).append(function)
+        self.constants: list[Any] = [*constants]
         self.classes = [
             kind
-            for kind in constants
+            for kind in self.constants
             if is_a(kind, type) and module_origin(kind.__module__).is_checked
         ]
 
@@ -146,6 +148,14 @@ class Definitions:
         own = (f for fs in self.by_name.values() for f in fs if is_users(f))
         handlers = (p for f in own for p in ast.walk(f.tree) if isinstance(p, ast.ExceptHandler))
         return any(handler.name and is_kept(handler.name, handler) for handler in handlers)
+
+    @cached_property
+    def has_set_subclass(self) -> bool:
+        """Whether some set may have a class of its own, whose iteration no listener sees."""
+        values = [*self.constants, *(value for _, value in self.attributes)]
+        kinds = [value if is_a(value, type) else type(value) for value in values]
+        sets = [kind for kind in kinds if issubclass(kind, set | frozenset)]
+        return not {set, frozenset, *PLAIN_SETS}.issuperset(sets)
 
     @cached_property
     def may_tie(self) -> bool:

@@ -3,9 +3,9 @@
 A set in a call's input is a view, which is iterated in every order (`values/sets.py`). One that is
 built during the call, or is a constant, is not. This taint analysis follows such sets through
 variables, attributes, containers and calls, which it resolves by name. A use that it does not
-recognize as free of order is reported.
+recognize as free of order is reported. `explored.py` then drops those whose orders are run.
 
-See `set_taints.py` for what a taint is, and `blind_uses.py` for the recognized uses.
+See `taints.py` for what a taint is, and `blind_uses.py` for the recognized uses.
 """
 
 from __future__ import annotations
@@ -685,6 +685,8 @@ class Body:
         taint = followed(owner, name) | wrapped(
             owner & ANY_SET if node.attr in COMBINING else CLEAN, RESULT
         )
+        if (CLASS,) in owner and node.attr in COMBINING | {"copy"}:  # even of a view, it is plain
+            taint |= wrapped(NEW_SET, RESULT)
         if (module := self.resolve(node.value)) is not None and type(module) is ModuleType:
             return taint_of(vars(module).get(node.attr))
         for function in self.callees.get(node.attr, ()):
@@ -709,7 +711,8 @@ class Body:
         name = called_name(node)
         owner = node.func.value if isinstance(node.func, ast.Attribute) else None
         receiver = self.visit_result(owner) if owner else CLEAN
-        if (CLASS,) in receiver and node.args and type(node.args[0]) is not ast.Starred:
+        is_unbound = (CLASS,) in receiver and name not in COMBINING | {"copy"}
+        if is_unbound and node.args and type(node.args[0]) is not ast.Starred:
             method = ast.Attribute(node.args[0], name, ast.Load())  # `set.pop(s)` is `s.pop()`
             return self.visit_call(call_of(method, node.args[1:], node), is_blind)
         if name in REVEALING - FETCHING:
@@ -937,7 +940,8 @@ class Body:
     ) -> Taint:
         """Report the iteration if it is over a set, and return the taint of the members."""
         if is_set(taint) and not is_blind:
-            self.report(node, None if is_set(taint - NEW_SET) else form)
+            may_be_subclass = (FIXED,) in taint and self.definitions.has_set_subclass
+            self.report(node, None if may_be_subclass or (SUBSET,) in taint else form)
         if (ITERABLE,) in taint and not is_blind:
             taint |= self.enter_special("__iter__", taint, [])
             if (SENDS,) in taint or is_set(taint):

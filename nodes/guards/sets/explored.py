@@ -1,0 +1,79 @@
+"""Leave out the warnings about sets whose orders the handlers of plain nodes are run in."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable
+from functools import cached_property
+from types import CodeType
+
+from roamcheck.nodes.analysis.origins import location
+from roamcheck.nodes.analysis.syntax_trees import callable_name
+from roamcheck.nodes.analysis.usage import Iteration
+from roamcheck.nodes.class_node import Node
+from roamcheck.nodes.guards.holes import OWN_SET, Scope
+from roamcheck.nodes.guards.reachability import Scan
+from roamcheck.nodes.handlers import HANDLERS, QUERIES
+from roamcheck.nodes.overriding import override
+from roamcheck.nodes.values.set_slots import diverted_iterations
+
+from .flow import SetUse
+
+
+class ExploredScope(Scope):
+    """`scan` has all code, `kinds` are the node classes, and `outside` the properties and moves.
+
+    At the places in `unsettled`, only a sample of the orders was run; see `built_sets.py`.
+    """
+
+    def __init__(
+        self,
+        scan: Scan,
+        kinds: Iterable[type],
+        outside: Iterable[object],
+        unsettled: Collection[str],
+    ) -> None:
+        self.scan = scan
+        self.kinds = {*kinds}
+        self.outside = [*outside]
+        self.unsettled = unsettled
+
+    @override
+    def warning_for(self, use: SetUse) -> str | None:
+        warning = super().warning_for(use)
+        if warning is not OWN_SET or diverted_iterations().isdisjoint(use.form or Iteration(0)):
+            return warning
+        code = use.function.code
+        lines = range(code.co_firstlineno, (use.function.tree.end_lineno or use.last_line) + 1)
+        is_unsettled = any(location(code, line) in self.unsettled for line in lines)
+        return warning if is_unsettled or id(code) in self.unwatched else None
+
+    @cached_property
+    def unwatched(self) -> set[int]:
+        """The addresses of the code that may also run outside a handler."""
+        reached = Scan(is_harmless=lambda path: False)
+        reached.add("", tuple(self.outside))
+        # A property that names a node's class does not call its handlers for that.
+        handlers = self.methods(self.kinds, HANDLERS)
+        constructors = self.methods([k for k in self.kinds if issubclass(k, Node)], ["__init__"])
+        watched = (handlers | constructors) - self.methods(self.kinds, QUERIES)
+        found = [code for key, (code, _) in reached.code.items() if key not in watched]
+        by_name: dict[str, list[CodeType]] = {}
+        for key, (code, _) in self.scan.code.items():
+            is_implicit = code.co_name.startswith("__") or code.co_name in QUERIES
+            if is_implicit and key not in watched:
+                found.append(code)
+            else:
+                by_name.setdefault(callable_name(code), []).append(code)
+        for code in found:  # the list grows during the loop
+            found += [each for each in code.co_consts if isinstance(each, CodeType)]
+            texts = [each for each in code.co_consts if isinstance(each, str)]  # for `getattr`
+            for name in (*code.co_names, *code.co_freevars, *texts):
+                found += by_name.pop(name, ())
+        return {*map(id, found)}
+
+    @staticmethod
+    def methods(kinds: Iterable[type], names: Collection[str]) -> set[int]:
+        """Return the addresses of the code of these methods, in the classes and their bases."""
+        bases = (base for kind in kinds for base in kind.__mro__)
+        members = (vars(base).get(name) for base in bases for name in names)
+        return {id(member.__code__) for member in members if hasattr(member, "__code__")}

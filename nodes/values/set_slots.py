@@ -1,0 +1,107 @@
+"""See each iteration over a built-in set, which no hook of Python's reports.
+
+While a listener is installed, the C slot `tp_iter` of `set` and `frozenset` leads to `iterate`.
+Only a C function can fill a slot, and a callback of ctypes would crash on Ctrl-C. We borrow the one
+by which Python calls a class's `__pos__`, a method that sets do not use. Subclasses have their own
+slot, and are not seen. Nor is C code that reads a set's table, as `pop` and `dict.fromkeys` do.
+"""
+
+from __future__ import annotations
+
+import ctypes
+import sys
+from collections.abc import Callable, Iterator
+from functools import cache
+from types import FrameType
+from typing import Any
+
+from roamcheck.nodes.analysis.usage import Iteration
+from roamcheck.nodes.guards.interception import force_attribute
+from roamcheck.nodes.per_thread import PerThread
+from roamcheck.nodes.recording import untraced
+
+# Gets a set of several members, and the frame that iterates. It may return them in another order.
+SetListener = Callable[[Any, FrameType], list[Any] | None]
+ITER_SLOT = 62  # CPython's Py_tp_iter
+POSITIVE_SLOT = 32  # Py_nb_positive
+ITER_WORD = 25  # the position of `tp_iter` in a type, after the header of any object
+PROBES = {
+    Iteration.LOOP: ("[x for x in s]", "[x for x in frozenset(s)]", "min(s)", "sum(s)"),
+    Iteration.COPY: ("list(s)", "tuple(s)", "[0, *s]", "[*frozenset(s)]", "max(*s)"),
+}
+LISTENER = PerThread[SetListener]()
+DIVERSIONS: list[None] = []  # one for each installed listener, in all threads
+slot_function = ctypes.PYFUNCTYPE(ctypes.c_void_p, ctypes.py_object, ctypes.c_int)(
+    ("PyType_GetSlot", ctypes.pythonapi)
+)
+
+
+def plain_iterator(members: Any) -> Iterator[Any]:
+    base: Any = set if issubclass(type(members), set) else frozenset
+    iterator: Iterator[Any] = base.__iter__(members)  # which does not go through the slot
+    return iterator
+
+
+def iterate(members: Any) -> Iterator[Any]:
+    if len(members) < 2 or (listener := LISTENER.value) is None:
+        return plain_iterator(members)
+    LISTENER.value = None  # it may use sets itself
+    try:
+        ordered = untraced(listener, members, sys._getframe(1))
+    finally:
+        LISTENER.value = listener
+    return plain_iterator(members) if ordered is None else iter(ordered)
+
+
+def slot_field(kind: type, word: int) -> ctypes.c_void_p:
+    """Return a writable view of the pointer at a position in a type."""
+    offset = object.__basicsize__ + word * ctypes.sizeof(ctypes.c_void_p)
+    return ctypes.c_void_p.from_address(id(kind) + offset)
+
+
+def iteration_slots() -> list[tuple[ctypes.c_void_p, int, int]]:
+    """Return each slot, its value and the one that diverts it; none if types are laid out anew."""
+    diverted = slot_function(type("Lender", (), {"__pos__": iterate}), POSITIVE_SLOT)
+    slots = {kind: slot_field(kind, ITER_WORD) for kind in (set, frozenset)}
+    if any(slot.value != slot_function(kind, ITER_SLOT) for kind, slot in slots.items()):
+        return []
+    for kind in slots:
+        force_attribute(kind, "__pos__", iterate)
+    return [(slot, slot_function(kind, ITER_SLOT), diverted) for kind, slot in slots.items()]
+
+
+SLOTS = iteration_slots()
+
+
+def listen(listener: SetListener) -> SetListener | None:
+    """Install a listener for this thread. Return the previous one, for `stop_listening`."""
+    outer = LISTENER.value
+    LISTENER.value = listener
+    DIVERSIONS.append(None)
+    for slot, _, diverted in SLOTS:
+        slot.value = diverted
+    return outer
+
+
+def stop_listening(outer: SetListener | None) -> None:
+    LISTENER.value = outer
+    DIVERSIONS.pop()
+    for slot, original, diverted in SLOTS:
+        slot.value = diverted if DIVERSIONS else original
+
+
+@cache
+def diverted_iterations() -> frozenset[Iteration]:
+    """Return the forms that a listener sees. From Python 3.13, a copy bypasses the slot."""
+
+    def is_seen(expression: str) -> bool:
+        use = eval(f"lambda s: {expression}")
+        seen: list[object] = []
+        outer = listen(lambda members, _: seen.append(members))
+        try:
+            use({1, 2})
+        finally:
+            stop_listening(outer)
+        return bool(seen)
+
+    return frozenset(form for form, texts in PROBES.items() if all(map(is_seen, texts)))

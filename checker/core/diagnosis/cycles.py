@@ -11,7 +11,7 @@ have a bound that no number of rounds reveals, so its growth is reported as obse
 
 from __future__ import annotations
 
-from collections import Counter
+from collections import Counter, deque
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, field, replace
@@ -27,7 +27,7 @@ from roamcheck.checker.core.traces.elapsed import is_tick
 from roamcheck.checker.core.traces.trace import TraceStep
 from roamcheck.checker.core.verdicts.diagnosis import GrowingCycle
 from roamcheck.model.compiler.layout import state_runtime
-from roamcheck.model.interface import Disabled, Model, Slot, State, fire
+from roamcheck.model.interface import Disabled, Model, Slot, State, Step, fire
 from roamcheck.model.network import ALL, Network, network_runtime
 from roamcheck.nodes.errors import RebuildModel
 from roamcheck.nodes.values.identity import identity, is_same
@@ -45,12 +45,14 @@ FIRST_ROUNDS = 12
 MAX_ROUNDS = 1_024  # above 1,000, which is a likely bound
 MIN_ROUNDS = 100  # fewer are no evidence, unless the state has become too large to go on
 MAX_ADDED_SIZE = 20_000  # a value that doubles in every step must not exhaust the memory
+MAX_CONNECTIONS = 24  # to one peer; each adds steps to the model, which must then be built again
 STEPS_PER_SIZE_TEST = 4  # measuring is slow
 ROUNDS_PER_SIZE_TEST = 32
 SIZE_PER_STEP = 1_000  # a state of this size costs one more step
 STEPS_PER_EVALUATION = 4  # running a handler costs more than looking up its result
 # A handler may get much slower as its node grows, as a `History` with many abandoned calls does.
 MAX_CPU_SECONDS = 10
+NUMBERING = ("connection", "lane")  # the arguments by which a step names one of several connections
 
 
 class OutOfSteps(Exception):
@@ -84,6 +86,7 @@ class Candidate:
     states: list[State]  # before each round, and after the last
     part: GrownPart
     is_endless: bool
+    rounds: tuple[int, ...] = ()  # the steps of all rounds, if those differ
 
     @property
     def key(self) -> tuple[frozenset[int], str]:
@@ -109,6 +112,7 @@ class CycleSearch:
         self.tables = MemoTables(model)
         self.parts = Parts(model)
         self.rng = Random(0)
+        self.connection_steps = deque(connection_steps(model))
         self.starts = [*filter(model.satisfies_constraints, model.initial_states)]
         self.max_size = MAX_ADDED_SIZE + 2 * self.parts.size(model.initial_states[0])
         self.evaluations = 0  # those that the budget has paid for
@@ -125,7 +129,8 @@ class CycleSearch:
             candidates = []
             try:
                 for number in range(RUNS_PER_BATCH):
-                    if candidate := self.sample(takes_turns=number % 2 == 1):
+                    candidate = self.sample(takes_turns=number % 2 == 1, neglects=number % 4 == 0)
+                    if candidate:
                         candidates.append(candidate)
             except OutOfSteps:  # the last run was cut short, which matters if it was unusually long
                 self.has_open_run |= self.run_length > 2 * self.longest_ended
@@ -144,10 +149,18 @@ class CycleSearch:
 
     # ---- sample runs -----------------------------------------------------------------------------
 
-    def sample(self, takes_turns: bool) -> Candidate | None:
-        """Follow one run until it falls into a growing cycle, or finds no more new values."""
+    def sample(self, takes_turns: bool, neglects: bool) -> Candidate | None:
+        """Follow one run until it falls into a growing cycle, or finds no more new values.
+
+        Each connection has steps of its own, so chance would soon rank one of them high, and
+        connections would never pile up. A run that `neglects` ranks all of one node's last.
+        """
         rng = self.rng
         rank = [rng.random() for _ in self.model.steps]  # the lowest goes first
+        if neglects and self.connection_steps:
+            self.connection_steps.rotate()
+            for index in self.connection_steps[0]:
+                rank[index] += 1
         random_steps = rng.randrange(MAX_RANDOM_START)
         rows = [self.tables.encode(rng.choice(self.starts))]
         visited = {*rows}
@@ -198,7 +211,8 @@ class CycleSearch:
 
     def is_too_large(self, state: State) -> bool:
         with self.tolerating_errors():
-            return self.parts.size(state) > self.max_size
+            has_too_many = self.parts.most_connections(state) > MAX_CONNECTIONS
+            return has_too_many or self.parts.size(state) > self.max_size
         return True
 
     @contextmanager
@@ -217,9 +231,8 @@ class CycleSearch:
         """Return the cycle that the second half of a run repeats, if it grows something."""
         middle = len(steps) // 2
         tail = steps[middle:]
-        period = next((n for n in range(1, len(tail) // 2 + 1) if tail[n:] == tail[:-n]), None)
-        if period is None:
-            return None
+        if (period := period_of(tail)) is None:
+            return self.renumbered_candidate(steps, rows)
         # A timer is where a reader expects a cycle to begin.
         actions = [self.model.steps[step].action for step in tail[:period]]
         offset = actions.index("timeout") if "timeout" in actions else 0
@@ -235,6 +248,25 @@ class CycleSearch:
         stem = Execution(tuple(steps[: middle + offset]), initial)
         found = Candidate(stem, loop, states, part, self.is_endless(loop, states))
         return found if found.is_endless or found.key not in self.bounded else None
+
+    def renumbered_candidate(self, steps: list[int], rows: list[Row]) -> Candidate | None:
+        """Return a cycle whose every round uses a new connection, and so other steps.
+
+        It cannot be pumped. Its rounds are those of the run, once that has too many connections.
+        """
+        if self.parts.most_connections(self.tables.state(rows[-1])) <= MAX_CONNECTIONS:
+            return None
+        tail = [unnumbered(self.model.steps[index]) for index in steps[len(steps) // 2 :]]
+        if (period := period_of(tail)) is None:
+            return None
+        start = len(steps) - len(tail) // period * period
+        states = [*map(self.tables.state, rows[start::period])]
+        if (part := self.grown(states)) is None:
+            return None
+        initial = self.model.initial_states.index(self.tables.state(rows[0]))
+        stem = Execution(tuple(steps[:start]), initial)
+        loop = tuple(steps[start : start + period])
+        return Candidate(stem, loop, states, part, is_endless=False, rounds=tuple(steps[start:]))
 
     def pump(self, loop: Sequence[int], states: list[State], rounds: int, budget: Budget) -> bool:
         """Add the state after each further round. Return False if the cycle turns out to end.
@@ -257,6 +289,8 @@ class CycleSearch:
                     return False
                 seen.add(state)
                 states.append(state)
+                if self.parts.most_connections(state) > MAX_CONNECTIONS:
+                    break
                 # Explosive growth shows early, so later tests may be further apart.
                 if len(states) < ROUNDS_PER_SIZE_TEST or len(states) % ROUNDS_PER_SIZE_TEST == 0:
                     size = self.parts.size(state)
@@ -293,7 +327,7 @@ class CycleSearch:
         if part is None:
             self.bounded.add(candidate.key)
             return None
-        rounds = candidate.steps * min(len(states) - 1, MIN_ROUNDS)
+        rounds = candidate.rounds or candidate.steps * min(len(states) - 1, MIN_ROUNDS)
         self.growth = replace(candidate.stem, steps=candidate.stem.steps + rounds)
         steps = self.executed(candidate.steps, states[0])
         return GrowingCycle(
@@ -354,6 +388,8 @@ class CycleSearch:
         has_move = any(fault_of(step.step) == "may" for step in steps)
         if part.queue is None:
             fixes.append("bound it in the model")
+        elif part.queue in self.parts.connections:
+            fixes.append("limit the dials")
         elif "timeout" in actions:
             fixes.append("limit the retries or rounds of the timer")
             fixes += diagnosis_of(network_runtime(self.network)).timer_advice
@@ -372,6 +408,26 @@ class CycleSearch:
             fixes.append("make the constraint cover it")
         text = ", or ".join(fixes)
         return f"{text[0].upper()}{text[1:]}."
+
+
+def period_of(items: Sequence[object]) -> int | None:
+    """Return the length of the shortest sequence that `items` repeats at least twice."""
+    return next((n for n in range(1, len(items) // 2 + 1) if items[n:] == items[:-n]), None)
+
+
+def unnumbered(step: Step) -> tuple[object, ...]:
+    """Return what a step does, apart from the connection on which it does that."""
+    return step.action, *(item for item in step.arguments if item[0] not in NUMBERING)
+
+
+def connection_steps(model: Model) -> list[list[int]]:
+    """Return for each node the steps in which it attends to a TCP connection of several."""
+    by_node: dict[str, list[int]] = {}
+    for index, step in enumerate(model.steps):
+        arguments = dict(step.arguments)
+        if step.action == "learn" or any(name in arguments for name in NUMBERING):
+            by_node.setdefault(arguments.get("to") or arguments.get("node", ""), []).append(index)
+    return [*by_node.values()]
 
 
 def in_words(steps: Sequence[TraceStep]) -> Iterator[str]:

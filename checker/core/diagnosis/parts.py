@@ -41,6 +41,17 @@ class Parts:
         requests = (slot for slot, name in enumerate(self.names) if name.startswith("(links of "))
         self.queues = {*links.channels, *links.returns, *links.ended, *requests}
         self.queues.update(*links.lanes)
+        # The slots with an item for each TCP connection, and what their length counts.
+        self.connections = {
+            slot: text.format(node=node, peer=peer)
+            for slots, text in (
+                (links.ended, "number of ended connections to {peer} that {node} has not noticed"),
+                (links.openings, "number of connections to {peer} that {node} has yet to learn of"),
+                (links.ends, "number of connections to {peer} that {node} holds"),
+            )
+            for slot in slots
+            for node, peer in filter(None, [links.holder(slot)])
+        }
         self.known_texts: dict[str, dict[str, str]] = {}  # by a node's identity
         self.diagnosis = diagnosis_of(state_runtime(model.initial_states[0]))
 
@@ -68,6 +79,10 @@ class Parts:
     def queued(self, state: Any) -> int:
         return sum(len(state[slot]) for slot in self.queues)
 
+    def most_connections(self, state: Any) -> int:
+        """Return the most connections that a node has to one peer, live or ended."""
+        return max((len(state[slot]) for slot in self.connections), default=0)
+
     def grown(self, states: Sequence[State]) -> GrownPart | None:
         """Return a part that grew in both halves of the rounds between `states`; a queue first."""
         half = (len(states) - 1) // 2
@@ -83,6 +98,10 @@ class Parts:
         """Yield the parts of a slot that grew over three of its values, `rounds` apart."""
         label = self.names[slot].strip("()")
         name = f"channel {label}" if slot in self.channels else f"part '{label}' of the state"
+        if slot in self.connections and is_rising(counts := [*map(len, values)]):
+            added = per_round(counts, rounds)
+            yield GrownPart(self.connections[slot], None if added is None else str(added), slot)
+            return
         if slot in self.queues and is_rising([*map(len, values)]):
             yield GrownPart(name, added_messages(values, rounds, self.message_kind), slot)
             return

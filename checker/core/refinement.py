@@ -177,6 +177,9 @@ class Refinement:
     def scale_without_paths(self, findings: Sequence[Finding], model: Model) -> Scale | None:
         """Return a finer scale if a running search has found an impossible path."""
         for finding in findings:
+            # The scale decides the number of states, which must not depend on the machine's speed.
+            if finding.is_provisional:
+                continue
             if finding.name in self.settled or (moved := finding.moved_to(model)) is None:
                 continue
             try:

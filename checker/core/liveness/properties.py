@@ -11,7 +11,7 @@ from __future__ import annotations
 
 from abc import ABC, abstractmethod
 from bisect import bisect_left
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Container, Iterable, Sequence
 from dataclasses import field, replace
 from functools import cache, partial
 from math import inf
@@ -102,13 +102,18 @@ class LivenessResult:
 
 
 def check_liveness(
-    graph: ExploredGraph, findings: Findings, is_constrained: bool = False
+    graph: ExploredGraph,
+    findings: Findings,
+    is_constrained: bool = False,
+    skipped: Container[str] = (),
 ) -> LivenessResult:
     """Check the model's liveness properties. `is_constrained`: a state constraint pruned a step."""
     result = LivenessResult()
     # RUN and TERMINATION properties both require termination, so they share one search.
     refute_termination = cache(lambda: Refutation(graph).never_terminates())
     for prop in graph.model.properties:
+        if prop.name in skipped:
+            continue
         if prop.kind in (PropertyKind.RUN, PropertyKind.TERMINATION):
             refutation = refute_termination()
         elif prop.kind is PropertyKind.EVENTUALLY_ALWAYS:

@@ -41,6 +41,8 @@ def with_findings(
             rank = (finding.path.length, not finding.is_shortest)
             if (own.length, name in not_shortest) <= rank:
                 continue
+            if finding.is_provisional and path_of(exploration.verdicts[name]) is not None:
+                continue
         if (confirmed := confirm(finding, system, model)) is None:
             continue
         verdicts[name] = (Reachable if confirmed.is_witness else Violated)(confirmed.path)

@@ -16,6 +16,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping
 from dataclasses import field, replace
+from time import process_time
 
 from roamcheck.model.interface import Model, PropertyKind
 from roamcheck.nodes.records import record
@@ -36,6 +37,7 @@ class Finding:
     model: Model
     is_shortest: bool
     states: int = 0  # how many the search had found by then, if it said so
+    is_provisional: bool = False  # a faster or slower machine might not have found it
 
     @property
     def is_witness(self) -> bool:
@@ -64,6 +66,7 @@ class Findings:
 
     found: list[Finding] = field(default_factory=list)
     counts: Counts = NO_COUNTS  # of the largest search so far
+    began: float = field(default_factory=process_time, compare=False)  # the check, in CPU seconds
     # Takes the `is_urgent` of `publish`.
     listener: Callable[[bool], None] | None = field(default=None, repr=False)
     # Learns of a failure as soon as it is seen, since to confirm it may take minutes.
@@ -80,6 +83,7 @@ class Findings:
         paths: Mapping[str, Counterexample],
         counts: Counts | None = None,
         are_shortest: bool = False,
+        are_provisional: bool = False,
     ) -> None:
         """Keep the `paths` through `model`, which are by property name.
 
@@ -93,7 +97,7 @@ class Findings:
         states = counts.states if counts else 0
         for name, path in paths.items():
             is_shortest = are_shortest and name not in liveness
-            self.found.append(Finding(name, path, model, is_shortest, states))
+            self.found.append(Finding(name, path, model, is_shortest, states, are_provisional))
 
     def record_failure(self, model: Model, failed: StepFailed | None) -> None:
         """Keep the path to a step that raised, if that violates `no_exception`."""

@@ -32,7 +32,7 @@ from roamcheck.model.interface import Model, PropertyKind, Slot, Value
 
 from .checkpoint import Checkpoint
 from .graphs.quiescence import QuiescenceChecker
-from .liveness import check_expanded, has_liveness
+from .liveness import CycleWatch, check_expanded, has_liveness
 from .memory import NO_MEMORY
 from .reduced_search import is_reduction_worthwhile, run_to_completion, shorten
 from .search import CompiledSearch
@@ -88,6 +88,9 @@ def explore(
     search = new_search(reduce=reduce and options.debug)
     if on_level is not None and not reduce:
         search.on_level = on_level
+    watch = None
+    if derives_quiescence and has_liveness(model):  # such a search is never reduced, or replaced
+        watch = search.before_batch = CycleWatch(search, model)
     complete = interrupted = False
     cycles = no_cycles()
     stopped = None
@@ -129,6 +132,8 @@ def explore(
         with suppress(Exception):  # the error may have left the last batch half committed
             record_violations(search, model)
         raise
+    if watch is not None and (interrupted or stopped is not None):
+        watch.take_last_looks()
     return build_result(
         search, model, cycles, complete=complete, interrupted=interrupted, stopped=stopped
     )

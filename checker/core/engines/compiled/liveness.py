@@ -2,15 +2,20 @@
 
 from __future__ import annotations
 
+from weakref import proxy
+
 import numpy as np
 
+from roamcheck.checker.core.liveness.lookout import Lookout
 from roamcheck.checker.core.liveness.properties import LIVENESS, LivenessResult, check_liveness
+from roamcheck.checker.core.search.reference import StopSearch
 from roamcheck.model.interface import Model
 
-from .expand import BatchExpander
+from .expand import MAX_STATES, BatchExpander
 from .graphs.array_graph import ArrayGraph
 from .graphs.recording import RecordedGraph
 from .reconstruct import look_up_targets, rebuild
+from .search import CompiledSearch
 from .storage.arrays import StateVectors
 
 
@@ -34,6 +39,46 @@ def check_expanded(
     edges = recording.edges()
     graph = ArrayGraph(model, search.tables.values, rows, edges, search.depth, search.path)
     return check_liveness(graph, search.context.findings, is_constrained)
+
+
+class CycleWatch:
+    """Lets a `Lookout` see the first states of a network's search, between two batches."""
+
+    def __init__(self, search: CompiledSearch, model: Model) -> None:
+        self.search = proxy(search)  # a cycle would keep a discarded search's states in memory
+        self.model = model
+        self.lookout = Lookout(model, search.context.findings, search.first)
+        # Of one look. A memory limit leaves room for one batch.
+        self.max_states = MAX_STATES if search.memory.limit is None else search.memory.batch
+
+    def __call__(self, expanded: int, starts_level: bool) -> None:
+        """Take the looks that are due. Raises StopSearch if they decide the outcome."""
+        lookout = self.lookout
+        while lookout.next_size <= self.max_states and lookout.is_due(expanded, starts_level):
+            self.search.drain()  # the committing thread writes the graph, and runs properties
+            lookout.look(self.graph_of, lookout.next_size)
+            if lookout.is_decided:
+                raise StopSearch
+            self.search.context.findings.publish(is_urgent=True)
+
+    def take_last_looks(self) -> None:
+        search = self.search
+        quiescence = search.quiescence
+        # States can be expanded again only with the visited set, which a MemoryError has freed.
+        count = quiescence.expanded if search.visited.shards else quiescence.recording.count
+        self.lookout.take_last_looks(self.graph_of, min(count, self.max_states))
+
+    def graph_of(self, count: int) -> ArrayGraph:
+        search = self.search
+        recording = search.quiescence.recording
+        if count <= recording.count:
+            part = recording.copy(count)
+            rows = part.rows()
+        else:
+            part = RecordedGraph(self.model)
+            rows = expand_again(search, part, count)
+        values = search.tables.values
+        return ArrayGraph(self.model, values, rows, part.edges(), search.depth, search.path)
 
 
 def expand_again(search: BatchExpander, recording: RecordedGraph, count: int) -> StateVectors:

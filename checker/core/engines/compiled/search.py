@@ -90,6 +90,8 @@ class CompiledSearch(BatchExpander):
         self.orbits = None if symmetry is None else OrbitFingerprints(self, symmetry)
         self.spare_buffers: list[Candidates] = []  # of committed batches, for reuse
         self.between_batches: Callable[[], None] = lambda: None  # it may call `drain`
+        # Gets the number of states before a batch, and whether that starts a level. It may raise.
+        self.before_batch: Callable[[int, bool], None] = lambda expanded, starts_level: None
         self.on_level: Callable[[int, int], None] = lambda levels, states: None  # it may raise
         # Expanded batches. The first may be in the middle of its commit.
         self.pending: deque[ExpandedBatch] = deque()
@@ -124,6 +126,7 @@ class CompiledSearch(BatchExpander):
             for batch in self.batches(level):
                 check_interrupt()
                 self.between_batches()
+                self.before_batch(batch.first, starts_level)
                 if observe is not None and (now := monotonic()) >= next_report:
                     # The committing thread publishes a chunk just before it counts its states.
                     frontier = max(len(batch), self.states - batch.first)

@@ -16,7 +16,6 @@ from dataclasses import replace
 
 from roamcheck import native
 from roamcheck.checker.core.liveness.graph import PRUNED
-from roamcheck.checker.core.liveness.properties import LivenessResult
 from roamcheck.checker.core.search import reference
 from roamcheck.checker.core.search.context import NO_CONTEXT, SearchContext
 from roamcheck.checker.core.search.reference import PER_STATE_KINDS, StopSearch
@@ -96,8 +95,7 @@ class MemoizedSearch(MemoTables, reference.ReferenceSearch):
         self.on_milestone: Callable[[MemoizedSearch], int | None] = lambda search: None
         self.milestone: int | None = None
         self.hands_over = False  # whether the search stopped so that another can take over
-        # Whether to look for a liveness violation at the first milestone.
-        self.seeks_early_lasso = first and not self.has_move_budget
+        self.seeks_early_lasso = first  # at the first milestone
         self.failed_state: int | None = None  # the state whose expansion raised
         # By step: the predicates to check again after it, since it may change what they read.
         self.constraint_checks: list[list[Check]] = []
@@ -247,16 +245,14 @@ class MemoizedSearch(MemoTables, reference.ReferenceSearch):
     def pass_milestone(self) -> None:
         """Ask the callback for the next milestone. Raises StopSearch to hand over or to finish.
 
-        A network's search that stops at its first violation also checks liveness once, at the first
-        milestone, on the states expanded so far.
+        A network's search that stops at its first violation also looks for cycles at the first
+        milestone, among all the states expanded so far.
         """
-        if self.seeks_early_lasso:
+        if self.seeks_early_lasso and self.lookout is not None and self.expanded_states():
             self.seeks_early_lasso = False
-            self.check_liveness(self.expanded_states())
-            if self.liveness.counterexamples:
+            self.lookout.look(self.graph_of, len(self.expanded_states()))
+            if self.lookout.is_decided:
                 raise StopSearch
-            # Discard the other findings, which hold only for a part of the graph.
-            self.liveness = LivenessResult()
         self.milestone = self.on_milestone(self)
         if self.milestone is None:
             self.hands_over = True

@@ -82,6 +82,18 @@ class RecordedGraph:
         rows: StateVectors = np.frombuffer(self._rows, self.row_type).reshape(shape)
         return rows
 
+    def copy(self, count: int) -> RecordedGraph:
+        """Return the first `count` states as a graph of their own, so that this one can grow."""
+        part = RecordedGraph(self.model)
+        part.count = count
+        part.row_type = self.row_type
+        part._rows = self._rows[: count * len(self.model.layout.slots) * self.row_type.itemsize]
+        degree, target, step = self._edges
+        degree = degree[: 2 * count]  # the factors are the bytes of an item; see `edges`
+        edges = int(np.frombuffer(degree, np.uint16).sum(dtype=np.int64))
+        part._edges = degree, target[: 4 * edges], step[: 2 * edges]
+        return part
+
     def edges(self) -> EdgeArrays:
         """Return the graph. No batch can be added afterwards."""
         degree, target, step = self._edges

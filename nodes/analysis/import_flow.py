@@ -345,12 +345,14 @@ class ImportFlow:
                 return Value()
         children = (child for child in ast.iter_child_nodes(node) if isinstance(child, ast.expr))
         values = [self.evaluate(child, scope) for child in children]
+        if isinstance(node, ast.BinOp) and isinstance(node.op, ast.Add | ast.Mod):
+            values = [self.in_order(value, node, scope) for value in values]
         result = self.combine(values)
         result.is_numeric &= not isinstance(node, ast.JoinedStr)
         if isinstance(node, ast.BinOp):
             shapes = {value.shape for value in values}
             is_of_views = any(is_view(side) for side in (node.left, node.right))
-            if (Shape.SET in shapes or is_of_views) and not isinstance(node.op, ast.Mod):
+            if Shape.SET in shapes or is_of_views:
                 result.shape, result.order = Shape.SET, None
             elif shapes == {Shape.DICT}:
                 return either(*values, Value(is_numeric=True))
@@ -522,9 +524,13 @@ class ImportFlow:
         if top_level(name) in DIAGNOSTIC_PACKAGES:
             return Value(name=f"{name}()")
         if name in known.OPAQUE:
-            # The length of what a loop is filling is a position in that loop.
-            is_position = name == "len" and not self.growing.isdisjoint(arguments)
-            return Value(content=self.loop if is_position else None, is_numeric=True)
+            return Value(is_numeric=True)
+        if name == "len" and arguments:
+            if arguments[0] in self.growing:  # its length is a position in the loop
+                return Value(content=self.loop, is_numeric=True)
+            # The content of a collection with known members is which of them it has.
+            content = arguments[0].content if arguments[0].member else None
+            return Value(content=content, is_numeric=True)
         if name in ("os.getenv", "os.environ.get") and arguments:
             if type(key := arguments[0].literal) is str and key in os.environ:
                 return literal(os.environ[key])
@@ -656,6 +662,8 @@ class ImportFlow:
         if name in known.MUTATORS and not is_module:
             return self.mutate(owner, name, arguments, keywords, node, scope)
         if name in known.PICKING_METHODS and owner.name not in known.RANDOM_MODULES:
+            if owner.shape is Shape.SET:
+                owner.real = UNKNOWN  # which has fewer members by now
             picked = self.combine([self.in_order(owner, node, scope), *arguments])
             return marked(picked, picked.order) if picked.order else None
         return None

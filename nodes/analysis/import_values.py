@@ -40,10 +40,10 @@ VARYING_BY_DEFAULT = {
 RANDOM_MODULES = ("random", "numpy.random")
 GENERATORS = ("Random", "SystemRandom", "default_rng", "RandomState")
 # The result of these does not depend on the order of their argument.
-AGGREGATES = {"sorted", "min", "max", "sum", "any", "all", "math.fsum", "math.prod"}
+AGGREGATES = {"sorted", "min", "max", "sum", "any", "all", "bool", "math.fsum", "math.prod"}
 # The result of these says next to nothing of their argument.
-OPAQUE = {"len", "bool", "isinstance", "type", "callable", "hasattr", "print"}
-NUMBERS = {"len", "int", "float", "ord", "range", "round", "zlib.crc32", "zlib.adler32"}
+OPAQUE = {"isinstance", "type", "callable", "hasattr", "print"}
+NUMBERS = {"int", "float", "ord", "range", "round", "zlib.crc32", "zlib.adler32"}
 DICTS = {"dict", "dict.fromkeys", "types.MappingProxyType"} | {
     f"collections.{name}" for name in ("OrderedDict", "defaultdict", "Counter")
 }
@@ -107,7 +107,8 @@ class Value:
     def observe(self, real: object) -> Value:
         """Add what the real object shows, and return `self`."""
         self.real = real
-        if self.definition is None:
+        is_empty = type(real) in COLLECTIONS and not real  # it may have had members before
+        if self.definition is None and not is_empty:
             self.is_numeric = is_numeric(real)
         if issubclass(type(real), set | frozenset):
             self.shape = Shape.SET
@@ -155,7 +156,7 @@ class Scope(NamedTuple):
 def is_numeric(real: Any, depth: int = 3) -> bool:
     if type(real) in COLLECTIONS and depth:
         return all(is_numeric(member, depth - 1) for member in islice(real, MAX_MEMBERS))
-    return type(real) in (int, float, bool) or type(real).__hash__ is int.__hash__
+    return issubclass(type(real), int | float)
 
 
 def literal(constant: object) -> Value:

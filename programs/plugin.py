@@ -14,6 +14,7 @@ from warnings import catch_warnings
 
 from roamcheck.checker.core.hooks import CheckerHooks
 from roamcheck.checker.explorer.hooks import ExplorerHooks
+from roamcheck.checker.sweeps.hooks import SweepHooks
 from roamcheck.model.hooks import ModelHooks
 from roamcheck.nodes.errors import UsageError
 from roamcheck.nodes.guards import watches
@@ -57,6 +58,7 @@ if TYPE_CHECKING:
     from .model.nodes import ProgramNodes
     from .model.patience import PatientTimeouts
     from .model.streams import Sockets
+    from .searches.deviations.cluster import SweepWorkers
     from .searches.deviations.gate import DeviationProcedure
     from .searches.exhaustive import ProgramProcedure
     from .searches.sampling import ProgramSampling
@@ -67,7 +69,7 @@ watches.STAND_IN_MODULES.add(ConstantHashes.__module__)  # its patches are no ch
 ALL_READERS = READERS | DISK_READERS | CONTEXT_READERS | TLS_READERS
 
 
-class ProgramRuntime(Runtime, FreezerHooks, ModelHooks, CheckerHooks, ExplorerHooks):
+class ProgramRuntime(Runtime, FreezerHooks, ModelHooks, CheckerHooks, ExplorerHooks, SweepHooks):
     def __init__(self) -> None:
         stubs = ENVIRONMENT | TIME_STUBS | REFUSED_FUNCTIONS | ORDERED_FUNCTIONS | DISK_STUBS
         stubs |= EXECUTOR_STUBS | CERTIFICATE_STUBS | TLS_STUBS | WAIT_STUBS | LOG_STUBS
@@ -273,6 +275,12 @@ class ProgramRuntime(Runtime, FreezerHooks, ModelHooks, CheckerHooks, ExplorerHo
         from .searches.deviations.gate import DeviationProcedure
 
         return DeviationProcedure
+
+    @override
+    def swept_deviations(self) -> type[SweepWorkers]:
+        from .searches.deviations.cluster import SweepWorkers
+
+        return SweepWorkers
 
     @override
     def diagnosis(self) -> ProgramDiagnosis:

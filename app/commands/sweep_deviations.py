@@ -15,22 +15,22 @@ from roamcheck.app.results import Reporter
 from roamcheck.app.sweep_options import RESUME_HINT, SweepOptions, spark_properties
 from roamcheck.checker import loader
 from roamcheck.checker.cluster.failures import SparkJobError
-from roamcheck.checker.core.check import check_system, procedure_class
+from roamcheck.checker.core.check import check_system
 from roamcheck.checker.core.results.result import COLUMNS, Result
 from roamcheck.checker.core.storage.files import FileError
 from roamcheck.checker.core.storage.jsonlines import parse_object
+from roamcheck.checker.core.support.forks import WorkerDied
 from roamcheck.checker.core.support.options import EngineOptions
 from roamcheck.checker.core.support.text import plural
 from roamcheck.checker.core.verdicts.exit_code import ExitCode
 from roamcheck.checker.sweeps.answers import ANSWERS, store_conclusion, stored_conclusion
 from roamcheck.checker.sweeps.grid import Point, expand_grid
+from roamcheck.checker.sweeps.hooks import SweepHooks
 from roamcheck.checker.sweeps.networks import ship_point
 from roamcheck.checker.sweeps.pipeline import sweep_session
 from roamcheck.checker.sweeps.storage import Store, open_store, parse_location
 from roamcheck.checker.sweeps.store import DEVIATIONS
 from roamcheck.nodes.errors import UsageError
-from roamcheck.programs.searches.deviations.cluster import SweepWorkers, SweptProcedure
-from roamcheck.programs.searches.deviations.workers import WorkerDied
 
 from .check import warn_if_stopped
 
@@ -76,13 +76,13 @@ def sweep_point(
     with reporter.model_output():
         load, asked = ship_point(target, point, options["worlds"], options["properties"])
         system = load()
-    procedure_class(system.runtime, engine_options)  # refuses a model without programs
+    swept_search = SweepHooks.of(system.runtime).swept_deviations()
     with sweep_session(options["master"], conf) as session:
         store = open_store(out, session, ANSWERS)
         with store.locked():
             asked = {**asked, "--deviations": options["deviations"]}
             store.prepare(DEVIATIONS, asked, questions=1, resume=resume)
-            workers = SweepWorkers(store, load)
+            workers = swept_search(store, load)
             try:
                 with reporter.model_output(), report.progress(system.name) as progress:
                     result = check_system(
@@ -90,7 +90,7 @@ def sweep_point(
                         options=engine_options,
                         progress=progress,
                         on_violation=reporter.announce,
-                        procedure=partial(SweptProcedure, workers),
+                        procedure=workers.procedure,
                     )
             except WorkerDied as error:
                 refuse_target(target, WorkerDied(f"{error}; {RESUME_HINT}"), reporter.lines)

@@ -7,11 +7,14 @@ its earlier rounds, so those cost nothing.
 
 from __future__ import annotations
 
+from abc import ABC, abstractmethod
 from collections.abc import Collection, Iterable, Sequence
 from functools import partial
 from typing import NamedTuple
 
 import pyarrow as pa
+
+from roamcheck.checker.core.check import Check, Procedure
 
 from .jobs import Job, JobFunction
 from .pipeline import ProgressCallback, run_jobs
@@ -25,6 +28,17 @@ CONCLUSION = "conclusion"  # the key of the row that says what the whole search 
 class Answer(NamedTuple):
     result: str | None
     error: str | None
+
+
+class SweptSearch(ABC):
+    """A search in this process, which has parts of its work done as the jobs of a sweep."""
+
+    supplied = 0  # the answers that it could use
+    declined = 0
+    has_failed = False  # whether a job has, so that `--resume` may help
+
+    @abstractmethod
+    def procedure(self, check: Check) -> Procedure: ...
 
 
 def answers_to(

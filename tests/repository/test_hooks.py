@@ -17,13 +17,14 @@ import pytest
 from roamcheck import Program
 from roamcheck.checker.core.hooks import CheckerHooks
 from roamcheck.checker.explorer.hooks import ExplorerHooks
+from roamcheck.checker.sweeps.hooks import SweepHooks
 from roamcheck.model.hooks import ModelHooks
 from roamcheck.nodes.objects.references import FreezerHooks
 from roamcheck.nodes.runtime import PLAIN_RUNTIME, Runtime
 
 ROOT = Path(__file__).parents[2]
 PACKAGES = ("app", "checker", "model", "nodes", "programs")
-LAYERS = (FreezerHooks, ModelHooks, CheckerHooks, ExplorerHooks)
+LAYERS = (FreezerHooks, ModelHooks, CheckerHooks, ExplorerHooks, SweepHooks)
 METHODS = (FunctionType, property, cached_property, staticmethod, classmethod)
 
 

@@ -62,6 +62,7 @@ LOADER = "checker/loader.py"
 # A layer's hooks name the types of all its parts, which in turn call the hooks. So they are outside
 # the layer's order. That is no cycle at run time: they import those parts only inside methods.
 HOOKS = {"model/hooks.py", "checker/core/hooks.py", "checker/explorer/hooks.py"}
+HOOKS |= {"checker/sweeps/hooks.py"}
 # The parts of checker/core/, from the bottom up. Each may import only those before it.
 CORE = [
     *("support", "storage", "verdicts", "liveness", "search", "wording", "traces", "presenter"),

@@ -12,6 +12,8 @@ from multiprocessing.connection import Connection, Pipe
 from pathlib import Path
 from typing import Generic, NoReturn, TypeVar
 
+from roamcheck.nodes.errors import RoamcheckError
+
 from .interrupts import STOP_SIGNALS, check_interrupt
 
 Request = TypeVar("Request")
@@ -24,6 +26,10 @@ PR_SET_PDEATHSIG = 1  # from <linux/prctl.h>
 
 class ProcessDiedError(Exception):
     """The message says how, as in "was killed by SIGSEGV"."""
+
+
+class WorkerDied(RoamcheckError):
+    """A part of a search is missing, so nothing may pass."""
 
 
 class ForkedFunction(Generic[Request, Reply]):

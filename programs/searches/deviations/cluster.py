@@ -23,11 +23,11 @@ from roamcheck.checker.core.diagnosis.run import log_note
 from roamcheck.checker.core.networks.builder import NetworkBuilder
 from roamcheck.checker.core.results.result import Result
 from roamcheck.checker.core.storage.files import FileError
-from roamcheck.checker.core.support.forks import ForkedFunction, ProcessDiedError
+from roamcheck.checker.core.support.forks import ForkedFunction, ProcessDiedError, WorkerDied
 from roamcheck.checker.core.support.output import HandlerOutput
 from roamcheck.checker.core.system.system import System, Uses
 from roamcheck.checker.explorer.sampling.sampler import RunLedger
-from roamcheck.checker.sweeps.answers import answers_to
+from roamcheck.checker.sweeps.answers import SweptSearch, answers_to
 from roamcheck.checker.sweeps.jobs import Job, signature
 from roamcheck.checker.sweeps.schema import JobRow
 from roamcheck.checker.sweeps.store import Store
@@ -51,7 +51,6 @@ from .workers import (
     ForkedWorker,
     PlanTerms,
     PlanWorkers,
-    WorkerDied,
     knowledge,
     open_plans,
     terms_of,
@@ -164,7 +163,7 @@ class Template:
         return outcome._replace(news=frozenset(map(fact_name, outcome.news)))
 
 
-class SweepWorkers(PlanWorkers):
+class SweepWorkers(PlanWorkers, SweptSearch):
     """Keeps its jobs in a prepared `store`. `load` returns the model in any process."""
 
     def __init__(self, store: Store, load: Callable[[], System]) -> None:
@@ -175,9 +174,10 @@ class SweepWorkers(PlanWorkers):
         self.errors: dict[Plan, str] = {}
         self.version: object = None  # what those are valid for
         self.round_size = 0
-        self.supplied = 0  # outcomes that the main process could use
-        self.declined = 0
-        self.has_failed = False
+
+    @override
+    def procedure(self, check: Check) -> Procedure:
+        return SweptProcedure(self, check)
 
     @override
     def outcome(

@@ -23,6 +23,7 @@ from roamcheck.checker.core.networks.builder import NetworkBuilder, place_of
 from roamcheck.checker.core.results.assembly import make_result
 from roamcheck.checker.core.results.early import Announcer, ViolationListener
 from roamcheck.checker.core.results.result import PropertyResult, Result
+from roamcheck.checker.core.support.forks import WorkerDied
 from roamcheck.checker.core.support.interrupts import check_interrupt, defer_interrupts
 from roamcheck.checker.core.system.system import System, Uses
 from roamcheck.checker.core.verdicts.findings import Findings
@@ -55,7 +56,7 @@ from .outcomes import PlanOutcome, outcome_of
 from .progress import level_name, position, share_done
 from .runner import PlanRunner, failing, lead_of
 from .scrutiny import COMPARED, Evidence
-from .workers import PlanWorkers, WorkerDied, knowledge
+from .workers import PlanWorkers, knowledge
 
 ENGINE = "deviations"  # as results and traces name it
 SPARE_STEPS = 50_000  # for a repeated search, since `steps` omits those that are taken twice

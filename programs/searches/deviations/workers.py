@@ -20,9 +20,13 @@ from time import monotonic
 from types import CodeType
 from typing import Any, NamedTuple
 
-from roamcheck.checker.core.support.forks import POLL_SECONDS, ForkedFunction, ProcessDiedError
+from roamcheck.checker.core.support.forks import (
+    POLL_SECONDS,
+    ForkedFunction,
+    ProcessDiedError,
+    WorkerDied,
+)
 from roamcheck.nodes.analysis.origins import short_path
-from roamcheck.nodes.errors import RoamcheckError
 from roamcheck.nodes.overriding import override
 from roamcheck.programs.live.planned.known_states import Entry
 from roamcheck.programs.live.planned.plans import End, Plan
@@ -33,10 +37,6 @@ from .outcomes import PlanOutcome, outcome_of
 from .runner import PlanRunner, failing
 
 portable_path = cache(short_path)
-
-
-class WorkerDied(RoamcheckError):
-    """The executions of some plans are missing, so nothing may pass."""
 
 
 class PlanTerms(NamedTuple):

@@ -1,0 +1,25 @@
+"""What a `Runtime` may add to sweeps."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from roamcheck.nodes.errors import UsageError
+from roamcheck.nodes.runtime import Hooks
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from roamcheck.checker.core.system.system import System
+
+    from .answers import SweptSearch
+    from .store import Store
+
+
+class SweepHooks(Hooks):
+    def swept_deviations(self) -> Callable[[Store, Callable[[], System]], SweptSearch]:
+        """Return what runs `sweep --deviations`, given a store and a loader of the model.
+
+        Raises UsageError if there is nothing.
+        """
+        raise UsageError("--deviations needs a network with a Program; leave the option out")

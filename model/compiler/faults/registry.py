@@ -7,6 +7,7 @@ from collections.abc import Iterator
 from roamcheck.model.compiler.budget import FaultBudget, cuts_handlers, depends_on_fairness
 from roamcheck.model.hooks import ModelHooks
 from roamcheck.model.network import ALL, Crash, Heal, Network, Partition, Walk
+from roamcheck.nodes.handlers import has_user_method
 from roamcheck.nodes.learned import Learned
 from roamcheck.nodes.runtime import runtime_of, shared_runtime
 
@@ -87,14 +88,49 @@ def assumed_faults(net: Network, learned: Learned) -> list[str]:
     """Return the phrases that state which faults a valid network assumes."""
     phrases: list[str | None] = [*link_faults(net, "losses"), *link_faults(net, "duplicates")]
     phrases += [fault.assumption(net, learned) for fault in used_faults(net, learned)]
-    return [*filter(None, phrases), *atomicity(net, learned)]
+    return [*filter(None, phrases), *atomicity(net, learned), *noticed_crashes(net, learned)]
+
+
+def crash_noticed(crashed: str, remedy: str | None) -> str:
+    """Word the assumption that a crash ends connections, as only a running machine can do.
+
+    `remedy` is what makes a model of a machine that stops without a word.
+    """
+    advice = "" if remedy is None else f" (for a power cut, which is silent, {remedy})"
+    return f"peers learn of every crash of {crashed}{advice}"
+
+
+def noticed_crashes(net: Network, learned: Learned) -> Iterator[str]:
+    """Yield `crash_noticed` if a plain node can react to the end of a crashed peer's connection.
+
+    A program's sockets report this when it happens, and for them a partition hides the crash. The
+    connections of plain nodes time out in a partition, so only the default transport hides it.
+    """
+    if net.transport != "tcp":
+        return
+    plain = plain_nodes(net)
+    handlers = "link_down", "returned"
+    reacting = {n for n, kind in node_classes(net) for h in handlers if has_user_method(kind, h)}
+    if learned.has_dialling or not learned.gained_handlers.isdisjoint(handlers):
+        reacting = plain
+    if crashed := sorted(node for node in crashing(net, plain) if (reacting & plain) - {node}):
+        needs_tcp = len(plain) < len(net.initial_nodes()[0])  # programs do
+        yield crash_noticed(", ".join(crashed), None if needs_tcp else 'omit transport="tcp"')
+
+
+def crashing(net: Network, nodes: set[str]) -> set[str]:
+    """Return those of `nodes` that a budget or a listed move may crash."""
+    moved = {move.who for move in net.all_moves() if isinstance(move, Crash)}
+    budget = FaultBudget(net, "crashes")
+    covered = nodes if budget.is_keyed else net.movable_nodes()  # a monitor needs a key
+    return nodes & {*moved, *filter(budget.limit, covered)}
 
 
 def atomicity(net: Network, learned: Learned) -> Iterator[str]:
     """Yield what happens in one step, of the crashes and connections that the network has."""
     plain = plain_nodes(net)
     has_moves = any(isinstance(move, Crash) and move.who in plain for move in net.all_moves())
-    may_crash = has_moves or any(map(FaultBudget(net, "crashes").limit, plain))
+    may_crash = bool(crashing(net, plain))
     if may_crash and cuts_handlers(net):
         yield "a crash may cut a handler at any send" + ", but a Crash move does not" * has_moves
     elif may_crash:

@@ -29,6 +29,7 @@ from itertools import count
 from operator import itemgetter
 from typing import Any
 
+from roamcheck.model.compiler.faults.registry import crash_noticed
 from roamcheck.nodes.class_node import CURRENT, Effects, handler_effects
 from roamcheck.nodes.learned import FORMER_SOCKETS
 from roamcheck.nodes.overriding import override
@@ -61,9 +62,7 @@ from .datagrams import sole_receiver, wants_group
 from .endpoint import FIRST_FD, Connection, Socket, lowest, may_happen
 from .sizes import REAL_SIZES
 
-CRASH_NOTICED = (
-    "peers learn of every crash of {} (for a power cut, which is silent, use partitions)"
-)
+CRASH_NOTICED = crash_noticed("{}", remedy="use partitions")
 ONE_SUBNET = "a broadcast or multicast of {} goes to every program, on any subnet or interface"
 FIRST_PORT = 50_000
 ASSIGNED_PORTS = 1_000  # a higher one is a port that the program has chosen

@@ -4,7 +4,7 @@ The engines memoize handlers, so each call is checked for mutation (`mutation.py
 repeated to detect nondeterminism, unless its code rules that out (`guards/determinism.py`). If
 its input contains sets, it is repeated under their iteration orders (`values/all_orders.py`), and
 different results become alternative outcomes. The same goes for the sets that it builds
-(`values/built_sets.py`).
+(`built_sets.py`).
 """
 
 from __future__ import annotations
@@ -14,9 +14,9 @@ from dataclasses import replace
 from functools import partial
 from typing import Any
 
+from roamcheck.nodes.built_sets import BuiltOrders, in_built_orders
 from roamcheck.nodes.guards.mutation_guard import MutationGuard
 from roamcheck.nodes.values.all_orders import call_order_free, node_view, single_result, try_orders
-from roamcheck.nodes.values.built_sets import BuiltOrders, in_built_orders
 from roamcheck.nodes.values.identity import (
     SET,
     canonical,

@@ -17,6 +17,7 @@ from traceback import clear_frames, walk_tb
 from typing import TYPE_CHECKING, Any, NamedTuple, TypeVar
 
 from roamcheck.nodes.analysis.origins import OWN_PROGRAMS, short_path
+from roamcheck.nodes.built_sets import BuiltOrders
 from roamcheck.nodes.class_node import (
     CONSTRUCTION,
     Effects,
@@ -36,7 +37,6 @@ from roamcheck.nodes.objects.freezing import Frozen, freeze
 from roamcheck.nodes.objects.references import References
 from roamcheck.nodes.outcomes import HandlerCall
 from roamcheck.nodes.recording import untraced
-from roamcheck.nodes.values.built_sets import BuiltOrders
 from roamcheck.nodes.values.identity import attributes, is_atomic
 from roamcheck.nodes.values.set_order import SORT_OR_LIST, order_error
 from roamcheck.nodes.values.sets import ORDERS, ScriptedOrders

@@ -11,11 +11,11 @@ from collections.abc import Sequence
 from functools import partial
 from typing import Any, NamedTuple, TypeVar
 
+from roamcheck.nodes.built_sets import BuiltOrders, results_in_all_orders
 from roamcheck.nodes.objects.forms import Form
 from roamcheck.nodes.objects.freezing import freeze
 from roamcheck.nodes.outcomes import HandlerCall
 from roamcheck.nodes.sends import Note, as_pair
-from roamcheck.nodes.values.built_sets import BuiltOrders, results_in_all_orders
 from roamcheck.nodes.values.identity import identity
 
 from .calls import NodeFailure, Script, ScriptedCall, all_choices, member_order, with_orders

@@ -17,6 +17,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 
 from roamcheck.model.compiler.channels import sort_key
 from roamcheck.nodes.analysis.usage import Usage
+from roamcheck.nodes.built_sets import BuiltOrders, in_built_orders
 from roamcheck.nodes.class_node import Node, allocate, has_handler
 from roamcheck.nodes.errors import ModelError
 from roamcheck.nodes.guards.trial import Record
@@ -28,7 +29,6 @@ from roamcheck.nodes.objects.thawing import thaw
 from roamcheck.nodes.outcomes import HandlerCall
 from roamcheck.nodes.recording import recorded
 from roamcheck.nodes.sends import FIFO
-from roamcheck.nodes.values.built_sets import BuiltOrders, in_built_orders
 from roamcheck.nodes.values.identity import canonical, distinct, identity
 from roamcheck.nodes.values.set_order import order_error
 from roamcheck.nodes.values.sets import CHOICE_SETS

@@ -10,9 +10,9 @@ from roamcheck.model.network import Inject, Network, network_runtime
 from roamcheck.nodes.analysis.origins import is_in_large_library
 from roamcheck.nodes.analysis.syntax_trees import Compiled
 from roamcheck.nodes.class_node import Blueprint
+from roamcheck.nodes.guards.explored_sets import ExploredScope
 from roamcheck.nodes.guards.holes import FULL_SCOPE, Scope, find_order_holes
 from roamcheck.nodes.guards.reachability import Scan
-from roamcheck.nodes.guards.sets.explored import ExploredScope
 from roamcheck.nodes.values.all_orders import node_view
 from roamcheck.nodes.values.set_order import convert_sets
 from roamcheck.nodes.values.sets import CHOICE_SETS

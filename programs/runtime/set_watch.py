@@ -20,13 +20,13 @@ from roamcheck import native
 from roamcheck.nodes.analysis.origins import Origin, origin_of
 from roamcheck.nodes.analysis.set_usage import called_name, catches, is_logging, syntax_at
 from roamcheck.nodes.analysis.usage import Iteration
-from roamcheck.nodes.recording import untraced
-from roamcheck.nodes.values.set_slots import (
+from roamcheck.nodes.guards.set_slots import (
     diverted_iterations,
     listen,
     plain_iterator,
     stop_listening,
 )
+from roamcheck.nodes.recording import untraced
 
 if native.is_built():
     from roamcheck.native import extension

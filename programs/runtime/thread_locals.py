@@ -24,8 +24,8 @@ from typing import Any, NamedTuple
 
 from roamcheck.nodes.analysis.origins import Origin, module_origin
 from roamcheck.nodes.class_node import handler_effects
+from roamcheck.nodes.guards.set_slots import slot_field, slot_function
 from roamcheck.nodes.inspection import thread_dict
-from roamcheck.nodes.values.set_slots import slot_field, slot_function
 from roamcheck.programs.redirection import type_modified
 
 from .fidelity import is_faithful

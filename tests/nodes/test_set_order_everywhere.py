@@ -371,7 +371,7 @@ class A(Node):
     def receive(self, sender, names):
         {}
 class B(Node):
-    def receive(self, sender, message): pass
+    def receive(self, sender, message): self.got = message
 def network(): return Network(dict(a=A(defaultdict(set)), b=B()), moves=[Tell("a", "xy")])
 """
 SHOWS_ORDER = [

@@ -3,7 +3,7 @@
 A set in a call's input is a view, which is iterated in every order (`values/sets.py`). One that is
 built during the call, or is a constant, is not. This taint analysis follows such sets through
 variables, attributes, containers and calls, which it resolves by name. A use that it does not
-recognize as free of order is reported. `explored.py` then drops those whose orders are run.
+recognize as free of order is reported. `explored_sets.py` drops those whose orders are run.
 
 See `taints.py` for what a taint is, and `blind_uses.py` for the recognized uses.
 """

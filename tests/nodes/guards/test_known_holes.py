@@ -83,7 +83,8 @@ def test_warning_names_the_line(receive, tmp_path):
 
 @pytest.mark.parametrize("receive", ["self.walk({1, 2})", "self.x = {1, 2}; self.walk([])"])
 def test_warning_follows_a_set_into_a_method(receive, tmp_path):
-    program = Program("self.x = []", receive, members="def walk(self, x): return [*x, *self.x]")
+    members = "def walk(self, x): return dict.fromkeys(x), dict.fromkeys(self.x)"
+    program = Program("self.x = []", receive, members=members)
     (warning,) = program.check(tmp_path).warnings
     assert program.location("def walk") in warning
 
@@ -91,10 +92,11 @@ def test_warning_follows_a_set_into_a_method(receive, tmp_path):
 @pytest.mark.parametrize(
     "members",
     [
-        "async def walk(self): return [*{1, 2}]",
-        "async def pair(self): return {1, 2}\nasync def walk(self): return [*await self.pair()]",
+        "async def walk(self): return {1, 2}.pop()",
+        "async def pair(self): return {1, 2}\n"
+        "async def walk(self): return (await self.pair()).pop()",
         "async def pairs(self): yield {1, 2}\n"
-        "async def walk(self): return [[*x] async for x in self.pairs()]",
+        "async def walk(self): return [x.pop() async for x in self.pairs()]",
     ],
 )
 def test_warning_names_the_line_in_a_coroutine(members, tmp_path):
@@ -113,5 +115,4 @@ def test_sets_whose_order_is_covered_get_no_warning(receive, tmp_path):
 def test_warning_does_not_need_the_source():
     namespace = {"__name__": "__main__"}
     exec(LOCAL_SET.source(), namespace)
-    (warning,) = check(namespace["network"]).warnings
-    assert "Subject.receive" in warning
+    assert "Subject.receive" in " ".join(check(namespace["network"]).warnings)

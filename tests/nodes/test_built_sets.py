@@ -9,8 +9,9 @@ from textwrap import indent
 
 import pytest
 
-from roamcheck import check, search
-from roamcheck.nodes.values import set_slots
+from roamcheck import check, replay, search
+from roamcheck.nodes.guards import set_slots
+from roamcheck.nodes.runtime import PLAIN_RUNTIME
 
 PRELUDE = """
 import ast, functools, statistics
@@ -183,3 +184,13 @@ def test_a_trace_replays_under_any_hash_seed(kind, write, tmp_path):
     trace.write_text("\n".join([json.dumps(json.loads(header) | {"hash_seed": "2"}), *steps]))
     replayed = command("replay", trace, "--model", path, seed=2, folder=tmp_path)
     assert "ok is violated" in replayed.stdout, replayed.stderr
+
+
+@pytest.mark.parametrize("kind", ["class", "frozen"])
+def test_a_trace_of_a_release_has_the_interpreters_order(kind, write, tmp_path, monkeypatch):
+    path = write(kind, ORDER.format("set('abcdefgh')"), "n.out is None")
+    with monkeypatch.context() as patch:
+        patch.setitem(vars(PLAIN_RUNTIME), "explores_built_sets", False)
+        check(path)["ok"].trace.save(tmp_path / "old.jsonl")
+    assert "built_sets" not in (tmp_path / "old.jsonl").read_text()
+    assert replay(tmp_path / "old.jsonl", path).length == 1

@@ -1,4 +1,4 @@
-"""Run a handler under the orders of its *built sets*: those that are not views (`sets.py`).
+"""Run a handler under the orders of its *built sets*, which are not views (`values/sets.py`).
 
 Such a set is made during the call, as `set(self.peers)` is, or is a constant. The call first runs
 with the interpreter's orders, which shows whether it iterates over one at all. If so, it runs again
@@ -21,9 +21,8 @@ from typing import Any, Generic, NamedTuple, TypeVar
 from roamcheck.nodes.analysis.origins import Origin, origin_of
 from roamcheck.nodes.analysis.usage import Usage
 from roamcheck.nodes.errors import ModelError
-
-from .set_slots import listen, plain_iterator, stop_listening
-from .sets import MAX_PERMUTED, place_of, set_usage
+from roamcheck.nodes.guards.set_slots import listen, plain_iterator, stop_listening
+from roamcheck.nodes.values.sets import MAX_PERMUTED, place_of, set_usage
 
 T = TypeVar("T")
 MAX_COMBINATIONS = 150  # of the orders in one call: enough for sets of four and three members

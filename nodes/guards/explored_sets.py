@@ -12,11 +12,11 @@ from roamcheck.nodes.analysis.usage import Iteration
 from roamcheck.nodes.class_node import Node
 from roamcheck.nodes.guards.holes import OWN_SET, Scope
 from roamcheck.nodes.guards.reachability import Scan
+from roamcheck.nodes.guards.set_slots import diverted_iterations
 from roamcheck.nodes.handlers import HANDLERS, QUERIES
 from roamcheck.nodes.overriding import override
-from roamcheck.nodes.values.set_slots import diverted_iterations
 
-from .flow import SetUse
+from .sets.flow import SetUse
 
 
 class ExploredScope(Scope):
@@ -76,4 +76,4 @@ class ExploredScope(Scope):
         """Return the addresses of the code of these methods, in the classes and their bases."""
         bases = (base for kind in kinds for base in kind.__mro__)
         members = (vars(base).get(name) for base in bases for name in names)
-        return {id(member.__code__) for member in members if hasattr(member, "__code__")}
+        return {id(code) for member in members if (code := getattr(member, "__code__", None))}

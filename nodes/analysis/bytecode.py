@@ -61,3 +61,8 @@ def import_statements(code: CodeType) -> list[tuple[str, tuple[str, ...], int]]:
 def argument_count(code: CodeType, offset: int) -> int:
     """Return the number of arguments of the call at `offset`, or 0 if it is not known."""
     return code.co_code[offset + 1] if code.co_code[offset] == opmap["CALL"] else 0
+
+
+def is_for_display(code: CodeType) -> bool:
+    """Return whether code only shows an object, or computes annotations."""
+    return not {"__repr__", "__str__", "__annotate__"}.isdisjoint(code.co_qualname.split("."))

@@ -12,6 +12,7 @@ from functools import partial
 from types import BuiltinFunctionType, CodeType, ModuleType
 from typing import Any
 
+from roamcheck.nodes.analysis.bytecode import is_for_display
 from roamcheck.nodes.analysis.origins import (
     Origin,
     format_places,
@@ -204,11 +205,6 @@ def describe(
     if names := set[str]().union(*unreadable.values()):
         functions = format_places(code.co_qualname for code in unreadable if unreadable[code])
         yield NO_SOURCE.format(functions, ", ".join(sorted(names)))
-
-
-def is_for_display(code: CodeType) -> bool:
-    """Return whether code only shows an object, or computes annotations."""
-    return not {"__repr__", "__str__", "__annotate__"}.isdisjoint(code.co_qualname.split("."))
 
 
 def order_names(code: CodeType) -> set[str]:

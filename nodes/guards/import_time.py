@@ -12,6 +12,7 @@ from collections.abc import Callable, Container, Iterable, Iterator, Sequence
 from contextlib import suppress
 from typing import Any
 
+from roamcheck.nodes.analysis.bytecode import is_for_display
 from roamcheck.nodes.analysis.import_flow import ImportFlow, Keywords, function_key
 from roamcheck.nodes.analysis.import_values import (
     COLLECTIONS,
@@ -35,7 +36,6 @@ from roamcheck.nodes.inspection import is_a, stored_attribute
 from roamcheck.nodes.overriding import override
 
 from .external import declaration
-from .holes import is_for_display
 from .shared_state import SharedState
 from .trial import Doubt
 

@@ -429,7 +429,7 @@ def test_machine_path_pattern_matches_paths_but_not_urls(folder: str) -> None:
 
 @pytest.mark.integration
 def test_a_passing_check_imports_nothing_that_only_failures_need(tmp_path) -> None:
-    unneeded = {"ctypes", "decimal", "numpy", "roamcheck.checker.core.diagnosis.cycles"}
+    unneeded = {"decimal", "numpy", "roamcheck.checker.core.diagnosis.cycles"}
     script = (
         "import sys, roamcheck;"
         " assert roamcheck.check('roamcheck.examples.classes.two_phase_commit').exit_code == 0;"

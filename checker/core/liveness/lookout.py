@@ -13,6 +13,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from contextlib import suppress
+from functools import partial
 from time import process_time
 from typing import TypeAlias
 
@@ -20,6 +21,7 @@ from roamcheck.checker.core.verdicts.findings import NO_FINDINGS, Findings
 from roamcheck.checker.core.verdicts.verdict import is_outcome_decided
 from roamcheck.model.interface import Model
 
+from .graph import ListGraph, Search
 from .properties import LIVENESS, ExploredGraph, check_liveness
 
 GraphOf: TypeAlias = Callable[[int], ExploredGraph]  # the graph of the first so many states
@@ -39,7 +41,8 @@ class Lookout:
         """With `first`, a cycle ends the search. To do so reproducibly, only counts decide."""
         self.findings = findings
         self.first = first
-        is_wanted = first or findings is not NO_FINDINGS
+        # A scenario must terminate only after its last move, so its cycles need the whole graph.
+        is_wanted = (first or findings is not NO_FINDINGS) and not model.semantics.has_move_budget
         self.sought = {p.name for p in model.properties if p.kind in LIVENESS and is_wanted}
         self.found: set[str] = set()
         self.is_decided = False  # whether the search should end
@@ -83,3 +86,26 @@ class Lookout:
                 if process_time() + 2 * self.latest_cost > deadline:
                     return
                 self.look(graph_of, min(self.next_size, expanded))
+
+
+class ListLookout(Lookout):
+    """The lookout of a search in Python. It keeps no reference to that, which would be a cycle."""
+
+    def watch(self, search: Search, starts_level: bool) -> bool:
+        """Take the looks that are due, and return whether they decide the outcome."""
+        while not self.is_decided and self.is_due(len(search.expanded_states()), starts_level):
+            self.look(partial(first_states, search), self.next_size)
+        return self.is_decided
+
+    def look_at_all(self, search: Search) -> bool:
+        """Look at every expanded state, and return whether that decides the outcome."""
+        if self.sought and (expanded := len(search.expanded_states())):
+            self.look(partial(first_states, search), expanded)
+        return self.is_decided
+
+    def finish(self, search: Search) -> None:
+        self.take_last_looks(partial(first_states, search), len(search.expanded_states()))
+
+
+def first_states(search: Search, count: int) -> ListGraph:
+    return ListGraph(search, range(count))

@@ -14,7 +14,7 @@ from dataclasses import replace
 from time import monotonic
 
 from roamcheck.checker.core.liveness.graph import PRUNED, Adjacency, ListGraph
-from roamcheck.checker.core.liveness.lookout import Lookout
+from roamcheck.checker.core.liveness.lookout import ListLookout
 from roamcheck.checker.core.liveness.properties import LIVENESS, LivenessResult, check_liveness
 from roamcheck.checker.core.support.interrupts import check_time_limit
 from roamcheck.checker.core.support.system_memory import (
@@ -114,8 +114,7 @@ class ReferenceSearch:
         self.pruned: set[State] = set()  # by the state constraint
         self.admissions = Admissions(context.cut_offs)
         self.liveness = LivenessResult()
-        # A scenario must terminate only after its last move, so its cycles need the whole graph.
-        self.lookout = None if self.has_move_budget else Lookout(model, context.findings, first)
+        self.lookout = ListLookout(model, context.findings, first)
         self.unfair_cycles = self.waiting_cycles = 0  # SCCs, as counted by `count_cycles`
         self.is_reduced = False  # whether a subclass skips steps, and so may miss shortest paths
         self.counterexamples: dict[str, Counterexample] = {}
@@ -139,13 +138,13 @@ class ReferenceSearch:
                     self.check_liveness(self.expanded_states())
                 return self.result(complete=False, interrupted=False)
         except KeyboardInterrupt:
-            self.take_last_looks()
+            self.lookout.finish(self)
             return self.result(complete=False, interrupted=True)
         except MemoryError:
             limit = self.context.max_memory
             stopped = limit_used_up(limit) if limit and resident() > limit else OUT_OF_MEMORY
             self.ids.clear()  # free memory for building the result
-            self.take_last_looks()
+            self.lookout.finish(self)
             return replace(self.result(complete=False, interrupted=False), stopped=stopped)
         except StepFailed as failed:
             return self.result(complete=False, interrupted=False, failed=failed)
@@ -161,12 +160,13 @@ class ReferenceSearch:
         while self.levels[-1] < len(self.states):
             if self.max_depth is not None and len(self.levels) > self.max_depth:
                 raise StopSearch
-            self.look_for_cycles(starts_level=True)
+            if self.lookout.watch(self, starts_level=True):
+                raise StopSearch
             self.levels.append(len(self.states))
             i, end = self.levels[-2:]
             while i < end:
                 if (now := monotonic()) >= next_report:
-                    self.look_for_cycles(starts_level=False)
+                    self.lookout.watch(self, starts_level=False)
                     self.report_progress(i, now - self.began, observe)
                     next_report = monotonic() + PROGRESS_INTERVAL
                 i = self.expand_from(i, end)
@@ -196,21 +196,6 @@ class ReferenceSearch:
     def expanded_states(self) -> range:
         """Return the states whose edges have been recorded."""
         return range(len(self.graph.out) - 1)
-
-    def graph_of(self, count: int) -> ListGraph:
-        return ListGraph(self, range(count))
-
-    def look_for_cycles(self, starts_level: bool) -> None:
-        """Take the looks that are due. Raises StopSearch if they decide the outcome."""
-        lookout = self.lookout
-        while lookout is not None and lookout.is_due(len(self.expanded_states()), starts_level):
-            lookout.look(self.graph_of, lookout.next_size)
-            if lookout.is_decided:
-                raise StopSearch
-
-    def take_last_looks(self) -> None:
-        if self.lookout is not None:
-            self.lookout.take_last_looks(self.graph_of, len(self.expanded_states()))
 
     def is_at_limit(self) -> bool:
         """Return whether a limit stopped the search, so that its states are all there will be."""

@@ -248,10 +248,9 @@ class MemoizedSearch(MemoTables, reference.ReferenceSearch):
         A network's search that stops at its first violation also looks for cycles at the first
         milestone, among all the states expanded so far.
         """
-        if self.seeks_early_lasso and self.lookout is not None and self.expanded_states():
+        if self.seeks_early_lasso:
             self.seeks_early_lasso = False
-            self.lookout.look(self.graph_of, len(self.expanded_states()))
-            if self.lookout.is_decided:
+            if self.lookout.look_at_all(self):
                 raise StopSearch
         self.milestone = self.on_milestone(self)
         if self.milestone is None:

@@ -57,7 +57,6 @@ class Runtime:
     served: Collection[str] = ()  # other clock, random and file functions that it answers itself
     sealed: Collection[str] = ()  # as `Network.sealed`, but for every network
     patient_timers: Collection[str] = ()  # without time, they wait until no message is in flight
-    explores_built_sets: bool = True  # in the network's plain nodes; see `built_sets.py`
     run_cut: CutRunner | None = None  # if a call's sends do not show where a crash can cut it
 
     def why_not_handlers_alone(self) -> str | None:
@@ -150,6 +149,11 @@ def runtime_of(kind: object) -> Runtime:
     """Return the runtime of a node class, which may be a frozen one."""
     runtime: Runtime = stored_attribute(kind, "__runtime__", PLAIN_RUNTIME)
     return runtime
+
+
+def reruns_handlers(runtime: Runtime) -> bool:
+    """Return whether calls are repeated in the orders of their built sets; see `built_sets.py`."""
+    return runtime.why_not_handlers_alone() is None
 
 
 def shared_runtime(runtimes: Iterable[Runtime]) -> Runtime:

@@ -76,7 +76,6 @@ class ProgramRuntime(Runtime, FreezerHooks, ModelHooks, CheckerHooks, ExplorerHo
         super().__init__(
             name="Program",
             deeper_engine="search",
-            explores_built_sets=False,
             entry_points=("main",),
             unrepeatable_advice=(
                 "if it iterates over a set of functions or other objects, use a list or a dict"

@@ -27,6 +27,7 @@ from roamcheck.nodes.guards.validation import node_class_findings, node_findings
 from roamcheck.nodes.handlers import has_method, has_user_method
 from roamcheck.nodes.learned import FORMER_SETS, Caveats, Learned
 from roamcheck.nodes.objects.references import References
+from roamcheck.nodes.runtime import reruns_handlers
 from roamcheck.nodes.snapshot import ObjectLayer
 from roamcheck.nodes.values.identity import is_atomic
 from roamcheck.nodes.values.set_order import sample_warning
@@ -98,7 +99,7 @@ class ClassNodes:
         self.guards = self.guards_class(
             kinds, [*network.harmless], self.references, guard_roots(network)
         )
-        self.guards.explores_built_sets = network_runtime(network).explores_built_sets
+        self.guards.explores_built_sets = reruns_handlers(network_runtime(network))
         self.packer = Packer(self.references)  # makes immutable copies of messages
         # By class, the functions that are replaced while its handlers run.
         self.stubs = {kind: self.stubs_class(kind, self.references) for kind in kinds}

@@ -21,6 +21,7 @@ from roamcheck.model.network import ALL, Network
 from roamcheck.model.worlds import WORLDS
 from roamcheck.nodes.errors import ReplayMismatch, UsageError
 from roamcheck.nodes.learned import FORMER_SETS, NOTHING_LEARNED, Learned
+from roamcheck.nodes.runtime import reruns_handlers
 
 from .loading import load_network, without_unset
 from .system import UNNAMED, NetworkSystem
@@ -73,7 +74,7 @@ def as_recorded(system: NetworkSystem, inputs: Mapping[str, Any]) -> NetworkSyst
         system = replace(system, merges_dicts=ordered_classes is not None, excluded_failures=())
     if inputs.get("version") == "0.3.0":  # which checked `leads_to` in both ways
         system = replace(system, pairing=Pairing.DISTINCT | Pairing.SAME)
-    if system.runtime.explores_built_sets and "built_sets" not in inputs:  # up to release 0.5
+    if reruns_handlers(system.runtime) and "built_sets" not in inputs:  # up to release 0.5
         learned |= Learned(runtime_settings={FORMER_SETS: 1})
     if inputs["format"] != NETWORK_TRACE:
         learned = system.runtime.as_released(inputs.get("version"), learned)

@@ -24,6 +24,7 @@ from roamcheck.model.network import ALL, AT_RANDOM, TERMINATES, Network
 from roamcheck.nodes.errors import UsageError
 from roamcheck.nodes.learned import NOTHING_LEARNED, Learned
 from roamcheck.nodes.records import record
+from roamcheck.nodes.runtime import reruns_handlers
 from roamcheck.nodes.snapshot import Snapshot
 
 from .assumptions import assumed
@@ -275,7 +276,7 @@ def stored_inputs(system: NetworkSystem, model: Model) -> dict[str, Any]:
         ),
         "model_digest": system.digest(),
     }
-    if system.runtime.explores_built_sets:
+    if reruns_handlers(system.runtime):
         inputs["built_sets"] = "explored"
     # Only class nodes (mutable Python objects) have blueprints.
     if system.network.blueprints():

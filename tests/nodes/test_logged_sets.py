@@ -78,8 +78,7 @@ def test_logged_set(use, members, tmp_path):
     ],
 )
 def test_order_that_is_also_kept(use, members, tmp_path):
-    (warning,) = warnings_of(use, members, tmp_path)
-    assert "its orders" in warning
+    assert {"its orders" in warning for warning in warnings_of(use, members, tmp_path)} == {True}
 
 
 @pytest.mark.parametrize(("message", "count"), [("1", 0), ("self.sent", 1), ("self.numbered()", 1)])

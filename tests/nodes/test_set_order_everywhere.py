@@ -21,7 +21,7 @@ from roamcheck import Change, Network, Node, Tell
 LOG = logging.getLogger(__name__)
 KINDS = frozenset("xyz")
 TABLE = {"x": 1, "y": 2, "z": 3}
-WEIGHTS = {"x": 0.1, "y": 0.2, "z": 0.3}
+WEIGHTS = {"x": 1e308, "y": 1e308, "z": -1e308}
 ONES = {"x": 1, "y": True, "z": 0}
 PAIRS = {"x": (0, 0), "y": (1, None), "z": (1, 2)}
 PARTIAL = {"x": True}

@@ -92,7 +92,7 @@ def test_jobs_share_a_process_which_is_replaced_after_it_has_idled(monkeypatch):
         assert process.run(JOB)["pid"] == process.run(JOB)["pid"] != os.getpid()
         process.close()
         with monkeypatch.context() as patch:
-            patch.setattr(isolation, "IDLE_SECONDS", 0)
+            patch.setattr(process.child, "idle_seconds", 0)
             process.child.start()
         idle = process.child.pid
         assert process.child.connection.poll(60)

@@ -5,7 +5,7 @@ inputs to branch from one of its states. That costs about a hundred times as muc
 *live objects*: real programs that get each input once, without the guards.
 
 * The *executor* (`network.py`, `executor.py`) takes the steps, and the *observer* (`observer.py`)
-  evaluates the properties.
+  evaluates the properties. `model.py` makes both for one build of the model.
 * A run is repeated from its *origin*, which makes the choices at the start, and its *turns*: steps,
   each with the options that it chose (`replays.py`).
 * `events.py` lists what can happen next, and `schedule.py` puts that in the natural order.

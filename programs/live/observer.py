@@ -5,11 +5,7 @@ two states of a program costs many steps, so this one never does.
 
 Each program has its own values of the globals. A *proper* evaluation shows a property those values,
 which is slow. So most states are only *screened*, by plain calls. That may miss a failure, but
-cannot invent one: whatever it suspects is evaluated properly.
-
-The *executor* takes the steps, and its `is_flagged` is the proper evaluation: true for a violation
-or a goal that is met. A state has a *slot* for each node, whose `restore` gives the real object. Of
-the inherited members, `slots` has those indices, and `of_states` names the invariants and goals.
+cannot invent one: whatever it suspects is evaluated properly, by the executor's `is_flagged`.
 """
 
 from __future__ import annotations

@@ -3,8 +3,7 @@
 Plain nodes are shrunk on the state graph, where a repeated step is a lookup, by trying every edit.
 Here each attempt runs its programs from the start. So this is plain delta debugging, with a budget.
 
-Any list of turns can be replayed, since one that is not enabled is skipped. The *observer*
-evaluates the properties, and its *executor* takes the steps.
+Any list of turns can be replayed, since one that is not enabled is skipped.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Confirm a run of programs: take its steps again on the *guarded model*, which `check` searches.
+"""Confirm a run of programs: take its steps again on the guarded model, which `check` searches.
 
 The live run says which step comes next, but a step may have several outcomes there. The problem is
 to find the same one cheaply, since both to compute an outcome and to compare programs are slow.
@@ -7,9 +7,8 @@ A wrong pick may lose a finding, but cannot invent one: every path of the graph 
 A *row* is a state of the guarded model: for each slot (a node, a channel), the number of its value.
 A *position* pairs a live state with its row. Steps after the first NUMBERED_STEPS are *late*.
 
-The *executor* takes the live steps, and `lockstep` relates its steps and states to the graph's. An
-*action*, such as a delivery from a to b, is one step of the executor, whereas the graph has a step
-for each of its outcomes. A `Run` is a path in the graph, and its `node` is its last state.
+An action, such as a delivery from a to b, is one step of the executor, whereas the graph has a step
+for each of its outcomes. `lockstep` relates the two.
 """
 
 from __future__ import annotations

@@ -76,18 +76,23 @@ def protect(page: int, protection: int) -> None:
         raise OSError("the system does not let a library's tables be changed")
 
 
+@cache  # each check lists them twice, and a process may have hundreds
+def shared_object(path: bytes, base: int, table: bytes) -> SharedObject:
+    segments = tuple(
+        Segment(kind, flags, base + start, size)
+        for kind, flags, _, start, _, _, size, _ in SEGMENT.iter_unpack(table)
+    )
+    return SharedObject(os.fsdecode(path), base, segments)
+
+
 def shared_objects() -> list[SharedObject]:
     """Return all that the process has loaded."""
     found = []
 
     def note(pointer: Any, _size: int, _data: object) -> int:
         header = pointer.contents
-        rows = SEGMENT.iter_unpack(ctypes.string_at(header.table, header.count * SEGMENT.size))
-        segments = tuple(
-            Segment(kind, flags, header.base + start, size)
-            for kind, flags, _, start, _, _, size, _ in rows
-        )
-        found.append(SharedObject(os.fsdecode(header.path), header.base, segments))
+        table = ctypes.string_at(header.table, header.count * SEGMENT.size)
+        found.append(shared_object(header.path, header.base, table))
         return 0
 
     LIBC.dl_iterate_phdr(CFUNCTYPE(c_int, POINTER(Header), c_size_t, c_void_p)(note), None)

@@ -140,6 +140,7 @@ class NativeSockets:
         return True
 
 
+@cache
 def is_foreign(path: str) -> bool:
     """Return whether a library's sockets are unknown to all other rules."""
     root = None if is_user_path(path) else library_root(path)

@@ -66,7 +66,8 @@ class Findings:
 
     found: list[Finding] = field(default_factory=list)
     counts: Counts = NO_COUNTS  # of the largest search so far
-    began: float = field(default_factory=process_time, compare=False)  # the check, in CPU seconds
+    # When the check began, in CPU seconds.
+    began: float = field(default_factory=process_time, compare=False, repr=False)
     # Takes the `is_urgent` of `publish`.
     listener: Callable[[bool], None] | None = field(default=None, repr=False)
     # Learns of a failure as soon as it is seen, since to confirm it may take minutes.

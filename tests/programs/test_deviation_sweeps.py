@@ -12,6 +12,8 @@ from time import sleep
 
 import pytest
 
+pytest.importorskip("pyarrow")
+
 from roamcheck import replay
 from roamcheck.checker.core.verdicts.deviation import DeviationKind
 from roamcheck.checker.sweeps.answers import ANSWERS

@@ -8,8 +8,6 @@ from random import Random
 from types import SimpleNamespace
 
 import pytest
-from websockets.extensions.permessage_deflate import PerMessageDeflate
-from websockets.frames import Frame, Opcode
 
 from roamcheck import Network, Program, check, replay
 from roamcheck.app.pages import export as pages
@@ -67,6 +65,10 @@ def charge(key):
 
 def websocket_writes():
     """The library websockets writes the frames. The second text refers to the first."""
+    pytest.importorskip("websockets")
+    from websockets.extensions.permessage_deflate import PerMessageDeflate
+    from websockets.frames import Frame, Opcode
+
     client, server = ([PerMessageDeflate(False, False, 12, 12)] for _ in range(2))
     agreed = b"Sec-WebSocket-Extensions: permessage-deflate; client_max_window_bits=12\r\n"
     return [

@@ -66,7 +66,8 @@ class NetworkPagePresenter(PagePresenter):
         arguments = step.arguments
         assert isinstance(step.presenter, NodePresenter)
         headlines = replace(step.presenter, shorten=headline_value)
-        headline, brief = headlines.sentence(step), headlines.brief(step)
+        headline = headlines.sentence(step)
+        brief = headlines.brief(step)
         actor = arguments.get("who") or arguments.get("node") or arguments.get("to")
         # No node acts when a message is lost, or is dropped by a partition.
         is_dropped = LinkSlots.of(step.model).is_blocked_delivery(step.step, step.before)
@@ -74,7 +75,8 @@ class NetworkPagePresenter(PagePresenter):
         # raises, if the message that it consumed is unknown.
         has_unknown_input = step.error is not None and step.consumed is None
         if has_unknown_input:  # the sentence may quote the handler's call
-            headline, brief = shorten_enums(headline), shorten_enums(brief)
+            headline = shorten_enums(headline)
+            brief = shorten_enums(brief)
         changes = change_lines(step, self.presenter)
         row = Row(
             headline=truncate(headline, 300),

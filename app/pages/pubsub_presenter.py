@@ -97,7 +97,8 @@ class PubSubPagePresenter(PagePresenter):
         if step.action == "migrate":
             text = f"{arguments['broker']} moves to {arguments['to']}"
         if step.error is not None:
-            text, brief = str(step), ""
+            text = str(step)
+            brief = ""
         # A retransmission timer belongs to the sending end of its link.
         actor_keys = ("broker", "subscriber", "publisher", "from")
         actor = next((arguments[key] for key in actor_keys if key in arguments), None)

@@ -216,7 +216,8 @@ class ImportFlow:
             case ast.Attribute(holder, name):
                 self.store(self.evaluate(holder, scope).parts, name, value)
             case ast.Subscript(holder, index):
-                container, key = self.evaluate(holder, scope), self.evaluate(index, scope)
+                container = self.evaluate(holder, scope)
+                key = self.evaluate(index, scope)
                 if key.literal is UNKNOWN:
                     self.extend(container, marked(value, key.content))
                 else:
@@ -260,7 +261,8 @@ class ImportFlow:
     def define(self, definition: Definition, scope: Scope) -> Value:
         """Return a function, whose parts are its default arguments."""
         function = Value()
-        function.definition, function.scope = definition, scope
+        function.definition = definition
+        function.scope = scope
         arguments = definition.args
         positional = reversed([*arguments.posonlyargs, *arguments.args])
         defaults = [
@@ -273,7 +275,8 @@ class ImportFlow:
 
     def define_class(self, definition: ast.ClassDef, scope: Scope) -> Value:
         kind = Value(Shape.OBJECT)
-        kind.definition, kind.scope = definition, scope.child()
+        kind.definition = definition
+        kind.scope = scope.child()
         kind.bases = [self.evaluate(base, scope) for base in definition.bases]
         self.run(definition.body, kind.scope)
         kind.parts = kind.scope.variables
@@ -301,7 +304,8 @@ class ImportFlow:
             case ast.Attribute(holder, name):
                 return self.attribute(self.evaluate(holder, scope), name)
             case ast.Subscript(holder, index):
-                container, key = self.evaluate(holder, scope), self.evaluate(index, scope)
+                container = self.evaluate(holder, scope)
+                key = self.evaluate(index, scope)
                 if isinstance(index, ast.Slice) and not (index.lower or index.upper):
                     return either(container, Value(is_numeric=True))  # a copy
                 return self.item(container, key, node, scope)

@@ -92,7 +92,7 @@ class OwnSearch(SeedSearch[GraphRun, GraphFinding, OwnResult]):
         super().__init__(hunter, system.hunt.strategy, **options)
         self.searched = self.unfinished = self.unjudged = 0
         # The smallest unfinished run that leaves a property unchecked, with its seed.
-        self.restless: tuple[int, OwnRun] | None = None
+        self.restless: tuple[int, GraphRun] | None = None
         self.thinned: set[str] = set()
         declared = declared_properties(system.network)
         self.goals = [name for name, (kind, _) in declared if kind is PropertyKind.REACHABILITY]
@@ -108,12 +108,12 @@ class OwnSearch(SeedSearch[GraphRun, GraphFinding, OwnResult]):
             self.search_warnings = self.search_warnings or run.result.warnings
         else:
             self.thinned |= run.thinned
-            if run.is_out_of_steps:
-                self.count_unfinished(seed, run)
-            elif run.unchecked:
-                self.unjudged += 1
+        if run.is_out_of_steps:
+            self.count_unfinished(seed, run)
+        elif run.unchecked:
+            self.unjudged += 1
 
-    def count_unfinished(self, seed: int, run: OwnRun) -> None:
+    def count_unfinished(self, seed: int, run: GraphRun) -> None:
         self.unfinished += 1
         is_smallest = self.restless is None or len(run.graph) < len(self.restless[1].graph)
         if run.unchecked and is_smallest:
@@ -124,15 +124,17 @@ class OwnSearch(SeedSearch[GraphRun, GraphFinding, OwnResult]):
         if self.restless is not None:
             seed, run = self.restless
             warning = unfinished_warning(plural(self.unfinished, "run"), run.unchecked)
-            size = f"{plural(len(run.graph), 'node')}, {plural(len(run.moves), 'move')}"
+            size = plural(len(run.graph), "node")
+            if isinstance(run, OwnRun):
+                size += f", {plural(len(run.moves), 'move')}"
             yield Caveat(f"{warning}; the smallest is seed {seed} ({size})")
 
     def unfinished_traces(self) -> dict[str, Trace]:
         trace = None
-        if self.restless is not None:
+        if self.restless is not None and isinstance(run := self.restless[1], OwnRun):
             # The warning stands without a trace.
             with suppress(ReplayMismatch, KeyboardInterrupt), self.hunter.guarded():
-                trace = self.graph_hunter.trace_unfinished(self.restless[1])
+                trace = self.graph_hunter.trace_unfinished(run)
         return {} if trace is None else {UNFINISHED_RUN: trace}
 
     def verdict_without_finding(self, name: str, claim: str = "not violated") -> Verdict:

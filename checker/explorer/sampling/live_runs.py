@@ -312,9 +312,7 @@ class PlainRuns(LiveRuns):
         is_spot_check = sampler.run_count + 1 in SPOT_CHECKS
         is_suspect = walk.failures or walk.is_doubtful
         if not (is_suspect or is_spot_check):
-            if len(self.lengths) < MAX_REMEMBERED_RUNS:
-                self.lengths[seed] = len(walk.taken)
-            self.count(len(walk.taken))
+            self.count_clean(seed, walk)
             return False
         self.followed += 1
         taken = walk.taken if is_suspect else walk.taken[:MAX_SPOT_CHECK_STEPS]
@@ -323,13 +321,20 @@ class PlainRuns(LiveRuns):
             self.report(walk, seed, weigh, run if isinstance(run, str) else "no such failure")
             raise NeedsGraph
         if not run.violations:
-            self.lengths[seed] = len(walk.taken)
-            self.count(len(walk.taken))
+            self.count_clean(seed, walk)
             return False
         self.count(len(run.steps))
         sampler.record(run)
         self.observer = self.make_observer()
         return True
+
+    def count_clean(self, seed: int, walk: Walk) -> None:
+        """Count a run without a finding. If its length tells all, a rebuild need not repeat it."""
+        self.count(len(walk.taken))
+        if self.sampler.is_restless(walk.taken):
+            self.sampler.restless_runs += 1
+        elif len(self.lengths) < MAX_REMEMBERED_RUNS:
+            self.lengths[seed] = len(walk.taken)
 
     @cached_property
     def lockstep(self) -> NetworkLockstep:

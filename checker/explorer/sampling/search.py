@@ -215,6 +215,7 @@ def search_model(
         seconds=seconds,
         examples=sampler.run_count,
         live_examples=sampler.live_runs,
+        restless_examples=sampler.restless_runs,
         sampling=options,
     )
     result = make_result(builder, options.strategy, model, {**undecided, **verdicts}, stats)
@@ -260,7 +261,7 @@ def run_strategy(
         if options.strategy == "hypothesis":
             import_hypothesis_guide().guided(sampler, seed, options.targets, database, live)
         elif options.strategy == "swarm":
-            random_walks.swarm(live or sampler, seed)
+            random_walks.swarm(live or sampler, seed, options.swarm_steps)
         else:
             random_walks.uniform(live or sampler, seed)
 

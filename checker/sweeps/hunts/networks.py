@@ -66,15 +66,15 @@ class GraphWorker(SeedWorker[GraphRun, GraphFinding]):
         with hunter.guarded():
             run = hunter.run(seed)
         row = seed_columns(run) | {"nodes": len(run.graph), "warnings": hunter.warnings()}
+        if run.unchecked and run.is_out_of_steps:
+            row["warnings"].append(unfinished_warning("some runs", run.unchecked))
+        elif run.unchecked:
+            row["warnings"].append(unjudged_note("some runs"))
         if isinstance(run, SearchedRun):
             if (obstacle := hunter.fast.launcher.obstacle) is not None:
                 row["warnings"].append(slow_path_note(obstacle))
             return row
         row["warnings"] += map(thinned_note, sorted(run.thinned))
-        if run.unchecked and run.is_out_of_steps:
-            row["warnings"].append(unfinished_warning("some runs", run.unchecked))
-        elif run.unchecked:
-            row["warnings"].append(unjudged_note("some runs"))
         return row | {"moves": len(run.moves)}
 
     def details(self, number: int, finding: GraphFinding) -> JobRow:

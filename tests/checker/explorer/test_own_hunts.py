@@ -11,6 +11,7 @@ import pytest
 import roamcheck as api
 from roamcheck import LinkDown, Network, Node
 from roamcheck.checker.explorer.own import confirmation, findings, shrinking
+from roamcheck.checker.explorer.sampling import search as sampling_search
 from roamcheck.checker.sweeps.hunts.networks import GraphWorker
 from roamcheck.checker.sweeps.parquet import table_rows
 from roamcheck.checker.sweeps.pipeline import sweep_session
@@ -80,6 +81,32 @@ class Restless(Counter):
     def receive(self, sender, message):
         self.heard += 1
         self.send(sender, message)
+
+
+class Patient(Restless):
+    """Rests only after more steps than a run on the slow path has at first."""
+
+    def receive(self, sender, message):
+        if self.heard < 150:
+            super().receive(sender, message)
+
+
+class Resender(Counter):
+    """Never rests if a link starves."""
+
+    def timers(self):
+        return () if self.heard else ("again",)
+
+    def timeout(self, timer):
+        self.start()
+
+
+class Idler(Counter):
+    def timers(self):
+        return ("idle",)
+
+    def timeout(self, timer):
+        pass
 
 
 def is_any(net):
@@ -202,6 +229,22 @@ def test_a_run_that_never_rests_is_warned_of_with_its_seed_and_trace():
     seed = re.search(r"may never stop: \d runs .* is_any .* seed (\d+) \(4 nodes", warning)[1]
     assert result.warning_traces["unfinished_run"].length == confirmation.KEPT_CALM_STEPS
     assert hunt(model, nodes="4-6", seed=int(seed), examples=1, steps=300).unfinished_runs == 1
+
+
+@pytest.mark.parametrize("executor", ["live", pytest.param("graph", marks=pytest.mark.slow)])
+@pytest.mark.parametrize("kind", [Restless, Patient, Resender, Idler])
+def test_the_slow_path_warns_only_if_a_fair_run_never_rests(kind, executor, monkeypatch):
+    if executor == "graph":
+        monkeypatch.setattr(sampling_search, "live_runs", lambda *_: None)
+    model = network_of(kind, when_quiescent=[is_any], capacity=5000)
+    result = hunt(model, nodes=3, examples=1 if kind in (Restless, Patient) else 8)
+    assert result.searched_runs == result.stats.examples
+    assert ("may never stop" in " ".join(result.warnings)) == (kind is Restless)
+
+
+def test_the_slow_path_checks_the_end_of_a_long_run():
+    model = network_of(Patient, when_quiescent=[never_true], capacity=50)
+    assert hunt(model, nodes=2, examples=1)["never_true"].failed
 
 
 def test_the_trace_of_an_unfinished_run_is_saved_and_replays(tmp_path):

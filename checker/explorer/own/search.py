@@ -82,6 +82,11 @@ def thinned_note(name: str) -> str:
     return f"in large networks, {name} is not called after every step; a brief violation can hide"
 
 
+def rank(run: GraphRun) -> tuple[bool, int]:
+    """Order the unfinished runs. Only those of the fast path can give a trace."""
+    return isinstance(run, SearchedRun), len(run.graph)
+
+
 class OwnSearch(SeedSearch[GraphRun, GraphFinding, OwnResult]):
     shrunk_per_kind = SHRUNK_PER_KIND
 
@@ -115,7 +120,7 @@ class OwnSearch(SeedSearch[GraphRun, GraphFinding, OwnResult]):
 
     def count_unfinished(self, seed: int, run: GraphRun) -> None:
         self.unfinished += 1
-        is_smallest = self.restless is None or len(run.graph) < len(self.restless[1].graph)
+        is_smallest = self.restless is None or rank(run) < rank(self.restless[1])
         if run.unchecked and is_smallest:
             self.restless = seed, run
 

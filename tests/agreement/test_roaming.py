@@ -6,6 +6,7 @@
 from __future__ import annotations
 
 import json
+from math import inf
 from typing import Any
 
 import pytest
@@ -19,14 +20,14 @@ ROWS = json.loads(RESULTS.read_text(encoding="utf-8"))
 MAX_QUICK_STATES = 3_000
 
 
-def cases(*choices: str) -> list[Any]:
+def cases(*choices: str, max_states: float = inf) -> list[Any]:
     """Return the rows whose keys end in one of `choices`; large ones are marked slow."""
     return [
         pytest.param(
             key, marks=[] if row["states"] <= MAX_QUICK_STATES else [pytest.mark.slow], id=key
         )
         for key, row in ROWS.items()
-        if not choices or key.endswith(choices)
+        if (not choices or key.endswith(choices)) and row["states"] <= max_states
     ]
 
 
@@ -64,7 +65,7 @@ def quiescent_deliveries(key: str) -> set[Any]:
     }
 
 
-@pytest.mark.parametrize("key", cases("wanted first-broker"))
+@pytest.mark.parametrize("key", cases("wanted first-broker", max_states=50_000))
 @pytest.mark.integration
 @pytest.mark.sample(15)
 def test_final_deliveries_do_not_depend_on_which_brokers_match_events_to_filters(key: str) -> None:

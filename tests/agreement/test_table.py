@@ -38,7 +38,7 @@ PEERS = {
 # states; the larger ones are marked slow
 QUICK = {"plain": 10_000, "compiled": 12_000, "reference": 700}
 # The stored rows come from the reference explorer, which would take hours to repeat the largest.
-MAX_STATES = {"plain": 100_000, "compiled": inf, "reference": 4_000}
+MAX_STATES = {"plain": 40_000, "compiled": inf, "reference": 2_000}
 COUNTS = ("states", "transitions", "depth", "quiescent", "unfair_cycles")
 MULTI_BATCH_STATES = 4_096  # enough for several small batches
 

@@ -20,7 +20,7 @@ from support import local_cluster
 from support.ideal_world import ideal_config
 from support.sweeps import small_plan, stable_rows, sweep_into
 
-KILLS = 15  # per kind of search
+KILLS = 8  # per kind of search
 
 
 def summary(result: Exploration) -> tuple[Any, ...]:

@@ -41,7 +41,7 @@ def isomorphism_classes(bounds: EnumerationBounds) -> list[nx.DiGraph]:
     """Return one graph per isomorphism class of feasible scenarios."""
     buckets: dict[int, list[nx.DiGraph]] = {}
     for size in bounds.sizes:
-        for c in filter(is_feasible, labelled(size, bounds)):
+        for c in filter(is_feasible, labelled(size, bounds, distinct_forests(size))):
             graph = as_graph(c)
             bucket = buckets.setdefault(graph_hash(graph), [])
             if not any(nx.is_isomorphic(graph, other, **LABEL_MATCHERS) for other in bucket):
@@ -56,12 +56,8 @@ Renaming = dict[str, tuple[int, ...]]
 def burnside_count(size: ScenarioSize, bounds: EnumerationBounds) -> int:
     """Count the isomorphism classes: each labelled scenario adds |stabiliser| / |group|."""
     total = Fraction(0)
-    overlays: list[nx.DiGraph] = []
-    for parents in forests(size.brokers, size.components):
+    for parents in distinct_forests(size):
         graph = overlay(parents)
-        if any(nx.is_isomorphic(graph, other) for other in overlays):
-            continue
-        overlays.append(graph)
         matches = nx.algorithms.isomorphism.DiGraphMatcher(graph, graph).isomorphisms_iter()
         brokers = [tuple(match[b] for b in range(size.brokers)) for match in matches]
         group = [*renamings(brokers, size)]
@@ -75,6 +71,16 @@ def burnside_count(size: ScenarioSize, bounds: EnumerationBounds) -> int:
                 total += Fraction(fixing, len(group))
     assert total.denominator == 1
     return int(total)
+
+
+def distinct_forests(size: ScenarioSize) -> Iterator[tuple[int, ...]]:
+    """Yield one forest of each shape. A scenario on another is a renaming of one on these."""
+    overlays: list[nx.DiGraph] = []
+    for parents in forests(size.brokers, size.components):
+        graph = overlay(parents)
+        if not any(nx.is_isomorphic(graph, other) for other in overlays):
+            overlays.append(graph)
+            yield parents
 
 
 def overlay(parents: tuple[int, ...]) -> nx.DiGraph:

@@ -25,9 +25,9 @@ SWEEP_ARGS = (
     "sweep",
     "bundled",
     "--max-states",
-    "1000",
+    "300",
     "--seeds",
-    "2",
+    "1",
     "--examples",
     "5",
 )

@@ -252,7 +252,7 @@ def test_pyspark_gateway_environment_variables_do_not_leak_to_subprocesses(sessi
         key
         for key, row in sorted(AGREEMENT_TABLE.items())
         # Each level costs a Spark job. test_frontier.py runs the same tasks on the small rows.
-        if 2_000 <= row["states"] <= 100_000 and key.endswith(" mft-pubsub printed")
+        if 10_000 <= row["states"] <= 100_000 and key.endswith(" mft-pubsub printed")
     ],
 )
 def test_spark_engine_gives_the_expected_state_counts(key: str, session: Any) -> None:

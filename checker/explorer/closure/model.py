@@ -19,9 +19,10 @@ from roamcheck.checker.explorer.hunts.network import initial_slots
 from roamcheck.checker.explorer.hunts.runs import Placement, RunStep, Setup
 from roamcheck.checker.explorer.hunts.steps import define_move
 from roamcheck.checker.explorer.hunts.universe import FILTER_NAMES, universe
+from roamcheck.checker.pubsub.normal.event_premise import FINISHED_COUNTS
 from roamcheck.checker.pubsub.normal.form import EventRules, Marks, NumberRules, Reduction
 from roamcheck.checker.pubsub.normal.names import BrokerSymmetry
-from roamcheck.checker.pubsub.normal.premises import FINISHED_COUNTS, Premises
+from roamcheck.checker.pubsub.normal.premises import Premises
 from roamcheck.checker.pubsub.system import ScenarioSystem
 from roamcheck.model.compiler.layout import BUDGET, GROUND, HALF_OPEN, has_tag
 from roamcheck.model.interface import Disabled, Footprint, Slot, State, Step, StepKey, StepKind
@@ -33,7 +34,8 @@ from roamcheck.model.pubsub.world import World
 from roamcheck.nodes.guards.functions import FunctionGuards
 from roamcheck.spec.state import Broker
 
-from .publishing import PUBLISHER, EventNames, memory_property, publication_steps
+from .events import PUBLISHER, EventNames, memory_property
+from .publishing import publication_steps
 from .scopes import Scope, moves_of
 from .views import with_views
 from .world import ScopeWorld

@@ -15,8 +15,9 @@ from roamcheck.checker.explorer.hunts.runs import RunStep, Setup
 from roamcheck.checker.explorer.hunts.scenarios import run_step
 from roamcheck.model.interface import Step
 
+from .events import PUBLISHER
 from .model import ScopeModel
-from .publishing import PUBLISHER, publisher_moves
+from .publishing import publisher_moves
 
 
 class RealRun:

@@ -28,12 +28,12 @@ from roamcheck.checker.explorer.hunts.findings import SeedFinding, finding_of
 from roamcheck.checker.explorer.hunts.hunt import Hunt
 from roamcheck.checker.explorer.hunts.monitor import NEVER_AT_REST
 from roamcheck.checker.pubsub.normal.form import READS_RECORDS, Reduction
-from roamcheck.checker.pubsub.normal.premises import early_number
+from roamcheck.checker.pubsub.normal.number_premise import early_number
 from roamcheck.model.interface import SCENARIO_SEMANTICS, StepKind
 
+from .events import FORGETS_EVENTS
 from .growth import growing_part
 from .model import MAX_COPIES, ScopeModel, kind_of, needs_leaders
-from .publishing import FORGETS_EVENTS
 from .replay import RealRun
 from .result import ScopeResult
 from .scopes import Scope, Sizes

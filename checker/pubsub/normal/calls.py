@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from typing import Any, NamedTuple
 
 from roamcheck.model.compiler.layout import Inputs
 from roamcheck.model.pubsub.world import World
+from roamcheck.nodes.interface import Note
 from roamcheck.nodes.values.identity import encode_tuple, identity
 from roamcheck.spec.own import OwnProperty
 
@@ -20,6 +21,24 @@ class Call(NamedTuple):
 
     def key(self) -> tuple[str, str, str]:
         return identity(self.own), self.event, encode_tuple(self.arguments)
+
+
+class Reaction(NamedTuple):
+    """The result of a call, in a form that can be compared."""
+
+    own: Any  # None if the event is deferred; the exception if the handler raises
+    sends: tuple[tuple[str, Any], ...] = ()
+
+
+React = Callable[[Call], Reaction]
+
+
+def plain(reactions: Reactions) -> Reaction:
+    if not reactions:
+        return Reaction(None)
+    ((node, sends),) = reactions
+    pairs = [(each.to, each.word) if type(each) is Note else (each[0], each[1]) for each in sends]
+    return Reaction(node.own, tuple(pairs))
 
 
 class Observation(NamedTuple):

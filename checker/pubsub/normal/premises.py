@@ -6,40 +6,22 @@ reaction.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
-from typing import Any, NamedTuple, get_args
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from typing import Any
 
 from roamcheck.checker.core.support.interrupts import check_interrupt
-from roamcheck.model.interface import SCENARIO_SEMANTICS, State
+from roamcheck.model.interface import SCENARIO_SEMANTICS
 from roamcheck.model.pubsub.world import World
-from roamcheck.nodes.analysis.origins import is_roamcheck
-from roamcheck.nodes.interface import Note
-from roamcheck.nodes.values.identity import identity
-from roamcheck.spec.copying import replace
-from roamcheck.spec.declared import Use
 from roamcheck.spec.messages import kind
 from roamcheck.spec.pubsub import party
-from roamcheck.spec.repaired.state import ArrowBroker
-from roamcheck.spec.state import Broker, Publisher, Subscriber
+from roamcheck.spec.state import Broker
 
-from .calls import Call, Reactions, RecordingWorld
-from .form import Reduction, event_records, events_in, subscriber_at, with_all_lines
+from .calls import Call, Reaction, RecordingWorld, plain
+from .event_premise import EventTest
+from .form import Reduction
 from .names import Renaming
-from .numbers import NOWHERE, End, Owner, declarations, renumbered
+from .number_premise import FrameTest, RankTest
 from .observers import ObserverTests
-from .opaque import FrameNumber, Misuse, Rank, Usage
-
-LINK_OPENS = ("opened", "link_up")
-# A test with each of these many finished events catches a handler that counts them.
-FINISHED_COUNTS = (1, 2, 3, 4, 8, 64)
-
-
-class Reaction(NamedTuple):
-    """The result of a call, in a form that can be compared."""
-
-    own: Any  # None if the event is deferred; the exception if the handler raises
-    sends: tuple[tuple[str, Any], ...] = ()
-
 
 Test = Callable[[Call, Reaction], str | None]  # says how the call breaks the premise, if it does
 
@@ -64,13 +46,12 @@ class Premises:
         self.world = world
         self.renamings = renamings
         self.alias = Renaming(aliases or {})
-        self.finished = tuple(finished)
-        ranks, frames = RankTest(self), FrameTest(self)
+        ranks, frames = RankTest(world, self.react), FrameTest(world, self.react)
         self.observers = ObserverTests(recorded, world, renamings, self.alias, ranks, frames)
         self.tests: dict[Reduction, Test] = {
             Reduction.RANKS: ranks,
             Reduction.FRAMES: frames,
-            Reduction.EVENTS: self.test_events,
+            Reduction.EVENTS: EventTest(world, self.react, self.alias, finished),
             Reduction.NAMES: self.test_names,
             Reduction.LEADERS: self.test_leaders,
         }
@@ -133,54 +114,12 @@ class Premises:
                 return "depends on its former parent"
         return None
 
-    def test_events(self, call: Call, expected: Reaction) -> str | None:
-        alias = self.alias
-        own = call.own
-        events = [*alias.names]
-        if events_in(own, events) or events_in(call.arguments, events):
-            actual = self.react(Call(alias(own), call.event, alias(call.arguments)))
-            if actual != (alias(expected.own), alias(expected.sends)):
-                return "depends on the name of an event"
-        if isinstance(own, Broker) or expected.own is None:
-            return None
-        for count in FINISHED_COUNTS:
-            finished = self.finished[:count]
-            actual = self.react(call._replace(own=with_finished(own, finished)))
-            if actual.sends != expected.sends or without(actual.own, finished) != expected.own:
-                return "depends on events that are finished"
-        if isinstance(own, Publisher) and not own.attached:
-            for b in self.world.broker:
-                if self.react(call._replace(own=replace(own, broker=b))) != expected:
-                    return "depends on its former broker"
-        return None
-
-
-def plain(reactions: Reactions) -> Reaction:
-    if not reactions:
-        return Reaction(None)
-    ((node, sends),) = reactions
-    pairs = [(each.to, each.word) if type(each) is Note else (each[0], each[1]) for each in sends]
-    return Reaction(node.own, tuple(pairs))
-
 
 def by_neighbour(reaction: Reaction) -> Reaction:
     """Sort the sends by channel. The others keep their order, since they may run handlers."""
     neighbours = getattr(reaction.own, "neighbours", ())
     sends = sorted(reaction.sends, key=lambda send: send[0] if send[0] in neighbours else "")
     return Reaction(reaction.own, tuple(sends))
-
-
-def with_finished(client: Subscriber | Publisher, finished: tuple[str, ...]) -> Any:
-    records = event_records(client).items()
-    return replace(client, **{name: (*finished, *events) for name, events in records})  # type: ignore[arg-type]
-
-
-def without(client: Any, finished: Collection[str]) -> Any:
-    if isinstance(client, Subscriber | Publisher):
-        records = event_records(client).items()
-        kept: Any = {name: tuple(e for e in each if e not in finished) for name, each in records}
-        return replace(client, **kept)
-    return client
 
 
 def describe(call: Call) -> str:
@@ -201,148 +140,3 @@ def describe(call: Call) -> str:
         case "returned":
             return f"when an event returns to {me}"
     return f"when {me} handles {call.event}"
-
-
-class NumberTest:
-    """Repeats a call with opaque numbers, and expects the recorded reaction with opaque numbers.
-
-    That comparison also catches a number that has been copied to an undeclared field, or made up:
-    there, an opaque number meets an integer.
-    """
-
-    noun: str
-
-    def __init__(self, premises: Premises) -> None:
-        self.react = premises.react
-        self.world = premises.world
-        self.usage = Usage()
-        self.numbers: dict[tuple[Owner, int], Any] = {}  # shared, so most comparisons end early
-        self.known: dict[tuple[str, End], Any] = {}
-
-    def opaque(self, owner: Owner, n: int) -> Any:
-        raise NotImplementedError
-
-    def completed(self, own: Any) -> Any:
-        return own
-
-    def hide(self, owner: Owner, n: int) -> Any:
-        if (owner, n) not in self.numbers:
-            self.numbers[owner, n] = self.opaque(owner, n)
-        return self.numbers[owner, n]
-
-    def hidden(self, value: Any, end: End = NOWHERE) -> Any:
-        key = identity(value), end
-        if key not in self.known:
-            subscriber = subscriber_at(self.world, end)
-            self.known[key] = renumbered(self.completed(value), self.hide, subscriber, end)
-        return self.known[key]
-
-    def __call__(self, call: Call, expected: Reaction) -> str | None:
-        own, event, arguments = call
-        usage = self.usage
-        usage.misuse = None
-        if event in ("receive", "returned") and (peer := arguments[0]) is not None:
-            end = (peer, own.me) if event == "receive" else (own.me, peer)
-            arguments = peer, self.hidden(arguments[1], end)
-        actual = self.react(Call(self.hidden(own), event, arguments))
-        if usage.misuse is not None:
-            return usage.misuse
-        sends = tuple([(to, self.hidden(message, (own.me, to))) for to, message in expected.sends])
-        try:
-            if self.completed(actual.own) == self.hidden(expected.own) and actual.sends == sends:
-                return None
-            problem = f"depends on the value of a {self.noun}"
-        except Misuse:
-            problem = (
-                f"makes up a {self.noun}, or copies one to a field that is not declared as one"
-            )
-        place = next(undeclared_places((actual.own, *(m for _, m in actual.sends))), None)
-        if place is not None:
-            return f"copies a sequence number to {place}; declare that as roamcheck.SequenceNumber"
-        return problem
-
-
-def undeclared_places(value: Any, place: str | None = None) -> Iterator[str]:
-    """Yield the user's fields that hold a sequence number under test, but declare none."""
-    kind: Any = type(value)
-    if kind is Rank and place is not None:
-        yield place
-    elif kind in (tuple, frozenset):
-        for item in value:
-            yield from undeclared_places(item, place)
-    else:
-        for name, hint in declarations(kind).items():
-            is_settled = has_sequence_number(hint) or is_roamcheck(kind)
-            inner = None if is_settled else f"{kind.__name__}.{name}"
-            yield from undeclared_places(getattr(value, name), inner)
-
-
-def has_sequence_number(hint: Any) -> bool:
-    return hint is Use.SEQUENCE_NUMBER or any(map(has_sequence_number, get_args(hint)))
-
-
-class RankTest(NumberTest):
-    noun = Rank.noun
-
-    def opaque(self, owner: Owner, n: int) -> Any:
-        return Rank(self.usage, owner, n) if owner in self.world.subscriber else n
-
-    def __call__(self, call: Call, expected: Reaction) -> str | None:
-        own = call.own
-        usage = self.usage
-        usage.latest = {own.me: own.sent} if isinstance(own, Subscriber) else {}
-        usage.highest_made = 0
-        problem = super().__call__(call, expected)
-        if problem is not None or not usage.latest or expected.own is None:
-            return problem
-        # The number after the latest must be higher than all others, whatever their gaps.
-        if expected.own.sent < max(own.sent, usage.highest_made):
-            return "leaves its counter below its highest sequence number"
-        return None
-
-
-def early_number(world: World, starts: Iterable[State]) -> str | None:
-    """Say if a first state has a sequence number that its subscriber has yet to reach.
-
-    The gap below that number would be closed, and the subscriber would reach it too soon.
-    """
-    numbers: list[tuple[Owner, int]] = []
-
-    def note(owner: Owner, n: int) -> int:
-        numbers.append((owner, n))
-        return n
-
-    for state in starts:
-        nodes: dict[Any, Any] = {name: state[world.slot[name]] for name in world.nodes}
-        for name, node in nodes.items():
-            numbers.clear()
-            renumbered(node, note)
-            if any(s in world.subscriber and n > max(1, nodes[s].sent) for s, n in numbers):
-                return f"{name} starts with a sequence number that no subscriber has sent"
-    return None
-
-
-class FrameTest(NumberTest):
-    noun = FrameNumber.noun
-
-    def opaque(self, owner: Owner, n: int) -> Any:
-        return n if type(owner) is str else FrameNumber(self.usage, owner, n)
-
-    def completed(self, own: Any) -> Any:
-        return with_all_lines(own) if isinstance(own, ArrowBroker) else own
-
-    def __call__(self, call: Call, expected: Reaction) -> str | None:
-        own, event, arguments = call
-        links = party(own, self.world.family).links
-        self.usage.new_links = ()
-        if event in LINK_OPENS:
-            links |= {arguments[0]}
-            self.usage.new_links = (own.me, arguments[0]), (arguments[0], own.me)
-        elif event == "link_down":
-            links -= {arguments[0]}
-        elif event == "restart":
-            links = frozenset()
-        # The model lets a link come up only after both ends have dropped its old numbers.
-        if expected.own is not None and party(expected.own, self.world.family).links != links:
-            return "changes its own links"
-        return super().__call__(call, expected)

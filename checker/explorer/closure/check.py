@@ -37,6 +37,7 @@ from roamcheck.spec.properties import delivered
 
 from .result import ClosureResult, ClosureStats, ScopeResult
 from .scopes import NAME, ClosureSystem, Scope, moves_of
+from .unreached import VariantLines, never_run
 
 SUPPORTED_OPTIONS = ("max_states", "max_depth", "max_memory", "first", "reduce", "strict")
 INTERNAL_OPTIONS = ("warn_only", "takes_all_cores")  # a command sets them; they have no flag
@@ -70,12 +71,17 @@ def check_scopes(
         on_finding(finding)
 
     closure = Closure(system.hunt, keep, options, observe=progress)
+    recorders: list[VariantLines] = []
     is_interrupted = False
     try:
         with defer_interrupts():
             for scope in system.scopes:
-                for _ in () if closure.is_over else closure.close(scope):
+                if closure.is_over:
+                    break
+                for _ in closure.close(scope):
                     pass
+                if closure.latest is not None and (lines := closure.latest[0].lines):
+                    recorders.append(lines)
     except KeyboardInterrupt:
         is_interrupted = True
     scopes = closure.results
@@ -103,6 +109,7 @@ def check_scopes(
         shrunk_runs=len(findings),
         scopes=tuple(scopes),
         unfired=unfired,
+        unreached=never_run(recorders) if stats.complete else (),
     )
     strict = result.strict() if options.strict else result
     assert isinstance(strict, ClosureResult)

@@ -7,7 +7,7 @@ gives it back. So the scopes of one size differ only in their normal form, and s
 from __future__ import annotations
 
 from collections.abc import Collection, Iterator, Mapping, Sequence
-from contextlib import AbstractContextManager
+from contextlib import contextmanager
 from dataclasses import replace
 from functools import partial
 from itertools import combinations, permutations, product
@@ -19,7 +19,6 @@ from roamcheck.checker.explorer.hunts.network import initial_slots
 from roamcheck.checker.explorer.hunts.runs import Placement, RunStep, Setup
 from roamcheck.checker.explorer.hunts.steps import define_move
 from roamcheck.checker.explorer.hunts.universe import FILTER_NAMES, universe
-from roamcheck.checker.pubsub.normal.event_premise import FINISHED_COUNTS
 from roamcheck.checker.pubsub.normal.form import EventRules, Marks, NumberRules, Reduction
 from roamcheck.checker.pubsub.normal.names import BrokerSymmetry
 from roamcheck.checker.pubsub.normal.premises import Premises
@@ -37,6 +36,7 @@ from roamcheck.spec.state import Broker
 from .events import PUBLISHER, EventNames, memory_property
 from .publishing import publication_steps
 from .scopes import Scope, moves_of
+from .unreached import VariantLines
 from .views import with_views
 from .world import ScopeWorld
 
@@ -72,7 +72,7 @@ class ScopeModel:
         self.sizes = sizes = scope.sizes
         self.has_leaders = has_leaders
         self.key = sizes, scope.varies_events, has_leaders
-        self.events = EventNames(scope, finished=FINISHED_COUNTS[-1])
+        self.events = EventNames(scope)
         scenario = universe(sizes.brokers, sizes.subscribers, events=0)
         scenario = replace(
             scenario,
@@ -85,6 +85,7 @@ class ScopeModel:
             world = self.world = ScopeWorld(self.system.new_world())
             second_world = self.system.new_world()
         self.guards: FunctionGuards | None = getattr(world.algorithms, "guards", None)
+        self.lines = world.lines = None if self.guards is None else VariantLines(world)
         self.symmetry = BrokerSymmetry([*world.broker], world.names)
         self.premises = Premises(
             world,
@@ -108,12 +109,18 @@ class ScopeModel:
             spent=lambda _: True,  # the environment may stop at any time
             properties=(
                 *(with_views(world, prop) for prop in base.properties),
-                memory_property(world, self.events),
+                memory_property(world, self.events, hunt.config),
             ),
         )
 
-    def guarded(self) -> AbstractContextManager[None]:
-        return self.system.guarded(self.guards)
+    @contextmanager
+    def guarded(self) -> Iterator[None]:
+        try:
+            with self.system.guarded(self.guards):
+                yield
+        finally:
+            if self.lines is not None:
+                self.lines.stop_monitoring()
 
     def warnings(self) -> list[str]:
         return [] if self.guards is None else [*self.guards.warnings()]

@@ -31,7 +31,7 @@ from roamcheck.checker.pubsub.normal.form import READS_RECORDS, Reduction
 from roamcheck.checker.pubsub.normal.number_premise import early_number
 from roamcheck.model.interface import SCENARIO_SEMANTICS, StepKind
 
-from .events import FORGETS_EVENTS
+from .events import FORGETS_EVENTS, who_remembers
 from .growth import growing_part
 from .model import MAX_COPIES, ScopeModel, kind_of, needs_leaders
 from .replay import RealRun
@@ -358,8 +358,6 @@ class Attempt:
         if any(map(model.has_many_copies, values)):
             result.max_copies = MAX_COPIES
         if (index := self.names.index(FORGETS_EVENTS)) in search.violations:
-            _, check = search.violations[index]
-            predicate = search.tables.checks.predicates[check]
-            held = (values[k] for k in search.tables.value_ids[predicate.reads[0]].values())
-            result.remembers = next(v.conjunct for each in held if (v := predicate.check((each,))))
+            (state,) = search.normal_states(np.array([search.violations[index][0]]))
+            result.remembers = who_remembers(search.model.properties[index], state)
         result.warnings = model.warnings()

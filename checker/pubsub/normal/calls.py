@@ -8,6 +8,7 @@ from typing import Any, NamedTuple
 from roamcheck.model.compiler.layout import Inputs
 from roamcheck.model.pubsub.world import World
 from roamcheck.nodes.interface import Note
+from roamcheck.nodes.recording import Recorder, recorded, traced
 from roamcheck.nodes.values.identity import encode_tuple, identity
 from roamcheck.spec.own import OwnProperty
 
@@ -50,6 +51,8 @@ class Observation(NamedTuple):
 
 
 class RecordingWorld(World):
+    lines: Recorder | None = None  # of a variant
+
     def __init__(self, plain: World) -> None:
         super().__init__(
             plain.scenario,
@@ -80,6 +83,11 @@ class RecordingWorld(World):
         key = identity(state.own), event, encode_tuple(arguments)  # `Call.key`, in a hot loop
         reactions = self.reactions.get(key)
         if reactions is None:
-            reactions = self.reactions[key] = super().react(node_name, state, event, arguments)
+            inputs = node_name, state, event, arguments
+            if self.lines is None:
+                reactions = super().react(*inputs)
+            else:
+                reactions = recorded(self.lines, traced, super().react, *inputs)
+            self.reactions[key] = reactions
             self.calls.append((Call(state.own, event, arguments), reactions))
         return reactions

@@ -2,60 +2,126 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Sequence
+from collections import Counter
+from collections.abc import Callable, Hashable, Mapping
+from functools import partial
+from itertools import permutations
 from typing import Any
 
 from roamcheck.model.pubsub.world import World
+from roamcheck.nodes.errors import ModelError
+from roamcheck.nodes.values.identity import SET, identity
 from roamcheck.spec.copying import replace
 from roamcheck.spec.state import Broker, Publisher, Subscriber
 
 from .calls import Call, React, Reaction
 from .form import event_records, events_in
+from .lookups import values_at_hand
 from .names import Renaming
-
-# A test with each of these many finished events catches a handler that counts them.
-FINISHED_COUNTS = (1, 2, 3, 4, 8, 64)
+from .numbers import declarations
+from .opaque import Misuse, Usage
+from .opaque_events import EventName, is_plain_name, recast, watching_class
 
 
 class EventTest:
+    """Repeats a call with opaque events, and expects the recorded reaction with opaque events.
+
+    Each record of a client gets the event `finished`, which stands for all that it has forgotten.
+    An opaque event has the hash of its alias, so it meets no real one in a variant's cache.
+    """
+
     def __init__(
-        self, world: World, react: React, alias: Renaming, finished: Sequence[str]
+        self, world: World, react: React, aliases: Mapping[str, str], finished: str
     ) -> None:
         self.world = world
         self.react = react
-        self.alias = alias
-        self.finished = tuple(finished)
+        self.usage = Usage()
+        self.events = [*aliases]
+        opaque: dict[str, Any] = {e: EventName(self.usage, e) for e in world.rules.matching}
+        self.hidden = Renaming({e: opaque[alias] for e, alias in aliases.items()})
+        self.finished: Any = opaque.get(finished)
+        self.watching: dict[type, type] = {}  # by the class of a client
 
     def __call__(self, call: Call, expected: Reaction) -> str | None:
-        alias = self.alias
         own = call.own
-        events = [*alias.names]
-        if events_in(own, events) or events_in(call.arguments, events):
-            actual = self.react(Call(alias(own), call.event, alias(call.arguments)))
-            if actual != (alias(expected.own), alias(expected.sends)):
-                return "depends on the name of an event"
-        if isinstance(own, Broker) or expected.own is None:
+        has_events = events_in(own, self.events) or events_in(call.arguments, self.events)
+        if isinstance(own, Broker) and not has_events:
             return None
-        for count in FINISHED_COUNTS:
-            finished = self.finished[:count]
-            actual = self.react(call._replace(own=with_finished(own, finished)))
-            if actual.sends != expected.sends or without(actual.own, finished) != expected.own:
-                return "depends on events that are finished"
+        problem = self.problem(
+            run=partial(self.opaque_reaction, call),
+            expected=lambda: Reaction(self.hidden(expected.own), self.hidden(expected.sends)),
+            inputs=(own, call.arguments),
+        )
+        if problem is not None or expected.own is None:
+            return problem
         if isinstance(own, Publisher) and not own.attached:
             for b in self.world.broker:
                 if self.react(call._replace(own=replace(own, broker=b))) != expected:
                     return "depends on its former broker"
         return None
 
+    def problem(
+        self, run: Callable[[], object], expected: Callable[[], object], inputs: object
+    ) -> str | None:
+        """Say how a handler or a property breaks the premise. `run` calls it with opaque events."""
+        usage = self.usage
+        usage.reset()
+        try:
+            result = run()
+            if result == expected() and usage.misuse is None:
+                if not self.world.is_variant:
+                    return None
+                # A set that the call was given has hashed its events before.
+                may_look_up = usage.has_hashed or SET in identity(inputs)
+                return self.order_problem(run, result) or (
+                    made_up_name(run) if may_look_up else None
+                )
+        except (Misuse, ModelError):  # the real call has raised neither
+            pass
+        return usage.misuse or "depends on the name of an event, or on finished events"
 
-def with_finished(client: Subscriber | Publisher, finished: tuple[str, ...]) -> Any:
-    records = event_records(client).items()
-    return replace(client, **{name: (*finished, *events) for name, events in records})  # type: ignore[arg-type]
+    def order_problem(self, run: Callable[[], object], result: object) -> str | None:
+        """Sorting is how a state holds a set. But the order of names may not select an event."""
+        usage = self.usage
+        _, *other_orders = permutations(sorted(usage.ordered))
+        try:
+            for usage.order in other_orders:
+                if unordered(run()) != unordered(result) or usage.misuse:
+                    return "depends on the order of the names of events"
+        finally:
+            usage.order = ()
+        return None
+
+    def opaque_reaction(self, call: Call) -> Reaction:
+        own, arguments = self.hidden(call.own), self.hidden(call.arguments)
+        if isinstance(own, Broker):
+            return self.react(Call(own, call.event, arguments))
+        kind = type(own)
+        records = event_records(own)
+        if self.world.is_variant and kind not in self.watching:
+            self.watching[kind] = watching_class(kind, {*records}, self.finished)
+        with_past = {name: (self.finished, *events) for name, events in records.items()}
+        own = recast(own, self.watching.get(kind, kind), with_past)
+        after, sends = self.react(Call(own, call.event, arguments))
+        if isinstance(after, Subscriber | Publisher):
+            in_play = {
+                name: tuple(e for e in getattr(after, name) if e is not self.finished)
+                for name in records
+            }
+            after = recast(after, kind, in_play)
+        return Reaction(after, sends)
 
 
-def without(client: Any, finished: Collection[str]) -> Any:
-    if isinstance(client, Subscriber | Publisher):
-        records = event_records(client).items()
-        kept: Any = {name: tuple(e for e in each if e not in finished) for name, each in records}
-        return replace(client, **kept)
-    return client
+def made_up_name(run: Callable[[], object]) -> str | None:
+    name = min(filter(is_plain_name, values_at_hand(run)), default=None)
+    return None if name is None else f"may look for the name {name!r} among events"
+
+
+def unordered(value: Any) -> Hashable:
+    """Return a key that is equal for values that differ only in the order within their tuples."""
+    kind: Any = type(value)
+    if kind is tuple:
+        return frozenset(Counter(map(unordered, value)).items())
+    if names := declarations(kind):
+        return kind, *(unordered(getattr(value, name)) for name in names)
+    return value  # type: ignore[no-any-return]

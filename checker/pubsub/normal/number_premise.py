@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator
+from functools import partial
+from itertools import cycle
 from typing import Any, get_args
 
 from roamcheck.model.interface import State
@@ -16,6 +18,7 @@ from roamcheck.spec.state import Subscriber
 
 from .calls import Call, React, Reaction
 from .form import subscriber_at, with_all_lines
+from .lookups import colliding_hashes, values_at_hand
 from .numbers import NOWHERE, End, Owner, declarations, renumbered
 from .opaque import FrameNumber, Misuse, Rank, Usage
 
@@ -56,14 +59,32 @@ class NumberTest:
             self.known[key] = renumbered(self.completed(value), self.hide, subscriber, end)
         return self.known[key]
 
+    def try_lookups(self, run: Callable[[], object]) -> None:
+        """Repeat a call with the hash of each constant, so that a table that has it compares it."""
+        usage = self.usage
+        before = usage.misuse, usage.highest_made
+        values = values_at_hand(run)
+        usage.misuse, usage.highest_made = before  # that evaluates more than the call does
+        try:
+            for hashes in colliding_hashes(values):
+                if usage.misuse is None:
+                    usage.hashes = cycle(hashes)
+                    run()
+        finally:
+            usage.hashes = None
+
     def __call__(self, call: Call, expected: Reaction) -> str | None:
         own, event, arguments = call
         usage = self.usage
         usage.misuse = None
+        usage.has_hashed = False
         if event in ("receive", "returned") and (peer := arguments[0]) is not None:
             end = (peer, own.me) if event == "receive" else (own.me, peer)
             arguments = peer, self.hidden(arguments[1], end)
-        actual = self.react(Call(self.hidden(own), event, arguments))
+        call = Call(self.hidden(own), event, arguments)
+        actual = self.react(call)
+        if usage.has_hashed:
+            self.try_lookups(partial(self.react, call))
         if usage.misuse is not None:
             return usage.misuse
         sends = tuple([(to, self.hidden(message, (own.me, to))) for to, message in expected.sends])

@@ -9,7 +9,8 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterator, Sequence
 from dataclasses import replace
-from typing import Any, NoReturn, Protocol
+from functools import partial
+from typing import Any, NoReturn
 
 from roamcheck.checker.core.support.interrupts import check_interrupt
 from roamcheck.model.network import Net
@@ -21,23 +22,16 @@ from roamcheck.spec.own import Link
 from roamcheck.spec.state import Broker, Publisher, Subscriber
 
 from .calls import Observation, RecordingWorld
+from .event_premise import EventTest
 from .form import Reduction, event_records
 from .names import Renaming
+from .number_premise import NumberTest
 from .numbers import NOWHERE, End
-from .opaque import Misuse, Usage
+from .opaque import Misuse
 
 Change = Callable[[Any, End], Any]  # of a node, or of a message on that link
 USES = ("iter", "len", "bool", "contains", "getitem", "reversed", "hash", "repr", "format", "add")
 COMPARISONS = ("eq", "ne", "lt", "le", "gt", "ge", "radd")
-
-
-class NumberTest(Protocol):
-    """Replaces one kind of number by opaque ones."""
-
-    noun: str
-    usage: Usage
-
-    def hidden(self, value: Any, end: End) -> Any: ...
 
 
 class Erased:
@@ -54,6 +48,7 @@ class Erased:
     __getattr__ = refuse
 
 
+Sequence.register(Erased)  # so that `case [first, *_]` asks for its length
 for _name in (*USES, *COMPARISONS):
     setattr(Erased, f"__{_name}__", Erased.refuse)
 
@@ -66,14 +61,14 @@ class ObserverTests:
         recorded: RecordingWorld,
         world: World,
         renamings: Sequence[Renaming],
-        alias: Renaming,
+        events: EventTest,
         ranks: NumberTest,
         frames: NumberTest,
     ) -> None:
         self.recorded = recorded
         self.world = world
         self.renamings = renamings
-        self.alias = alias
+        self.events = events
         self.tests: dict[Reduction, Callable[[Observation], str | None]] = {
             Reduction.RANKS: lambda call: self.test_numbers(ranks, call),
             Reduction.FRAMES: lambda call: self.test_numbers(frames, call),
@@ -101,7 +96,10 @@ class ObserverTests:
 
     def test_numbers(self, test: NumberTest, call: Observation) -> str | None:
         test.usage.reset()
-        agrees = self.agrees(call, [changed(value, test.hidden) for value in call.arguments])
+        run = partial(self.agrees, call, [changed(value, test.hidden) for value in call.arguments])
+        agrees = run()
+        if test.usage.has_hashed:
+            test.try_lookups(run)
         return test.usage.misuse or (None if agrees else f"depends on the value of a {test.noun}")
 
     def test_names(self, call: Observation) -> str | None:
@@ -113,8 +111,11 @@ class ObserverTests:
         return None
 
     def test_events(self, call: Observation) -> str | None:
-        if not self.agrees(call, [renamed(value, self.alias) for value in call.arguments]):
-            return "depends on the name of an event"
+        def agrees() -> bool:
+            return self.agrees(call, [renamed(each, self.events.hidden) for each in call.arguments])
+
+        if problem := self.events.problem(agrees, expected=lambda: True, inputs=call.arguments):
+            return problem
         reads: list[str] = []
 
         def erase(node: Any, end: End) -> Any:
@@ -133,7 +134,7 @@ class ObserverTests:
 
     def while_publishing(self, call: Observation) -> Iterator[list[Any]]:
         """Yield the arguments as they are within a publication, which a scope takes at once."""
-        events = [*self.alias.names]
+        events = self.events.events
         for p in self.world.publisher:
             for b in self.world.broker:
                 for count in range(1 + len(events) * call.own.is_invariant):

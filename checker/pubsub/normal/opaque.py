@@ -7,12 +7,14 @@ with the same normal form. Trying other integers could not show that: it would m
 
 from __future__ import annotations
 
-import sys
+from collections.abc import Iterator
+from types import FrameType
 from typing import Any, NoReturn
 
 from roamcheck.nodes.analysis.origins import Origin, origin_of
 
 from .numbers import Owner
+from .sites import calling_frame
 
 ARITHMETIC = (
     *("add", "sub", "mul", "mod", "floordiv", "truediv", "divmod", "pow"),
@@ -22,11 +24,11 @@ CONVERSIONS = ("neg", "pos", "abs", "invert", "int", "index", "float", "round", 
 
 
 class Misuse(Exception):
-    """A handler has used a number in a way that the normal form does not preserve."""
+    """A handler has used a value in a way that the normal form does not preserve."""
 
 
 class Usage:
-    """What the current handler call may do with its numbers, and what it has done."""
+    """What the current handler call may do with its opaque values, and what it has done."""
 
     def __init__(self) -> None:
         self.reset()
@@ -36,12 +38,52 @@ class Usage:
         self.latest: dict[Owner, int] = {}  # of the subscriber that is called
         self.highest_made = 0
         self.new_links: tuple[Owner, ...] = ()  # their frame numbers start from the constant 1
+        self.has_hashed = False  # outside the bundled code; see `lookups.py`
+        self.hashes: Iterator[int] | None = None  # what numbers give in place of their own
+        self.ordered: set[str] = set()  # the events whose names a variant has put in order
+        self.order: tuple[str, ...] = ()  # the one that it is told, if not the real one
+
+    def refuse(self, misuse: str) -> NoReturn:
+        self.misuse = self.misuse or misuse
+        raise Misuse(self.misuse)
 
 
-class OpaqueNumber:
+class Opaque:
+    """Passes for a value of a built-in type, but refuses the methods of that type."""
+
+    __slots__ = ("usage",)
+    usage: Usage
+    stands_for: type
+
+    @property  # type: ignore[misc]
+    def __class__(self) -> type:
+        return self.stands_for  # so that `isinstance` takes the branch of a real value
+
+    def refuse(self, *_: object, how: str = "") -> NoReturn:
+        raise NotImplementedError
+
+    def note_hash(self, caller: FrameType) -> None:
+        origin = origin_of(caller.f_globals)
+        if origin is Origin.CHECKER:
+            return
+        if origin is Origin.USER and not {"hash", "__hash__"}.isdisjoint(caller.f_code.co_names):
+            self.refuse(how="hashes")  # as opposed to putting it into a set or a dict
+        self.usage.has_hashed = True
+
+    def __deepcopy__(self, memo: object) -> Opaque:
+        return self
+
+    def __getattr__(self, name: str) -> NoReturn:
+        if hasattr(self.stands_for, name):  # such as `bit_length`
+            self.refuse()
+        raise AttributeError(name)
+
+
+class OpaqueNumber(Opaque):
     """What the two kinds share: comparisons, and the refusal of everything else."""
 
-    __slots__ = ("n", "owner", "usage")
+    __slots__ = ("n", "owner")
+    stands_for = int
     noun: str
 
     def __init__(self, usage: Usage, owner: Owner, n: int) -> None:
@@ -49,13 +91,8 @@ class OpaqueNumber:
         self.owner = owner
         self.n = n
 
-    @property  # type: ignore[misc]
-    def __class__(self) -> type:
-        return int  # so that `isinstance(t, int)` takes the branch that it takes for a real number
-
     def refuse(self, *_: object, how: str = "computes with") -> NoReturn:
-        self.usage.misuse = self.usage.misuse or f"{how} a {self.noun}"
-        raise Misuse(self.usage.misuse)
+        self.usage.refuse(f"{how} a {self.noun}")
 
     def allows(self, constant: int) -> bool:
         raise NotImplementedError
@@ -87,20 +124,13 @@ class OpaqueNumber:
         return self.n != self.operand(0)
 
     def __hash__(self) -> int:
-        caller = sys._getframe(1)
-        while caller.f_code.co_filename == "<string>" and caller.f_code.co_name == "__hash__":
-            caller = caller.f_back or sys._getframe(0)  # whoever hashes that dataclass
-        if "hash" in caller.f_code.co_names and origin_of(caller.f_globals) is Origin.USER:
-            self.refuse(how="hashes")  # as opposed to putting it into a set or a dict
+        self.note_hash(calling_frame())
+        if self.usage.hashes is not None and not self.allows(self.n):
+            return next(self.usage.hashes)
         return min(self.n, 2)  # that of the constants which it may equal
 
     def __repr__(self) -> str:
         self.refuse(how="formats")
-
-    def __getattr__(self, name: str) -> NoReturn:
-        if hasattr(int, name):  # such as `bit_length`
-            self.refuse()
-        raise AttributeError(name)
 
 
 for _name in (*ARITHMETIC, *(f"r{name}" for name in ARITHMETIC), *CONVERSIONS):

@@ -31,7 +31,7 @@ class Premises:
     so that a variant's own caches never hold the tests' values.
 
     `renamings` are those of the brokers. `aliases` gives each event another name with the same
-    attributes, in the same order, and `finished` lists further events of `world`.
+    attributes, in the same order, and `finished` is a further event of `world`.
     """
 
     def __init__(
@@ -40,18 +40,18 @@ class Premises:
         world: World,
         renamings: Sequence[Renaming] = (),
         aliases: Mapping[str, str] | None = None,
-        finished: Sequence[str] = (),
+        finished: str = "",
     ) -> None:
         self.recorded = recorded
         self.world = world
         self.renamings = renamings
-        self.alias = Renaming(aliases or {})
+        events = EventTest(world, self.react, aliases or {}, finished)
         ranks, frames = RankTest(world, self.react), FrameTest(world, self.react)
-        self.observers = ObserverTests(recorded, world, renamings, self.alias, ranks, frames)
+        self.observers = ObserverTests(recorded, world, renamings, events, ranks, frames)
         self.tests: dict[Reduction, Test] = {
             Reduction.RANKS: ranks,
             Reduction.FRAMES: frames,
-            Reduction.EVENTS: EventTest(world, self.react, self.alias, finished),
+            Reduction.EVENTS: events,
             Reduction.NAMES: self.test_names,
             Reduction.LEADERS: self.test_leaders,
         }

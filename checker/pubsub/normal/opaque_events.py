@@ -1,0 +1,172 @@
+"""Names and records of events that allow only what the reuse of finished events preserves.
+
+A name may be copied, matched against filters, and compared with other events. A record such as
+`received` may be extended, and asked for an event. A handler can only ask for an event that is in
+play, so the answer is the same however many finished events the record has, and wherever they are.
+
+Neither class inherits from the type that it stands for, or C code could read it unseen.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Collection, Iterator, Sequence
+from dataclasses import fields
+from types import FrameType
+from typing import Any, NoReturn
+
+from .opaque import Opaque, Usage
+from .sites import calling_frame, is_bundled, is_logging, is_searching
+
+EVENT_NAME = re.compile(r"e\d+")
+
+
+def is_plain_name(value: Any) -> bool:
+    """Return whether a value names an event. If a call under test has one, it has made it up."""
+    return issubclass(type(value), str) and EVENT_NAME.fullmatch(value) is not None
+
+
+class EventName(Opaque):
+    """`name` is the very object that is the event's key in `Rules.matching`."""
+
+    __slots__ = ("name",)
+    stands_for = str
+
+    def __init__(self, usage: Usage, name: str) -> None:
+        self.usage = usage
+        self.name = name
+
+    def refuse(self, *_: object, how: str = "reads") -> NoReturn:
+        self.usage.refuse(f"{how} the name of an event")
+
+    def __eq__(self, other: object) -> bool:
+        if other is self or other is self.name:
+            return True
+        if is_plain_name(other):
+            self.refuse(how=f"compares {other!r} with")
+        return False
+
+    def __hash__(self) -> int:
+        self.note_hash(calling_frame())
+        return hash(self.name)
+
+    def __bool__(self) -> bool:
+        return True
+
+    def precedes(self, other: Any, caller: FrameType) -> bool:
+        if type(other) is not EventName:
+            if other != "":  # which precedes every name
+                self.refuse(how="compares a constant with")
+            return False
+        if other is not self and not is_bundled(caller):
+            self.usage.ordered.update((self.name, other.name))
+            order = self.usage.order
+            if self.name in order and other.name in order:
+                return order.index(self.name) < order.index(other.name)
+        return self.name < other.name
+
+    def __lt__(self, other: object) -> bool:
+        return self.precedes(other, calling_frame())
+
+    def __le__(self, other: object) -> bool:
+        return other is self or self.precedes(other, calling_frame())
+
+    def __gt__(self, other: object) -> bool:
+        return other is not self and not self.precedes(other, calling_frame())
+
+    def __ge__(self, other: object) -> bool:
+        return not self.precedes(other, calling_frame())
+
+    def __format__(self, _: str = "") -> str:
+        if not is_logging(calling_frame()):
+            self.refuse(how="formats")
+        return self.name
+
+    __repr__ = __format__
+
+
+class WatchedRecord(Opaque):
+    """The field `name` of a client, as a variant sees it. `records` are all such fields."""
+
+    __slots__ = ("events", "name", "records")
+    stands_for = tuple
+
+    def __init__(self, usage: Usage, name: str, events: Any, records: Collection[str]) -> None:
+        self.usage = usage
+        self.name = name
+        self.events: tuple[Any, ...] = events
+        self.records = records
+
+    def refuse(self, *_: object, how: str = "reads") -> NoReturn:
+        self.usage.refuse(f"{how} `{self.name}` other than with `in`")
+
+    def count(self, e: object) -> int:
+        return self.events.count(e)
+
+    def __contains__(self, e: object) -> bool:
+        return e in self.events
+
+    def __add__(self, other: tuple[Any, ...]) -> WatchedRecord:
+        return WatchedRecord(self.usage, self.name, (*self.events, *other), self.records)
+
+    def __radd__(self, other: tuple[Any, ...]) -> WatchedRecord:
+        return WatchedRecord(self.usage, self.name, (*other, *self.events), self.records)
+
+    def __eq__(self, other: object) -> bool:
+        if type(other) is not WatchedRecord or other.name != self.name:
+            self.refuse()
+        return self.events == other.events
+
+    def revealed(self, caller: FrameType) -> tuple[Any, ...]:
+        if not is_searching(caller, self.records) and not is_logging(caller):
+            self.refuse()
+        return self.events
+
+    def __iter__(self) -> Iterator[Any]:
+        return iter(self.revealed(calling_frame()))
+
+    def __reversed__(self) -> Iterator[Any]:
+        return reversed(self.revealed(calling_frame()))
+
+    def __len__(self) -> int:
+        return len(self.revealed(calling_frame()))  # a copy asks for it too
+
+    def __repr__(self) -> str:
+        if not is_logging(calling_frame()):
+            self.refuse()
+        return f"<{self.name}>"
+
+
+Sequence.register(WatchedRecord)  # so that `case [first, *_]` asks for its length
+for _name in ("getitem", "mul", "rmul", "hash", "bool", "lt", "le", "gt", "ge"):
+    setattr(WatchedRecord, f"__{_name}__", WatchedRecord.refuse)
+for _name in ("getitem", "mul", "rmul", "len", "iter", "contains", "add", "radd", "mod", "int"):
+    setattr(EventName, f"__{_name}__", EventName.refuse)
+
+
+def watching_class(kind: type, records: Collection[str], finished: EventName) -> type:
+    """Return a subclass of a client that shows a variant its `records` only as watched ones.
+
+    Watching the first value of a field would not do: `s.accepted(e).received` is a new tuple.
+    A record without the event `finished` has no past, like the `owed` that a variant gets.
+    """
+
+    def read(client: object, name: str) -> Any:
+        value = object.__getattribute__(client, name)
+        if name not in records:
+            return value
+        events = value.events if type(value) is WatchedRecord else value
+        if is_bundled(calling_frame()) or not any(e is finished for e in events):
+            return events
+        return WatchedRecord(finished.usage, name, events, records)
+
+    members = {"__getattribute__": read, "__module__": kind.__module__, "__slots__": ()}
+    return type(kind.__name__, (kind,), members)
+
+
+def recast(client: Any, kind: type, changes: dict[str, Any]) -> Any:
+    """Return a changed copy of a client in another class, without running the user's code."""
+    copy: Any = object.__new__(kind)
+    for field in fields(client):
+        object.__setattr__(copy, field.name, changes.get(field.name, getattr(client, field.name)))
+    return copy

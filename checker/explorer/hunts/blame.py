@@ -4,6 +4,10 @@ Comparing seeds would not tell: one changed message gives a seed another schedul
 follows the failing run's script, and a failure that it survives is shrunk only to scripts that it
 survives too. Otherwise a rare bug of the variant would shrink to a simpler one of the base.
 
+Only a failure of the same kind is an excuse: a base that repeats an event does not excuse losing
+one. Nor may the repeat end the base's run, since the base might go on to lose the event too. So the
+base is checked only for what would excuse the failure.
+
 Every schedule of the shrunk scenario is then searched with the base. If one fails, that does not
 clear the variant, since the small scenario may have room for two bugs.
 """
@@ -11,7 +15,7 @@ clear the variant, since the small scenario may have room for two bugs.
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Collection
+from collections.abc import Callable, Collection, Iterator
 from typing import Literal
 
 from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
@@ -19,6 +23,7 @@ from roamcheck.model.scenario import Scenario
 
 from .confirmation import BaseOutcome, base_outcome
 from .hunter import Hunter
+from .monitor import Checks
 from .network import RunningNetwork
 from .runs import Failure, Run
 from .shrinking import Script, ScriptStep, follow_step, message_label, script_of
@@ -31,45 +36,66 @@ BLAMES: dict[BaseOutcome, Blame] = {
     "undecided": "undecided",
     "fails": "inherited",
 }
+# By property, those whose violation is the same kind of failure. Any other has only itself.
+EXCUSES = {
+    "eventual-delivery": ("delivered",),  # unless the network never comes to rest
+    "no-stranded-event": ("no-stranded-event", "delivered"),
+    "no-routing-loop": ("no-routing-loop", "routing-converged"),
+}
 
 
 def own_failures(hunter: Hunter, run: Run) -> tuple[Failure, ...]:
     """Return the failures of a run that the base does not share, as far as its script tells."""
     if not run.failures or not hunter.hunt.has_base:
         return ()
-    failed = base_failures(hunter.base, script_of(hunter, run))
-    return tuple(each for each in run.failures if not shares(hunter.base, failed, each.property))
+    script = script_of(hunter, run)
+    return tuple(f for f in run.failures if script_outcome(hunter.base, f, script) != "fails")
 
 
-def base_survives(base: Hunter, name: str, script: Script) -> bool:
-    """Return whether the base survives a script in which the variant violates this property."""
-    return not shares(base, base_failures(base, script), name)
+def blame_keeper(hunter: Hunter, run: Run) -> Callable[[Script], bool]:
+    """Return a test of whether a smaller script blames the variant at least as clearly."""
+    failure = run.failure
+    assert failure is not None
+    allowed = {"survives", script_outcome(hunter.base, failure, script_of(hunter, run))}
+    return lambda script: script_outcome(hunter.base, failure, script) in allowed
 
 
-def shares(base: Hunter, failed: set[str], name: str) -> bool:
-    """One bug can violate several properties, so any of the base's failures explains a violation.
+def script_outcome(base: Hunter, failure: Failure, script: Script) -> BaseOutcome:
+    """Return whether the base fails in a script as the variant has.
 
-    None explains an exception, or the violation of a property that only the variant has.
+    That is undecided if the base cannot finish the script, since it raises or never comes to rest.
     """
-    if name == NO_EXCEPTION:
-        return name in failed
-    return bool(failed) and name in base.checks.names
+    name = failure.property
+    if name == NO_EXCEPTION:  # its violation names the class of the exception
+        raised = (network.failures.get(name) for network in base_runs(base, (), script))
+        return "fails" if any(f and f.kind() == failure.kind() for f in raised) else "survives"
+    if name not in base.checks.names:
+        return "survives"
+    excuses = ("eventual-quiescence",) if failure.is_suspected else EXCUSES.get(name, (name,))
+    outcome: BaseOutcome = "survives"
+    for network in base_runs(base, excuses, script):
+        if network.failures.keys() & excuses:
+            return "fails"
+        if network.is_over:
+            outcome = "undecided"
+    return outcome
 
 
-def base_failures(base: Hunter, script: Script) -> set[str]:
-    """Return the properties that the base violates in a script.
+def base_runs(base: Hunter, names: Collection[str], script: Script) -> Iterator[RunningNetwork]:
+    """Yield the base after each way of following a script, with only these properties checked.
 
     A message that the base has not sent may *stand in* for one of the base's, or be an addition,
     which the base skips. Nothing declares which. Unless each of them has a message to stand for,
     the base must also survive with other types of message as the additions.
     """
-    network = base.start(script.setup)
+    checks = Checks(base.world, names)
+    network = RunningNetwork(base.rules, checks, script.setup)
     stand_ins, is_matched = follow(network, script, additions=())
+    yield network
     for additions in () if is_matched else choices_of(stand_ins):
-        if not network.failures:
-            network = base.start(script.setup)
-            follow(network, script, additions)
-    return {*network.failures}
+        network = RunningNetwork(base.rules, checks, script.setup)
+        follow(network, script, additions)
+        yield network
 
 
 def choices_of(types: frozenset[str]) -> list[frozenset[str]]:
@@ -109,11 +135,8 @@ def follow(
 def judge_base(hunter: Hunter, run: Run, scenario: Scenario) -> BaseOutcome:
     """Return how the base does in a shrunk run, and in the other schedules of its scenario."""
     assert run.failure is not None
-    name = run.failure.property
-    outcome = base_outcome(scenario, name)
+    outcome = base_outcome(scenario, run.failure.property)
     if outcome in ("holds", "lacks"):
         return outcome
-    failed = base_failures(hunter.base, script_of(hunter, run))
-    if outcome == "undecided":
-        return "fails" if name in failed else outcome
-    return outcome if shares(hunter.base, failed, name) else "survives"
+    scripted = script_outcome(hunter.base, run.failure, script_of(hunter, run))
+    return "undecided" if outcome == "undecided" and scripted != "fails" else scripted

@@ -20,7 +20,7 @@ from roamcheck.model.interface import Model
 from roamcheck.model.scenario import Scenario, to_toml
 from roamcheck.nodes.errors import ReplayMismatch
 
-from .blame import BLAMES, Blame, base_survives, judge_base, own_failures
+from .blame import BLAMES, Blame, blame_keeper, judge_base, own_failures
 from .causes import cause_by_moves, cause_of
 from .confirmation import BaseOutcome, verdict_of
 from .hunter import Hunter
@@ -113,8 +113,7 @@ class ScenarioHunter(SeedHunter[Run, SeedFinding]):
         assert run.failure is not None
         hunter = self.hunter
         if run.failure in own_failures(hunter, run):
-            stays_own = partial(base_survives, hunter.base, run.failure.property)
-            shrunk, at_rest = shrink(hunter, run, stays_own)
+            shrunk, at_rest = shrink(hunter, run, blame_keeper(hunter, run))
         else:
             shrunk, at_rest = shrink(hunter, run)
         return replace(shrunk, at_rest=tuple(at_rest))
@@ -124,8 +123,9 @@ class ScenarioHunter(SeedHunter[Run, SeedFinding]):
         hunter = self.hunter
         hunt = hunter.hunt
         name = run.failure.property
-        if hunt.regressions:  # a property of the variant's own may fail beside an inherited one
-            others = (each for each in own_failures(hunter, run) if each.property != name)
+        if hunt.regressions:  # a finding has one blame, so own and inherited failures stay apart
+            own = own_failures(hunter, run)
+            others = own[1:] if run.failure in own else ()
             run = replace(run, failures=(run.failure, *others))
         title = f"{hunt.config.scenario.name}-{name.replace('_', '-')}"
         config = config_of(hunt.config, run, title, run.at_rest)

@@ -14,13 +14,14 @@ from support.commands import roamcheck as command
 from support.contract import MUTANT
 
 VARIANTS = """
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from roamcheck import variant
 from roamcheck.spec.algorithms import alg4_timestamped_clients as alg4, returns
-from roamcheck.spec.messages import Mig
+from roamcheck.spec.algorithms.clients import ClientReaction
+from roamcheck.spec.messages import Mig, Pub, Rep
 from roamcheck.spec.rules import Reaction
-from roamcheck.spec.state import Broker, Send
+from roamcheck.spec.state import Broker, Send, Subscriber
 
 
 @dataclass(frozen=True)
@@ -68,6 +69,22 @@ def short_queues(broker: Broker):
     return not broker.queues
 
 
+@dataclass(frozen=True)
+class Touchy(Subscriber):
+    is_deaf: bool = False
+
+
+def deafen(s, m, rules):
+    is_deaf = s.is_deaf or m.event in s.received
+    return ClientReaction(replace(s, is_deaf=True) if is_deaf else s.accepted(m.event))
+
+
+def once(s, m, rules):
+    return ClientReaction(s if m.event in s.received else s.accepted(m.event))
+
+
+deaf = variant("mft-pubsub-r", subscriber=Touchy, subscriber_handlers={Pub: deafen})
+unique = variant("mft-pubsub", subscriber_handlers={Pub: once, Rep: once})
 dropping = variant("mft-pubsub", replace={returns.on_return: drop})
 same = variant("mft-pubsub", replace={returns.on_return: keep})
 crashing = variant("mft-pubsub", replace={returns.on_return: crash})
@@ -77,6 +94,12 @@ renamed = variant(
 )
 """
 LOST = {"protocol": "mine.py:dropping", "brokers": "2-8", "properties": "delivered"}
+DOUBTFUL = {
+    "brokers": "2-4",
+    "assumptions": {"in_flight": "doubtful"},
+    "examples": 60,
+    "regressions": True,
+}
 SWEEP = "sweep --brokers 2-8 --property delivered --seeds 12 --master none --out out --json -"
 
 
@@ -143,6 +166,18 @@ def test_no_bug_of_the_base_excuses_an_own_property_or_an_exception(variant, nam
     options = {"brokers": "2-4", "examples": 200, "first": True, "regressions": True}
     [finding] = search(protocol=f"mine.py:{variant}", **options).findings
     assert (finding.name, finding.base, finding.blame) == (name, base, "own")
+
+
+@pytest.mark.integration
+def test_a_duplicate_of_the_base_does_not_excuse_a_loss():
+    result = search(protocol="mine.py:deaf", **DOUBTFUL, first=True)
+    assert [(each.name, each.blame) for each in result.findings] == [("delivered", "own")]
+
+
+@pytest.mark.integration
+def test_a_duplicate_of_the_base_does_not_hide_its_later_failure():
+    result = search(protocol="mine.py:unique", **DOUBTFUL)
+    assert result.inherited_runs == result.cut_short_runs > 0
 
 
 def test_a_mutant_is_compared_with_the_unchanged_protocol():

@@ -11,7 +11,6 @@ from roamcheck.model.encoding import is_omitted
 from roamcheck.spec.aodv import Packet
 from roamcheck.spec.heartbeats import Heartbeat
 from roamcheck.spec.messages import Ack, Pub, PubFor, Rep
-from roamcheck.spec.protocols import Protocol
 
 from .parameters import RadioParameters
 
@@ -90,7 +89,13 @@ def count_fields(payload: Any) -> int:
     return 1
 
 
-def message_size(message: Any, protocol: Protocol) -> int:
-    """Return the bytes that a protocol's message takes on one link, by the default parameters."""
+def message_size(message: Any, events: int) -> int:
+    """Return the bytes on one link of a message with so many events, by the default parameters."""
+    world = DEFAULT_PARAMETERS
     payload = DataAck(0) if isinstance(message, Ack) else Data(message, 0, 0.0)
-    return frame_size(payload, DEFAULT_PARAMETERS, protocol.returns)
+    if not events:
+        return frame_size(payload, world)
+    # `frame_size` charges one event, and takes each further one for a field.
+    return frame_size(payload, world, [type(message)]) + (events - 1) * (
+        world.payload - world.field
+    )

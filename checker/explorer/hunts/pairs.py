@@ -16,18 +16,19 @@ from random import Random
 from typing import Any, Literal, NamedTuple
 
 from roamcheck.spec.messages import Frame, kind
-from roamcheck.spec.protocols import Protocol
 
 from .drawing import Driver, draw_setup
 from .hunt import Hunt
 from .hunter import Hunter
 from .network import RunningNetwork
+from .payloads import Payloads
 from .plans import plan_of
 from .runs import RunStep, Setup
 from .steps import InPlace, Slots, StepRules
 
-# The bytes of a message of a protocol. The radio simulator knows them, and `app` passes that in.
-MessageSize = Callable[[Any, Protocol], int]
+# The bytes of a message that carries so many events. The radio simulator knows them, and `app`
+# passes that in.
+MessageSize = Callable[[Any, int], int]
 Traffic = dict[str, tuple[int, int]]  # messages and bytes, by kind
 Dropout = Literal["base_fails", "variant_fails", "both_fail", "other_moves", "step_limit"]
 
@@ -48,6 +49,24 @@ class Metered(InPlace):
     def __init__(self, rules: StepRules, slots: Slots) -> None:
         super().__init__(rules, slots)
         self.transmitted: list[Any] = []
+        self.payloads = Payloads(self.world)
+
+    def call_unrouted(
+        self, node: str, event: str, *arguments: Any, connection: int | None = None
+    ) -> Sequence[Any]:
+        self.record(node, event, arguments, connection)
+        return super().call_unrouted(node, event, *arguments, connection=connection)
+
+    def record(
+        self, node: str, event: str, arguments: tuple[Any, ...], connection: int | None
+    ) -> None:
+        super().record(node, event, arguments, connection)
+        if event == "receive" and arguments[0] is not None:  # or else from the application
+            self.payloads.before_receipt(self.value(node), arguments[1])
+
+    def send(self, node: str, sends: Sequence[Any]) -> None:
+        self.payloads.after_call(self.value(node), sends)
+        super().send(node, sends)
 
     def transmit(self, node: str, to: str, message: Any, connection: int | None = None) -> None:
         if to != node and self.values[node].linked(to):
@@ -106,7 +125,8 @@ class Pairing:
             message = sent.message if isinstance(sent, Frame) else sent
             name = kind(message)
             count, size = traffic.get(name, (0, 0))
-            traffic[name] = count + 1, size + self.size(message, network.world.protocol)
+            events = network.execution.payloads.count(message)
+            traffic[name] = count + 1, size + self.size(message, events)
         return traffic
 
 

@@ -19,7 +19,7 @@ from itertools import permutations
 from types import CodeType, FrameType
 from typing import Any
 
-from roamcheck.nodes.analysis.set_usage import called_name, syntax_at
+from roamcheck.nodes.analysis.set_usage import called_name, has_real_loggers, is_logging, syntax_at
 from roamcheck.nodes.analysis.usage import Iteration
 from roamcheck.nodes.class_node import CURRENT
 from roamcheck.nodes.guards.sets.blind_uses import only_cancels
@@ -103,6 +103,8 @@ def in_order(iterator: Iterator[Any], members: list[Any]) -> Iterator[Any]:
 
 def is_indifferent(user: FrameType, members: list[Any]) -> bool:
     purpose = purpose_at(user.f_code, user.f_code.co_filename, user.f_lasti)
+    if purpose is Iteration.CANCEL and not has_real_loggers(user, (ast.For,)):
+        return False
     return bool(purpose and purpose & harmless_purposes(members))
 
 
@@ -116,7 +118,7 @@ def purpose_at(code: CodeType, file: str, offset: int) -> Iteration | None:
         # From Python 3.12 on, the position of a loop is that of its iterable.
         is_iterable = getattr(parents[node], "iter", None) is node
         match parents[node] if is_iterable else node:
-            case ast.For(ast.Name(task), source, body, []) if only_cancels(body, task):
+            case ast.For(ast.Name(task), source, body, []) if only_cancels(body, task, is_logging):
                 if isinstance(source, ast.Name | ast.Attribute) or called_name(source) == "list":
                     return Iteration.CANCEL
             case ast.Call(_, [ast.Starred(ast.Name())]) if called_name(node) == "gather":

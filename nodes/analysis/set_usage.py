@@ -62,6 +62,9 @@ def usage_in(frame: FrameType, members: Sequence[Any], is_property: bool) -> Usa
     usage = usage_at(frame.f_code, frame.f_code.co_filename, frame.f_lasti)
     if usage in (Usage.UNKNOWN, Usage.FOLD) and is_only_displayed(frame):
         return Usage.FREE
+    is_simple_loop = isinstance(usage, Search) or usage in (Usage.SENDING, Usage.FOLD)
+    if is_simple_loop and not has_real_loggers(frame, (ast.For,)):
+        return Usage.UNKNOWN
     if isinstance(usage, Usage):
         return usage
     # A property has no effects. So the order of a search decides only whether a member that raises
@@ -178,6 +181,31 @@ def is_only_displayed(frame: FrameType) -> bool:
         is_repr = frame.f_code.co_name == "__repr__" and frame.f_code.co_filename == "<string>"
         is_passing = is_repr or frame.f_globals.get("__name__") in ("dataclasses", "reprlib")
         return is_passing and frame.f_back is not None and is_only_displayed(frame.f_back)
+    return is_display(call, frame)
+
+
+def has_real_loggers(frame: FrameType, kinds: tuple[type, ...]) -> bool:
+    """Return whether all that looks like logging is so, in the running statements of these kinds.
+
+    Syntax is classified once, but `self.topology.info(peer)` is told from a log only by its object.
+    """
+    calls = apparent_logs(frame.f_code, frame.f_code.co_filename, frame.f_lasti, kinds)
+    return all(is_display(call, frame) for call in calls)
+
+
+@lru_cache(4096)
+def apparent_logs(code: CodeType, file: str, offset: int, kinds: tuple[type, ...]) -> list[Any]:
+    parts: list[ast.AST] = []
+    for node, parents in syntax_at(code, offset):
+        while node in parents and not isinstance(node, Def):
+            if isinstance(node, kinds):
+                parts += ast.walk(node)
+            node = parents[node]
+    return [part.value for part in parts if isinstance(part, ast.Expr) and is_logging(part)]
+
+
+def is_display(call: ast.Call, frame: FrameType) -> bool:
+    """Return whether a call is known to go to a logger, or to `print`."""
     evaluator = Evaluator(frame)
     try:
         if isinstance(call.func, ast.Attribute):
@@ -486,7 +514,10 @@ def is_unread_counter(target: ast.expr, loop: ast.For, function: ast.AST) -> boo
 
 
 def is_logging(statement: ast.stmt) -> bool:
-    """Return whether a statement looks like `log.info(...)`, with no effect in its arguments."""
+    """Return whether a statement looks like `log.info(...)`, with no effect in its arguments.
+
+    Any object may have such a method, so the caller must also ask what it is called on.
+    """
     match statement:
         case ast.Expr(ast.Call(ast.Attribute(_, name))) if name in LOG_METHODS - {"log"}:
             return not has_effects(statement)

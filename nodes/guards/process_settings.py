@@ -17,7 +17,7 @@ from collections.abc import Callable, Iterable, Iterator
 from types import ModuleType
 
 from roamcheck.nodes.analysis.origins import Origin, location, origin_of
-from roamcheck.nodes.analysis.set_usage import MUTATORS, called_name, is_logging
+from roamcheck.nodes.analysis.set_usage import MUTATORS, called_name, is_logging, is_of_log_package
 from roamcheck.nodes.analysis.syntax_trees import Function
 from roamcheck.nodes.inspection import is_a
 
@@ -56,9 +56,11 @@ def reread_settings(
     """Yield each setting that the user's functions change and also read, with that place."""
     changed: list[tuple[str, str]] = []
     read: set[str] = set()
+    functions = [*functions]
+    defined = {function.code.co_name for function in functions}
     for function in functions:
         if origin_of(function.namespace) is Origin.USER:
-            uses = SettingUses(function)
+            uses = SettingUses(function, defined)
             changed += [(name, location(function.code, line)) for name, line in uses.changed]
             read |= uses.read
     for name, place in changed:
@@ -69,7 +71,8 @@ def reread_settings(
 class SettingUses:
     """The settings that one function changes, each with its line, and those that it reads."""
 
-    def __init__(self, function: Function) -> None:
+    def __init__(self, function: Function, defined: set[str]) -> None:
+        self.defined = defined  # the names of the model's functions
         self.scope = function.scope()
         self.changed: list[tuple[str, int]] = []
         self.read: set[str] = set()
@@ -81,9 +84,9 @@ class SettingUses:
 
     def visit(self, node: ast.AST) -> None:
         match node:
-            case ast.Expr() if is_logging(node):
+            case ast.Expr() if self.only_logs(node):
                 return
-            case ast.If(_, body, orelse) if all(map(is_logging, [*body, *orelse])):
+            case ast.If(_, body, orelse) if all(map(self.only_logs, [*body, *orelse])):
                 return
             case ast.If(_, body, []) if any(map(adds_handler, body)):
                 node = ast.Module(body, [])  # `if not log.handlers:` only avoids a second one
@@ -108,6 +111,12 @@ class SettingUses:
                 self.read.add(self.getters[address])
         for child in ast.iter_child_nodes(node):
             self.visit(child)
+
+    def only_logs(self, statement: ast.stmt) -> bool:
+        match statement:
+            case ast.Expr(ast.Call(ast.Attribute(owner, name))) if name in self.defined:
+                return is_logging(statement) and is_of_log_package(self.value(owner))
+        return is_logging(statement)
 
     def change(self, target: ast.expr) -> bool:
         """Note a change to what an expression names. Return whether that is a setting."""

@@ -18,7 +18,13 @@ from typing import Any
 
 from roamcheck import native
 from roamcheck.nodes.analysis.origins import Origin, origin_of
-from roamcheck.nodes.analysis.set_usage import called_name, catches, is_logging, syntax_at
+from roamcheck.nodes.analysis.set_usage import (
+    called_name,
+    catches,
+    has_real_loggers,
+    is_logging,
+    syntax_at,
+)
 from roamcheck.nodes.analysis.usage import Iteration
 from roamcheck.nodes.guards.set_slots import (
     diverted_iterations,
@@ -169,6 +175,8 @@ def reacts_to_cancel(task: Any) -> bool:
         frame: Any = awaited.cr_frame  # None once it has ended
         is_checked = frame is not None and origin_of(frame.f_globals).is_checked
         if is_checked and handles_cancel(frame.f_code, frame.f_code.co_filename, frame.f_lasti):
+            return True
+        if is_checked and not has_real_loggers(frame, (ast.Try, ast.TryStar)):
             return True
         awaited = awaited.cr_await
     # The cancellation is passed on to what the task awaits, such as another task.

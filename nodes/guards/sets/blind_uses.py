@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import ast
 from collections import defaultdict
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import fields
 from functools import cached_property
 from typing import Any
@@ -71,12 +71,14 @@ def is_users(function: Function) -> bool:
     return origin_of(function.namespace) is Origin.USER
 
 
-def is_kept(name: str, node: ast.AST) -> bool:
+def is_kept(name: str, node: ast.AST, displaying: set[str]) -> bool:
     """Return whether a variable is read for more than to raise or to log it."""
-    if isinstance(node, ast.Raise) or called_name(node) in DISPLAYING:
+    if isinstance(node, ast.Raise) or called_name(node) in displaying:
         return False
     parts = ast.iter_child_nodes(node)
-    return getattr(node, "id", None) == name or any(is_kept(name, part) for part in parts)
+    return getattr(node, "id", None) == name or any(
+        is_kept(name, part, displaying) for part in parts
+    )
 
 
 def may_tie_under(key: ast.expr) -> bool:
@@ -98,11 +100,13 @@ def single_members(test: ast.expr, first: ast.AST) -> Iterator[ast.expr]:
                 yield from (part for part in parts if ast.unparse(part) == name)
 
 
-def only_cancels(body: Sequence[ast.stmt], task: str) -> bool:
-    body = [statement for statement in body if not is_logging(statement)]
+def only_cancels(
+    body: Sequence[ast.stmt], task: str, only_logs: Callable[[ast.stmt], bool]
+) -> bool:
+    body = [statement for statement in body if not only_logs(statement)]
     match body:
         case [ast.If(test, inner, [])] if ast.unparse(test) == f"not {task}.done()":
-            return only_cancels(inner, task)
+            return only_cancels(inner, task, only_logs)
     return [*map(ast.unparse, body)] == [f"{task}.cancel()"]
 
 
@@ -147,7 +151,8 @@ class Definitions:
         """Whether the user's code may keep the text or the arguments of an exception."""
         own = (f for fs in self.by_name.values() for f in fs if is_users(f))
         handlers = (p for f in own for p in ast.walk(f.tree) if isinstance(p, ast.ExceptHandler))
-        return any(handler.name and is_kept(handler.name, handler) for handler in handlers)
+        displaying = DISPLAYING - self.by_name.keys()
+        return any(each.name and is_kept(each.name, each, displaying) for each in handlers)
 
     @cached_property
     def has_set_subclass(self) -> bool:
@@ -279,7 +284,7 @@ class BlindUses:
             return form
         user = self.parents[node]
         match user:
-            case ast.For(ast.Name(task), _, body, []) if only_cancels(body, task):
+            case ast.For(ast.Name(task), _, body, []) if only_cancels(body, task, self.only_logs):
                 return form | Iteration.CANCEL
             case ast.Call() if type(node) is ast.Starred and called_name(user) == "gather":
                 waiting = self.parents[user]

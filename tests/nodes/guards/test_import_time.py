@@ -258,3 +258,30 @@ def test_only_strict_fails_and_the_advice_works(write, tmp_path, style, setup, r
     assert f"harmless=[{name!r}]" in strict.stdout + strict.stderr
     write(setup, read, style, harmless=[name])
     assert roamcheck("check", "shared_model.py", "--strict", cwd=tmp_path).returncode == 0
+
+
+CATALOG = "class Catalog:\n    def info(self, x):\n        self.x = x\n"
+
+
+@pytest.mark.parametrize(
+    ("setup", "members", "owner", "count"),
+    [
+        (CATALOG, "def start(self): self.log = Catalog()", "self.log", 1),
+        (CATALOG + "log = Catalog()", "", "log", 1),
+        (CATALOG, "", "self.argument.log", 1),
+        ("", "def start(self): self.log = types.SimpleNamespace()", "self.log", 1),
+        (CATALOG, "def start(self): self.out = logging.getLogger('n')", "self.out", 0),
+        (CATALOG, "out = logging.getLogger('n')", "self.out", 0),
+        (
+            CATALOG + "L = logging.getLogger()",
+            "def start(self): self.o = L.getChild('n')",
+            "self.o",
+            0,
+        ),
+        ("def make(): return logging.root", "def start(self): self.out = make()", "self.out", 0),
+        ("", "", "self.argument", 0),
+    ],
+)
+def test_a_logger_is_known_by_its_object(write, setup, members, owner, count):
+    write(f"X = os.getpid()\n{setup}", f"{owner}.info(X)", members=members)
+    assert len(warnings_from_source()) == count

@@ -19,6 +19,7 @@ from roamcheck.checker.pubsub.config import ScenarioConfig
 from roamcheck.checker.pubsub.coverage.line_tags import Legend, Lines, printed_lines
 from roamcheck.checker.pubsub.coverage.line_tags import describe as describe_lines
 from roamcheck.checker.pubsub.trace_migration import with_legacy_keys
+from roamcheck.checker.pubsub.variants.strays import strays_of
 from roamcheck.model.compiler.layout import Channel
 from roamcheck.model.encoding import MAPS
 from roamcheck.model.interface import Model, State, Step, Value, step_input
@@ -33,7 +34,7 @@ from roamcheck.spec.protocols import KNOWN_PROTOCOLS
 from roamcheck.spec.readings import SINCE_TIMESTAMP
 from roamcheck.spec.state import Broker, Publisher, Subscriber
 
-from .changes import NeighbourChange, QueueChange, diff_states, format_slot
+from .changes import NeighbourChange, NodeChange, QueueChange, diff_states, format_slot
 from .own_fields import as_set, as_table, own_names
 from .scenario import MOVES
 from .story import story
@@ -60,7 +61,10 @@ class PubSubPresenter(Presenter):
         return headline(step).text
 
     def changes(self, step: TraceStep) -> tuple[SlotChange, ...]:
-        return diff_states(step.model, step.before, step.after)
+        changes = diff_states(step.model, step.before, step.after)
+        if self.config.variant is None:
+            return changes
+        return (*changes, *stray_changes(step))
 
     def slot_lines(self, value: Value) -> Iterator[str]:
         return format_slot(value)
@@ -140,6 +144,13 @@ def executed_lines(step: TraceStep) -> tuple[Lines, ...]:
     # A step that raised an exception cites no lines.
     margin = KNOWN_PROTOCOLS[step.presenter.config.protocol].margin
     return printed_lines(step.step, step.before, margin) if step.error is None else ()
+
+
+def stray_changes(step: TraceStep) -> Iterator[SlotChange]:
+    for sender, (to, message) in strays_of(step.step, step.before):
+        receiver = "itself" if to == sender else to
+        text = f"sends {display_value(message)} to {receiver} without a link, so it is lost"
+        yield NodeChange(sender, text)
 
 
 def step_text(step: TraceStep, tag: str) -> Iterator[str]:

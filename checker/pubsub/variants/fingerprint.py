@@ -6,6 +6,7 @@ a constant that was read from the environment.
 
 from __future__ import annotations
 
+from abc import ABC, abstractmethod
 from collections.abc import Iterator
 from hashlib import sha256
 from types import CellType, CodeType, FunctionType, ModuleType
@@ -17,6 +18,13 @@ from roamcheck.nodes.guards.reachability import WRAPPERS
 from roamcheck.nodes.guards.watches import read_cell
 
 SCALARS = (type(None), bool, int, float, complex, str, bytes)
+
+
+class Fingerprinted(ABC):
+    """An object whose pickle contains its fingerprint, which so cannot come from the pickle."""
+
+    @abstractmethod
+    def _hashed_parts(self) -> list[Any]: ...
 
 
 def fingerprint(value: object) -> str:
@@ -46,6 +54,8 @@ def _members(value: Any, seen: dict[int, tuple[int, object]]) -> list[Any]:
         return [*value.items()]
     if isinstance(value, set | frozenset):
         return sorted("\0".join(_parts(member, dict(seen))) for member in value)
+    if isinstance(value, Fingerprinted):
+        return value._hashed_parts()
     if isinstance(value, CodeType):
         counts = value.co_argcount, value.co_kwonlyargcount
         return [value.co_code, value.co_exceptiontable, value.co_consts, value.co_names, counts]

@@ -40,7 +40,7 @@ from roamcheck.spec.state import Broker, Subscriber
 from .extension import ROLES, describe_function
 from .ledger import Ledger
 from .set_orders import IN_ORDER, SetOrder, in_order
-from .supervision import Supervisor
+from .supervision import Supervisor, require_no_sends
 
 Replacements = Mapping[Function, Callable[..., Any]]
 Imports = Callable[[], AbstractContextManager[object]]
@@ -48,6 +48,7 @@ Imports = Callable[[], AbstractContextManager[object]]
 PATHS = {name.rsplit(".", depth)[0] for name in MODULE_NAMES for depth in range(4)}
 # By the return annotation of a handler, the local state that it returns before its sends.
 REACTIONS = {"Reaction": Broker, "ClientReaction": Subscriber}
+STATES = ("Broker", "ArrowBroker", "Subscriber", "Publisher")  # those of hooks that cannot send
 INSPECTORS = frozenset({"type", "int", "float", "str", "repr", "format", "getattr", "hasattr"})
 NODE_NAME = re.compile(r"[bspef]\d+")  # as scenarios name their nodes, events and filters
 
@@ -185,7 +186,10 @@ class LinkedVariant(VariantModules):
         without_filters = (*EVENT_MESSAGES, *protocol.returns, Mig, Turn)
         acts = replace(
             acts,
-            handlers={cls: handler(f, cls in without_filters) for cls, f in acts.handlers.items()},
+            handlers={
+                cls: handler(f, cls in without_filters, receives=True)
+                for cls, f in acts.handlers.items()
+            },
             migrate=acts.migrate and handler(acts.migrate, keeps_filters=True),
             on_link_down=acts.on_link_down and supervisor.link_down_handler(acts.on_link_down),
             on_return=handler(acts.on_return, keeps_filters=True),
@@ -236,6 +240,8 @@ def require_result(where: str, annotation: str | None, result: Any) -> None:
     """Raise ModelError for a result that no step could use. `annotation` is the original's."""
     if result is None and "None" not in str(annotation):
         raise ModelError(f"{where} returns None; return a {annotation}, as the original does")
+    if annotation in STATES:
+        require_no_sends(where, result)
     if annotation not in REACTIONS:
         return
     kind = REACTIONS[annotation]

@@ -18,9 +18,10 @@ from roamcheck.spec.messages import KINDS, EventId, SubscriberId
 from roamcheck.spec.own import OwnProperty, own_fields, strings_in
 from roamcheck.spec.protocols import Protocol, missing_handler
 from roamcheck.spec.rules import Reaction, Rules
-from roamcheck.spec.state import Broker, Send, held_events
+from roamcheck.spec.state import Broker, Publisher, Send, Subscriber, held_events
 
 from .records import STORABLE, undeclared_event
+from .strays import report_stray
 
 LINKS = ("neighbours", "subscribers", "publishers")
 
@@ -45,10 +46,13 @@ class Supervisor:
         """An event is owed only if it meets a route, so a variant could evade `delivered`."""
         self.warn(f"{cause}; no event is owed without a route, so `delivered` may miss a loss")
 
-    def handler(self, function: Any, keeps_filters: bool) -> Callable[..., Reaction]:
+    def handler(
+        self, function: Any, keeps_filters: bool, receives: bool = False
+    ) -> Callable[..., Reaction]:
         """Wrap a function of (broker, peer, subject, rules).
 
-        With `keeps_filters`, the call brings no news of what a subscriber wants.
+        With `keeps_filters`, the call brings no news of what a subscriber wants. With `receives`,
+        the subject is a message from the peer.
         """
         call = self.guarded(function)
 
@@ -61,6 +65,9 @@ class Supervisor:
                     raise ModelError(f"{i.me} sends {send!r}; each send is Send(to, message)")
                 to, m = send
                 checked.append(Send(to, self.declared(i.me, m, to in i.subscribers, rules)))
+                if not Broker.is_up(after, to):
+                    is_answer = receives and to == z
+                    report_stray(self.protocol, i, checked[-1], is_answer, self.warn)
             return Reaction(after, tuple(checked))
 
         return supervised
@@ -82,9 +89,11 @@ class Supervisor:
         where = f"{cls.__name__}.{name}"
         if cls.__module__.startswith("roamcheck.spec."):
             return getattr(owner, name)(*arguments)
-        if owner is cls:
-            return self.run(where, getattr(cls, name), arguments)
-        return self.run(where, getattr(cls, name), (owner, *arguments))
+        if owner is not cls:
+            arguments = (owner, *arguments)
+        result = self.run(where, getattr(cls, name), arguments)
+        require_no_sends(where, result)
+        return result
 
     def change(self, i: Any, name: str, *arguments: Any) -> Broker:
         """Call a method by which the network creates a broker, or changes its links."""
@@ -174,6 +183,15 @@ class Supervisor:
         if not is_declared and any(text in rules.matching for text in strings_in(m)):
             raise ModelError(undeclared_event(cls))
         return m
+
+
+def require_no_sends(where: str, result: object) -> None:
+    """Raise ModelError if a hook that only gives a new state has answered like a handler."""
+    match result:
+        case (Broker() | Subscriber() | Publisher(), _):
+            raise ModelError(
+                f"{where} cannot send; return only the new state, and send from a later handler"
+            )
 
 
 def subscriptions(i: Broker) -> set[tuple[str, str]]:

@@ -6,6 +6,7 @@ import os
 import re
 from collections.abc import Callable, Iterable, Mapping
 from contextlib import AbstractContextManager, nullcontext
+from contextvars import ContextVar
 from dataclasses import dataclass, field
 from dataclasses import replace as with_fields
 from functools import lru_cache
@@ -24,7 +25,7 @@ from roamcheck.spec.own import OWN
 from roamcheck.spec.protocols import KNOWN_PROTOCOLS, PROTOCOLS, Protocol
 
 from .extension import Extension, extend
-from .fingerprint import fingerprint
+from .fingerprint import Fingerprinted, fingerprint
 from .linking import LinkedVariant
 from .set_orders import SetOrder, fix_set_order
 
@@ -33,10 +34,11 @@ if TYPE_CHECKING:
 
 ProtocolChoice: TypeAlias = "str | os.PathLike[str] | Variant"
 LABEL = re.compile(r"[\w.-]+")
+_is_shipping = ContextVar("is_shipping", default=False)
 
 
 @dataclass(frozen=True, eq=False, repr=False)
-class Variant:
+class Variant(Fingerprinted):
     """A bundled protocol with functions replaced or added. Create one with `variant`.
 
     Attributes:
@@ -94,8 +96,11 @@ class Variant:
 
     def code(self) -> str:
         """Return a hash of the replacements, and of the values that they use at present."""
+        return self.shipped_code or fingerprint(self._hashed_parts())
+
+    def _hashed_parts(self) -> list[Any]:
         added = [self.extension, self.extension.annotations()] if self.is_open else []
-        return self.shipped_code or fingerprint([self.base, [*self.replacements.items()], *added])
+        return [self.base, [*self.replacements.items()], *added]
 
     def digest(self) -> str:
         return json_digest([self.name, self.code(), self.sources, self.harmless])
@@ -126,6 +131,8 @@ class Variant:
 
     def __reduce__(self) -> tuple[Any, ...]:
         """Carry the user's code along, because an executor may be unable to import it."""
+        if _is_shipping.get():  # the code being shipped names a variant, perhaps its own
+            return object.__new__, (Variant,), vars(self) | {"project": None, "pickles": {}}
         digest = self.digest()
         if find_spec("pyspark") is None:  # then the other process is on this machine
             if self.file is None:
@@ -138,8 +145,12 @@ class Variant:
             fields |= {"project": None, "shipped_code": self.code()}
             fields["shipped_set_order"] = self.set_order()
             self.pickles.clear()
-            with self.imports():
-                self.pickles[digest] = pickle_object(fields)
+            token = _is_shipping.set(True)
+            try:
+                with self.imports():
+                    self.pickles[digest] = pickle_object(fields)
+            finally:
+                _is_shipping.reset(token)
         return restore_variant, (digest, self.pickles[digest])
 
 

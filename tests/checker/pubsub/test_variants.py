@@ -248,3 +248,14 @@ def test_proof_is_about_the_variant(mine):
     assert found["simple-routing+broken"] in ("violated", "not-inductive")
     write_helper("type(new) is int")
     assert verdicts(mine) == {"mft-pubsub+mine": "unknown"}
+
+
+@pytest.mark.integration
+def test_a_variant_whose_code_names_it_is_hashed_and_shipped(tmp_path):
+    file = tmp_path / "namesake.py"
+    file.write_text(
+        "from roamcheck import variant\n"
+        "me = variant('mft-pubsub', on_link_down=lambda i, z, rules: i.me and me and i)\n"
+    )
+    shipped = pickle.loads(pickle.dumps(load_variant(str(file))))
+    assert shipped.digest() == load_variant(str(file)).digest()

@@ -1,0 +1,52 @@
+"""Notice a *stray*: a message that a broker addresses to a node to which it has no link.
+
+Such a message changes no slot. So a trace would not show it, and a design that relies on it would
+pass without its handler ever running.
+
+Not every stray is a mistake. An answer may find the link of its question closed, and the bundled
+algorithms follow routes whose link has failed. A variant that copies them does no worse.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from contextvars import ContextVar
+
+from roamcheck.model.interface import State, Step, step_input
+from roamcheck.spec.messages import KINDS, Pub, kind
+from roamcheck.spec.protocols import Protocol
+from roamcheck.spec.state import Broker, Send
+
+_recorded: ContextVar[list[tuple[str, Send]] | None] = ContextVar("strays", default=None)
+
+
+def strays_of(step: Step, before: State) -> list[tuple[str, Send]]:
+    """Repeat a step of a variant, and return its strays, each with its sender."""
+    strays: list[tuple[str, Send]] = []
+    token = _recorded.set(strays)
+    try:
+        step.act(step_input(step, before))
+    finally:
+        _recorded.reset(token)
+    return strays
+
+
+def report_stray(
+    protocol: Protocol, i: Broker, send: Send, is_answer: bool, warn: Callable[[str], None]
+) -> None:
+    """Record and judge a send without a link. `i` is the broker before its handler ran."""
+    to, m = send
+    follows_route = any(hop == to for _, hop, _ in i.routing)
+    # A PUB names no subscriber, so only a route tells for whom it has come back.
+    is_understood = type(m) is not Pub or Pub in protocol.returns or follows_route
+    if protocol.queues and protocol.carries_event(m) and is_understood:
+        return
+    if (recorded := _recorded.get()) is not None:
+        recorded.append((i.me, send))
+    if to == i.me:
+        warn(f"a broker sends {kind(m)} to itself, which never arrives; call the handler directly")
+    elif not is_answer and not (follows_route and type(m) in KINDS):
+        warn(
+            f"a broker sends {kind(m)} without a link to its receiver, so it never arrives;"
+            " send only if `i.is_up(to)`, and reach other nodes through neighbours"
+        )

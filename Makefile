@@ -86,6 +86,12 @@ sweep: $(VENV)/installed-for-sweep
 	$(BIN)/roamcheck report build/sweep/hunt --master none $(DRAW_VARIANT) \
 	  --html build/sweep/report.html > build/sweep/report.txt
 	@echo; echo 'In the enumerated scenarios:'; sed '/^$$/q' build/sweep/comparison.txt
+ifeq ($(PROTOCOL),mft-pubsub-r)
+	@echo 'Each broken configuration has silent loss, and both protocols lose events in it.'
+	@echo 'There, a lost MIG or BMIG also leaves the repair with wrong routes. Silent loss'
+	@echo 'needs acknowledged links: with --reading acknowledged-links=on, the repair'
+	@echo 'holds in all of them.'; echo
+endif
 	@echo 'In the hunt:'; sed '/^$$/q' build/sweep/report.txt
 	@echo 'Fixed and broken: build/sweep/comparison.txt, build/sweep/comparison.html'
 	@echo 'The causes:       build/sweep/report.txt, build/sweep/report.html'

@@ -52,6 +52,11 @@ def test_errors_fail_the_target_but_violations_do_not(tmp_path, code, failed, su
     assert result.stdout.endswith("build/sweep/report.html\n") == succeeds
 
 
+def test_silent_loss_explains_only_what_the_repair_breaks(tmp_path):
+    assert "silent loss" in make_sweep(tmp_path)[0].stdout
+    assert "silent loss" not in make_sweep(tmp_path, "PROTOCOL=mine.py")[0].stdout
+
+
 def test_a_variant_takes_the_place_of_the_repair(tmp_path):
     _, (_, sweep, hunt, comparison, report) = make_sweep(tmp_path, "PROTOCOL=my variant.py")
     for call in (sweep, hunt):

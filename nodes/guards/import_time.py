@@ -8,14 +8,12 @@ follows the nodes' code to see which of them it uses.
 from __future__ import annotations
 
 import ast
-import sys
 from collections.abc import Callable, Container, Iterable, Iterator, Sequence
 from contextlib import suppress
-from functools import cached_property
 from typing import Any
 
 from roamcheck.nodes.analysis.bytecode import is_for_display
-from roamcheck.nodes.analysis.import_flow import ImportFlow, Keywords, assigned, function_key
+from roamcheck.nodes.analysis.import_flow import ImportFlow, Keywords, function_key
 from roamcheck.nodes.analysis.import_values import (
     COLLECTIONS,
     SET_ORDER,
@@ -27,8 +25,7 @@ from roamcheck.nodes.analysis.import_values import (
     derived,
     either,
 )
-from roamcheck.nodes.analysis.origins import Origin, origin_of, top_level
-from roamcheck.nodes.analysis.set_usage import LOG_METHODS, LOG_PACKAGES, is_of_log_package
+from roamcheck.nodes.analysis.origins import Origin, origin_of
 from roamcheck.nodes.analysis.syntax_trees import (
     Compiled,
     Function,
@@ -123,7 +120,10 @@ class Reader(ImportFlow):
     def __init__(
         self, flow: ImportFlow, reached: dict[int, Any], is_harmless: Callable[[str], bool]
     ) -> None:
+        from roamcheck.nodes.analysis.log_calls import LogCalls  # slow to import
+
         super().__init__()
+        self.log_calls = LogCalls(self, [*flow.modules.values()])
         self.flow = flow
         self.reached = reached  # by address
         self.is_harmless = is_harmless
@@ -243,73 +243,9 @@ class Reader(ImportFlow):
 
     @override
     def evaluate_call(self, node: ast.Call, scope: Scope) -> Value:
-        match node.func:  # as in `self.log.info(...)`
-            case ast.Attribute(owner, name) if name in LOG_METHODS:
-                if self.is_logger(owner, name, scope):
-                    return Value()
+        if self.log_calls.is_log(node, scope, self.self_value, self.own_class):
+            return Value()
         return super().evaluate_call(node, scope)
-
-    def is_logger(self, owner: ast.expr, method: str, scope: Scope) -> bool:
-        """Return whether `owner.method` belongs to a logger, by where the owner comes from."""
-        origins = [self.origin(owner, scope)]
-        if isinstance(owner, ast.Attribute) and not is_resolved(origins[0]):
-            if assignments := [*self.assignments(owner.attr)]:
-                origins = [self.origin(*each) for each in assignments]
-            elif self.origin(owner.value, scope) is self.self_value:
-                origins = [Value().observe(stored_attribute(self.own_class, owner.attr, UNKNOWN))]
-        # The source does not tell what an argument is, but nothing else may have such a method.
-        return all(
-            is_of_logging(each) if is_resolved(each) else method in self.methods_of_loggers_only
-            for each in origins
-        )
-
-    def origin(self, node: ast.expr, scope: Scope) -> Value:
-        """Return an object, or else the class or function that makes it. No argument is read."""
-        match node:
-            case ast.Call(callee):
-                return self.origin(callee, scope)
-            case ast.Attribute(owner, name):
-                return self.attribute(self.origin(owner, scope), name)
-            case ast.Name():
-                return self.evaluate(node, scope)
-        return Value()
-
-    @cached_property
-    def syntax(self) -> list[tuple[ast.AST, Scope]]:
-        """All syntax of the user's modules, each node with its module's scope."""
-        modules = self.flow.modules.values()
-        return [
-            (n, m.scope)
-            for m in modules
-            if m.definition and m.scope
-            for n in ast.walk(m.definition)
-        ]
-
-    def assignments(self, attribute: str) -> Iterator[tuple[ast.expr, Scope]]:
-        for node, scope in self.syntax:
-            match node:
-                case ast.Assign([target], value) | ast.AnnAssign(target, _, ast.expr() as value):
-                    if getattr(target, "attr", None) == attribute:
-                        yield value, scope
-
-    @cached_property
-    def methods_of_loggers_only(self) -> set[str]:
-        """The methods of a logger that the user gives to nothing else; none without loggers."""
-        names: set[str] = set()
-        packages: set[str] = set()
-        for node, _ in self.syntax:
-            match node:
-                case ast.FunctionDef(name) | ast.AsyncFunctionDef(name) | ast.keyword(str(name)):
-                    names.add(name)
-                case ast.Attribute(_, name, ast.Store()):
-                    names.add(name)
-                case ast.ClassDef(body=body):
-                    names.update(*map(assigned, body))
-                case ast.alias(module) | ast.ImportFrom(str(module)):
-                    packages.add(top_level(module))
-        if "__getattr__" in names or LOG_PACKAGES.isdisjoint(packages):
-            return set()
-        return LOG_METHODS - names
 
     @override
     def enter(self, function: Value, arguments: list[Value], keywords: Keywords) -> Value:
@@ -342,19 +278,6 @@ class Reader(ImportFlow):
     def reorder(self, sequence: Value, order: Source | None) -> None:
         if sequence not in self.named:
             super().reorder(sequence, order)
-
-
-def is_resolved(origin: Value) -> bool:
-    """Return whether an origin tells what kind of object it gives. A user's function does not."""
-    if origin.real is UNKNOWN or origin.real is None or hasattr(type(origin.real), "__get__"):
-        is_imported = "." in origin.name and top_level(origin.name) in sys.modules
-        return is_imported or is_of_logging(origin)
-    return True
-
-
-def is_of_logging(origin: Value) -> bool:
-    is_named = top_level(origin.name) in LOG_PACKAGES
-    return is_named or is_of_log_package(origin.real) or any(map(is_of_logging, origin.bases))
 
 
 def takes_self(function: Function) -> bool:

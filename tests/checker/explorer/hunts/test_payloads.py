@@ -37,7 +37,7 @@ def on_batch(s, m, rules):
     return ClientReaction(s, (Names(m.events),))
 
 
-@pytest.mark.parametrize("links", [{}, {"assumptions": {"client_links": "instant"}}])
+@pytest.mark.parametrize("links", [{}, {"assumptions": {"client-links": "instant"}}])
 def test_batches_carry_the_events_of_the_base_and_offers_and_receipts_none(links):
     protocol = variant(
         "phoenix",

@@ -96,7 +96,7 @@ renamed = variant(
 LOST = {"protocol": "mine.py:dropping", "brokers": "2-8", "properties": "delivered"}
 DOUBTFUL = {
     "brokers": "2-4",
-    "assumptions": {"in_flight": "doubtful"},
+    "assumptions": {"in-flight": "doubtful"},
     "examples": 60,
     "regressions": True,
 }

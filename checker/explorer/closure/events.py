@@ -88,7 +88,7 @@ def memory_property(world: World, events: EventNames, config: ScenarioConfig) ->
         return None
 
     brokers = tuple(world.broker.values())
-    groups = [(slot,) for slot in world.subscriber.values()]
+    groups: list[tuple[int, ...]] = [(slot,) for slot in world.subscriber.values()]
     # Custody rightly keeps an event that waits at another broker, and so may a variant. Without
     # either, one broker at a time takes fewer entries in the tables.
     if world.family.in_custody or world.protocol.has_own_broker:

@@ -16,11 +16,11 @@ from roamcheck.spec.state import Broker, Publisher, Subscriber
 
 from .calls import Call, React, Reaction
 from .form import event_records, events_in
-from .lookups import values_at_hand
+from .lookups import listed, values_at_hand
 from .names import Renaming
 from .numbers import declarations
 from .opaque import Misuse, Usage
-from .opaque_events import EventName, is_plain_name, recast, watching_class
+from .opaque_events import EVENT_NAME, EventName, recast, watching_class
 
 
 class EventTest:
@@ -74,7 +74,7 @@ class EventTest:
                 # A set that the call was given has hashed its events before.
                 may_look_up = usage.has_hashed or SET in identity(inputs)
                 return self.order_problem(run, result) or (
-                    made_up_name(run) if may_look_up else None
+                    self.made_up_name(run) if may_look_up else None
                 )
         except (Misuse, ModelError):  # the real call has raised neither
             pass
@@ -91,6 +91,12 @@ class EventTest:
         finally:
             usage.order = ()
         return None
+
+    def made_up_name(self, run: Callable[[], object]) -> str | None:
+        keys = {*map(id, self.world.rules.matching)}
+        texts = (v for v in values_at_hand(run) if isinstance(v, str) and id(v) not in keys)
+        name = min((name for text in texts for name in listed(EVENT_NAME, text)), default=None)
+        return None if name is None else f"may look for the name {name!r} among events"
 
     def opaque_reaction(self, call: Call) -> Reaction:
         own, arguments = self.hidden(call.own), self.hidden(call.arguments)
@@ -110,11 +116,6 @@ class EventTest:
             }
             after = recast(after, kind, in_play)
         return Reaction(after, sends)
-
-
-def made_up_name(run: Callable[[], object]) -> str | None:
-    name = min(filter(is_plain_name, values_at_hand(run)), default=None)
-    return None if name is None else f"may look for the name {name!r} among events"
 
 
 def unordered(value: Any) -> Hashable:

@@ -11,6 +11,7 @@ from __future__ import annotations
 import ast
 import builtins
 import gc
+import re
 import sys
 from collections.abc import Callable, Iterator
 from contextlib import suppress
@@ -27,6 +28,7 @@ from roamcheck.spec.rules import Rules
 from .opaque import Opaque
 from .sites import SourceIndex, source_of
 
+NUMBER = re.compile(r"[0-9]{1,18}")
 # Evaluating a call of one of these a second time changes nothing.
 PURE_FUNCTIONS = {
     name: getattr(builtins, name)
@@ -119,12 +121,20 @@ def with_parts(values: list[Any], names: list[str]) -> Iterator[Any]:
             values += gc.get_referents(value)
 
 
+def listed(pattern: re.Pattern[str], text: str) -> list[str]:
+    """Return the words of a text such as "8, 16", which a call may split, if they all match."""
+    words = re.findall(r"\w+", text)
+    return words if all(map(pattern.fullmatch, words)) else []
+
+
 def colliding_hashes(values: list[Any]) -> list[tuple[int, ...]]:
     """Return the hashes that opaque numbers must give, in turn, to meet each of these values."""
     hashes: set[tuple[int, ...]] = set()
     for value in values:
         if issubclass(type(value), int | float):
             hashes.add((hash(value),))
+        elif type(value) is str:
+            hashes.update((int(word),) for word in listed(NUMBER, value))
         elif isinstance(value, set | frozenset | dict):
             for key in value:
                 if issubclass(type(key), tuple):  # as in `(m.base, m.t) in {(7, 8)}`

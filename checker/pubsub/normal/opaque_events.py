@@ -126,7 +126,7 @@ class WatchedRecord(Opaque):
         return iter(self.revealed(calling_frame()))
 
     def __reversed__(self) -> Iterator[Any]:
-        return reversed(self.revealed(calling_frame()))
+        return iter(self.revealed(calling_frame())[::-1])
 
     def __len__(self) -> int:
         return len(self.revealed(calling_frame()))  # a copy asks for it too

@@ -56,10 +56,10 @@ class SourceIndex:
         except SyntaxError:  # the file was edited after its import
             nodes = []
         self.parents = {child: node for node in nodes for child in ast.iter_child_nodes(node)}
-        self.expressions: dict[tuple[int | None, ...], ast.expr] = {
+        self.expressions: dict[tuple[int | None, ...], ast.AST] = {
             (node.lineno, node.end_lineno, node.col_offset, node.end_col_offset): node
             for node in nodes
-            if isinstance(node, ast.expr)
+            if isinstance(node, ast.expr | ast.For)
         }
 
 
@@ -133,12 +133,17 @@ class UseSite:
     def is_search(self) -> bool:
         if (node := self.node) is None:
             return False
-        # Later versions of Python place the start of a comprehension at its iterable.
-        if isinstance(loop := self.parents[node], ast.comprehension) and not self.is_copy(node):
-            if not isinstance(node, ast.Name | ast.Attribute):
+        if isinstance(node, ast.Name | ast.Attribute):
+            # Later versions of Python place the start of a loop at its iterable.
+            loop = self.parents[node]
+            if getattr(loop, "iter", None) is not node:
                 return False
-            node = self.parents[loop]
+            node = self.parents[loop] if isinstance(loop, ast.comprehension) else loop
         match node, self.parents[node]:
+            case ast.For(ast.Name(x), body=[ast.If(test, orelse=[]) as body]), _:
+                # After the loop, its variable would hold the last event.
+                is_local = {*self.reads(x, node)} <= {*ast.walk(body)}
+                return is_local and compares(test, x, ast.Eq)
             case ast.GeneratorExp(test, [ast.comprehension(ast.Name(x), ifs=[])]), ast.Call(f):
                 function = self.resolved(f)
                 if function in (any, all):
@@ -168,6 +173,8 @@ class UseSite:
                 return self.is_only_searched(parent)
             case ast.IfExp(test):
                 return test is not copy and self.is_only_searched(parent)
+            case ast.Attribute(attr="append" | "add" | "count"):
+                return True
             case ast.Starred():
                 outer = self.parents[parent]
                 is_display = isinstance(outer, ast.Tuple | ast.List | ast.Set)
@@ -188,10 +195,14 @@ class UseSite:
         if name in self.followed:
             return True
         self.followed.add(name)
+        return all(map(self.is_only_searched, self.reads(name, scope)))
+
+    def reads(self, name: str, scope: ast.AST) -> list[ast.Name]:
+        """Return where a variable is read in the function around `scope`."""
         while not isinstance(scope, ast.FunctionDef | ast.Module):
             scope = self.parents[scope]
         uses = (node for node in ast.walk(scope) if isinstance(node, ast.Name) and node.id == name)
-        return all(self.is_only_searched(use) for use in uses if isinstance(use.ctx, ast.Load))
+        return [use for use in uses if isinstance(use.ctx, ast.Load)]
 
 
 def compares(test: ast.expr, x: str, operator: type[ast.cmpop]) -> bool:

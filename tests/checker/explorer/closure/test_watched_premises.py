@@ -89,6 +89,7 @@ def why_refuted(result, reduction):
         "x = len(replace(s, received=(*s.received, e)).received)",
         "x = astuple(s)",
         "x = hash(s)",
+        "for old in s.received: x = old",
         "after = replace(after, asked=s.received + s.asked)",
         "match s.received:\n        case [_, _, _]: after = s",
     ],
@@ -103,6 +104,7 @@ def test_a_use_of_finished_events_is_seen(close, statement):
         "e == 'e700'",
         "e in {'e700'}",
         "TABLE.get(e)",
+        "e in set('e70 e80'.split())",
         "e in {f'e{LIMIT}'}",
         "'e700' in s.received",
         "'e700' in set(s.received)",
@@ -130,11 +132,13 @@ def test_a_use_of_a_name_is_seen(close, expression):
         "x = {e: 1}[e], rules.matching[e], isinstance(e, str), e == '', len(s.owed)",
         "log.debug(f'{e} of {m} is number {len(s.received)} after {s.received}')",
         "print('got', e, m)",
-        "x = is_reserved(e)",
+        "table = rules.matching; x = table[e], is_reserved(e)",
+        "for old in s.received:\n        if old == e: after = s",
+        "x = list(s.received); x.append(e); after = replace(s, received=tuple(x))",
     ],
 )
 def test_a_harmless_use_of_events_closes(close, statement):
-    assert close(ON_EVENT.format(statement), events=2).passes_strict
+    assert close(ON_EVENT.format(statement)).passes_strict
 
 
 def test_a_record_that_a_variant_declares_closes(close):
@@ -166,6 +170,7 @@ def test_names_may_sort_events_but_not_select_one(close):
     [
         "t in {800, 1600}",
         "TABLE.get(t)",
+        "t in set(map(int, '800 900'.split()))",
         "t in Settings.reserved",
         "(s, t) in {('s1', 800)}",
         "(t, t) in {(800, 801)}",
@@ -179,7 +184,9 @@ def test_names_may_sort_events_but_not_select_one(close):
     ],
 )
 def test_a_look_up_of_a_sequence_number_is_seen(close, condition):
-    assert "compares" in why_refuted(close(ON_MIG.format(condition)), Reduction.RANKS)
+    assert "compares" in why_refuted(
+        close(ON_MIG.format(condition), max_states=100), Reduction.RANKS
+    )
 
 
 @pytest.mark.parametrize(

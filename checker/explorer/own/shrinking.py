@@ -315,7 +315,8 @@ class Shrinker:
 
     def edited(self, edited: Edited) -> Script:
         """Return the script for another graph, without the steps of its deleted nodes."""
-        kept = (step for step in self.steps if all(name in edited.names for name in step.nodes))
+        deleted = self.best.graph.keys() - edited.names.keys()
+        kept = (step for step in self.steps if deleted.isdisjoint(step.nodes))
         return Script(edited.graph, [step.renamed(edited.names) for step in kept])
 
     def without(self, positions: Iterable[int]) -> Script:
@@ -347,8 +348,8 @@ def delete_nodes(shrinker: Shrinker) -> Iterator[Script]:
 
 def contract_links(shrinker: Shrinker) -> Iterator[Script]:
     def later() -> list[Link]:
-        moves = shrinker.best.moves
-        return [(move.nodes[0], move.nodes[-1]) for move in moves if move.action in ("up", "walk")]
+        run = shrinker.best
+        return [link for move in run.moves if (link := opened_link(move, run.graph))]
 
     return map(shrinker.edited, contractions(lambda: shrinker.best.graph, later))
 
@@ -374,9 +375,17 @@ def after_moves(start: Graph, moves: Iterable[OwnStep]) -> Graph:
     for move in moves:
         if move.action in ("down", "walk", "cut"):
             graph.remove_edges_from([(move.nodes[0], move.nodes[1])])
-        if move.action in ("up", "walk") and move.nodes[0] != move.nodes[-1]:
-            graph.add_edge(move.nodes[0], move.nodes[-1])
+        if link := opened_link(move, start):
+            graph.add_edge(*link)
     return literal(graph)
+
+
+def opened_link(move: OwnStep, graph: Graph) -> Link | None:
+    """Return the link that a move adds to the graph. A model may have nodes outside it."""
+    if move.action not in ("up", "walk"):
+        return None
+    who, joins = move.nodes[0], move.nodes[-1]
+    return (who, joins) if who != joins and who in graph and joins in graph else None
 
 
 def fewer_steps(shrinker: Shrinker) -> Iterator[Script]:

@@ -17,6 +17,7 @@ from roamcheck.checker.sweeps.grid import Point
 from roamcheck.checker.sweeps.hunts.plan import DEFAULT_SEEDS, plan_hunts
 from roamcheck.checker.sweeps.hunts.results import Tally, finding_files, tally, trace_file
 from roamcheck.checker.sweeps.local_store import FINDINGS, LocalStore
+from roamcheck.checker.sweeps.report.hunt_overview import never_judged_text
 from roamcheck.checker.sweeps.scenarios.jobs import Axes
 from roamcheck.checker.sweeps.schema import JobRow, Row
 from roamcheck.checker.sweeps.store import Store
@@ -86,6 +87,12 @@ def print_hunt(
         for number, entry in enumerate(plan.asked["configurations"])
     ]
     warnings = sorted(counts.warnings)
+    for hunt in hunts:
+        if "network" in hunt:
+            hunt["judged_runs"] = counts.judged_runs(hunt["number"], hunt["properties"])
+            never = [name for name, runs in hunt["judged_runs"].items() if not runs]
+            if never and counts.completed[hunt["number"]]:
+                warnings.append(never_judged_text(hunt["label"], never))
     ending = {"exit_code": int(counts.exit_code), "seconds": round(seconds, 3)}
     lines.add({**total, "hunts": hunts, "warnings": warnings, **ending})
     lines.close()

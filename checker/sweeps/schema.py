@@ -115,6 +115,7 @@ class JobRow(JobIdentity, total=False):
     # A hunt of a user's network has these in place of `brokers` and `scenario_text`.
     nodes: Int32
     graph: str  # as JSON
+    unjudged: list[str]  # the properties about which a seed says nothing
 
 
 def _arrow_type(hint: Any) -> pa.DataType:

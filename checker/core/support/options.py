@@ -177,7 +177,6 @@ class SamplingOptions:
     compare: int | None = None
     first: bool = False  # stop at the first violation
     deviates: bool = True  # give up to half of the budget to deviations, if the runtime has those
-    swarm_steps: int | None = None  # after so many steps, swarm testing gives all the same weight
 
     def validate(self) -> None:
         """Raise UsageError for an invalid value, or an option that the strategy does not have."""

@@ -63,7 +63,6 @@ class Stats:
     deviations: int | None = None
     levels: Levels | None = None  # of such a check, or of the part that deviations had in another
     time_limit: float | None = None
-    restless_examples: int = field(default=0, repr=False)  # see `Sampler.is_restless`
 
     @classmethod
     def from_exploration(cls, exploration: Exploration, bounds: str) -> Stats:

@@ -12,6 +12,7 @@ from roamcheck.checker.core.networks.system import NetworkSystem
 from roamcheck.checker.core.storage.filenames import safe_stem
 from roamcheck.checker.core.support.text import plural
 from roamcheck.checker.core.traces.trace import Trace
+from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
 from roamcheck.checker.explorer.hunts.interface import Cause, Finding, FindingFiles, SeedHunter
 from roamcheck.checker.explorer.hunts.runs import Failure
 from roamcheck.model.interface import Step, StepKind
@@ -21,6 +22,7 @@ from .confirmation import confirm_run, trace_of_beginning
 from .graphs import draw_graph
 from .hunt import GRAPH, OwnHunt
 from .hunter import OwnHunter
+from .long_runs import LONGEST_RUN_SIZES, MOST_ROUNDS, rounds_of
 from .runs import Graph, OwnRun
 from .searches import SearchedRun, search_graph, shrink_by_searches
 from .shrinking import SMALL, shrink
@@ -74,6 +76,7 @@ class GraphHunter(SeedHunter[GraphRun, GraphFinding]):
         self.system = system
         self.hunt = system.hunt
         self.fast = OwnHunter(self.hunt, self.hunt.system(sample_graph(self.hunt.nodes[0])))
+        self.property_names = system.property_names()
         least = min(max(self.hunt.nodes[0], SMALLEST_NODES[0]), SMALLEST_NODES[-1])
         self.smallest = range(least + 1)
 
@@ -88,8 +91,12 @@ class GraphHunter(SeedHunter[GraphRun, GraphFinding]):
         return [*self.system.warnings, *self.fast.launcher.set_warnings()]
 
     def run(self, seed: int) -> GraphRun:
+        return self.run_among(self.hunt.nodes, seed)
+
+    def run_among(self, sizes: range, seed: int) -> GraphRun:
         rng = Random(seed)
-        graph = draw_graph(self.hunt.nodes, rng)
+        rounds = rounds_of(seed)
+        graph = draw_graph(sizes, rng)
         is_searched = len(graph) in self.smallest and rng.random() < SEARCHED_SHARE
         if not is_searched and self.fast.launcher.obstacle is None:
             try:
@@ -98,15 +105,24 @@ class GraphHunter(SeedHunter[GraphRun, GraphFinding]):
                 raise with_size(error, graph) from error
             if self.fast.launcher.obstacle_of(network) is None:
                 running = self.fast.launcher.start(network, graph, rng)
+                lowest = sizes[:LONGEST_RUN_SIZES]
+                if rounds == MOST_ROUNDS and running.timed and len(graph) not in lowest:
+                    return self.run_among(lowest, seed)
+                running.rounds = rounds
                 return self.fast.random_run(running, seed, rng)
-        return search_graph(self.hunt, graph, seed)
+        return search_graph(self.hunt, graph, seed, rounds)
+
+    def unjudged(self, run: GraphRun) -> list[str]:
+        """Return the properties about which a run says nothing."""
+        judged = {NO_EXCEPTION, *run.judged, *(failure.property for failure in run.failures)}
+        return [name for name in self.property_names if name not in judged]
 
     def shrink(self, run: GraphRun) -> GraphRun:
         nodes = self.hunt.nodes
         sizes = nodes if nodes[0] <= MAX_REQUIRED_NODES else range(2, nodes.stop)
         if isinstance(run, SearchedRun):
             return shrink_by_searches(self.hunt, run, sizes)
-        return shrink(self.fast, run, sizes)
+        return shrink(self.fast.with_rounds(run.rounds), run, sizes)
 
     def trace_unfinished(self, run: OwnRun) -> Trace | None:
         """Return how a run that does not end begins, unless its graph is too large to compile.
@@ -117,7 +133,8 @@ class GraphHunter(SeedHunter[GraphRun, GraphFinding]):
             return None
         ends = [0, *(end for end, step in enumerate(run.steps, 1) if step.is_move)]
         limit = self.fast.max_steps
-        shorter = (self.fast.follow(run.graph, run.steps[:end], limit) for end in ends[:-1])
+        fast = self.fast.with_rounds(run.rounds)
+        shorter = (fast.follow(run.graph, run.steps[:end], limit) for end in ends[:-1])
         run = next((each for each in shorter if each.is_out_of_steps), run)
         return trace_of_beginning(self.hunt.system(run.graph), run, self.hunt.strategy)
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from copy import copy
 from dataclasses import replace
 from random import Random
 
@@ -15,6 +16,7 @@ from roamcheck.nodes.violation import Violation
 from . import driver
 from .graphs import draw_graph
 from .hunt import OwnHunt
+from .long_runs import USUAL_ROUNDS
 from .network import Launcher, RunningNetwork
 from .runs import MAX_STEPS, Graph, OwnRun, OwnStep
 
@@ -30,6 +32,13 @@ class OwnHunter:
         self.hunt = hunt
         self.max_steps = hunt.max_steps or MAX_STEPS
         self.launcher = Launcher(sample)
+        self.rounds = USUAL_ROUNDS
+
+    def with_rounds(self, rounds: int) -> OwnHunter:
+        """Return a hunter whose runs all last so long, as the shrinking of a late failure needs."""
+        hunter = copy(self)
+        hunter.rounds = rounds
+        return hunter
 
     def run(self, seed: int, sizes: range) -> OwnRun:
         """Return a random run on a graph with one of these numbers of nodes."""
@@ -64,9 +73,11 @@ class OwnHunter:
             network = self.hunt.network(graph)
             if self.launcher.obstacle_of(network) is not None:
                 return None
-            return self.launcher.start(network, graph, rng)
+            running = self.launcher.start(network, graph, rng)
         except RoamcheckError:  # such as a move or a property that names a deleted node
             return None
+        running.rounds = self.rounds
+        return running
 
 
 def with_kinds(run: OwnRun) -> OwnRun:

@@ -109,6 +109,10 @@ class WatchedProperty:
         """Whether the calls after one step take longer in a larger network."""
         return self.takes_net or len(self.ranging) > 1
 
+    @property
+    def matches_nodes(self) -> bool:
+        return not all(map(has_repeats, product(*self.ranging.values())))
+
     def flag(self, state: SparseState, changed: Collection[Part] | None = None) -> Failure | None:
         """Return how the function is flagged, given what has `changed` since it last was not."""
         reads = self.reads

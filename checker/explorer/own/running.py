@@ -20,11 +20,12 @@ from roamcheck.nodes.values.identity import identity
 from roamcheck.nodes.violation import Violation
 
 from .actions import Actions, Key, key_serving
+from .long_runs import USUAL_ROUNDS
 from .properties import IN_FLIGHT, TOPOLOGY, Part, WatchedProperty
 from .runs import REST, Graph, OwnRun, OwnStep
 
 MAX_EXACT_NODES = 8  # in a larger network, a costly invariant is called once in as many steps
-GOOD_ROUNDS = 3  # a run whose timers never stop ends once its liveness properties have held so long
+COMPARED_ROUNDS = 8  # while all is well, a long run looks for a repeated state once in so many
 LOCAL_ACTIONS = frozenset({"deliver", "timeout", "act"})  # they change no link, and crash no node
 QUERIES = {"timeout": "timers", "act": "actions"}
 
@@ -61,6 +62,9 @@ class RunningNetwork:
         self.steps: list[OwnStep] = []
         self.failures: list[Failure] = []
         self.reached: set[str] = set()
+        self.judged: set[WatchedProperty] = set()
+        self.rounds = USUAL_ROUNDS  # see `rounds_of`
+        self.is_prolonged = False  # whether it has gone on where a usual run ends
         self.loop: int | None = None
         self.has_ended = False
         self.is_complete = True
@@ -86,6 +90,9 @@ class RunningNetwork:
     def record(self) -> OwnRun:
         is_judged = self.is_complete or self.failures
         unchecked = () if is_judged else (*self.at_rest, *self.lasting)
+        judged = {prop.name for prop in self.judged if prop.matches_nodes}
+        if not self.is_complete and all(step == REST for step in self.steps):
+            judged.clear()  # the constraint has allowed no step
         return OwnRun(
             self.graph,
             tuple(self.steps),
@@ -94,6 +101,8 @@ class RunningNetwork:
             is_complete=self.is_complete,
             is_out_of_steps=self.is_out_of_steps,
             unchecked=tuple(prop.name for prop in unchecked),
+            judged=frozenset(judged),
+            rounds=self.rounds if self.is_prolonged or self.loop is not None else USUAL_ROUNDS,
             reached=frozenset(self.reached),
             thinned=frozenset(prop.name for prop in self.thinned),
             start_choices=self.start_choices,
@@ -189,6 +198,7 @@ class RunningNetwork:
         if any(failure.property == NO_EXCEPTION for failure in self.failures):
             return
         for prop in properties:
+            self.judged.add(prop)
             if prop.name in self.reached or not (flag := prop.flag(self.state, changed)):
                 continue
             if prop.kind is PropertyKind.REACHABILITY:
@@ -245,6 +255,8 @@ class RunningNetwork:
         seen: dict[Hashable, tuple[int, int]] = {}  # by state: its round, and the steps so far
         failing: list[list[Failure]] = []  # by round
         good_rounds = 0
+        # A long run may meet a bound first. It has then settled if it has this many good rounds.
+        enough = USUAL_ROUNDS
         while not self.has_ended and len(self.steps) < max_steps:
             is_resting = self.drain(max_steps)
             if any(map(self.attempt, self.due_moves())):
@@ -253,12 +265,19 @@ class RunningNetwork:
                 continue
             if is_resting and not self.has_timers():
                 return self.stop()
-            if self.has_ended:
+            if self.has_ended or (not is_resting and len(self.steps) >= max_steps):
                 break
             failed = [flag for prop in self.lasting if (flag := prop.flag(self.state))]
             good_rounds = good_rounds + 1 if is_resting and not failed and not self.at_rest else 0
-            if good_rounds >= GOOD_ROUNDS:
-                return self.close()
+            if good_rounds >= self.rounds:
+                return self.close_settled()
+            self.is_prolonged |= good_rounds >= USUAL_ROUNDS
+            if failed and self.is_prolonged:  # a relapse, which may come again after as long
+                enough = len(failing) + 1
+            is_well = good_rounds > USUAL_ROUNDS and not any(failing[USUAL_ROUNDS:])
+            if is_well and good_rounds % COMPARED_ROUNDS:
+                failing.append(self.fire_timers(max_steps, is_resting))
+                continue
             form = self.form()
             if form in seen and len(self.steps) < max_steps:
                 first, position = seen[form]
@@ -268,19 +287,25 @@ class RunningNetwork:
                     return self.stop()
                 return self.close_cycle(position, failing[first:], is_resting)
             seen[form] = len(failing), len(self.steps)
-            failing.append(failed)
-            self.fire_timers(max_steps, is_resting)
+            failing.append(failed + self.fire_timers(max_steps, is_resting))
+        if good_rounds >= enough:
+            return self.close_settled()
         self.catch_up()
         self.is_complete &= self.has_ended
         self.is_out_of_steps = not self.has_ended and len(self.steps) >= max_steps
         return self.close()
 
-    def fire_timers(self, max_steps: int, is_resting: bool) -> None:
+    def fire_timers(self, max_steps: int, is_resting: bool) -> list[Failure]:
+        """In a long run, also return what a timeout breaks, which the round may repair again."""
+        watched = self.lasting if self.rounds > USUAL_ROUNDS else ()
+        failed = []
         for name in self.timed:
             for timer in self.offered("timeout", name):
                 if len(self.steps) < max_steps and self.attempt(("timeout", (name,), timer)):
+                    failed += [flag for prop in watched if (flag := prop.flag(self.state, {name}))]
                     # Otherwise its messages could keep the next peer timer waiting in each round.
                     is_resting = is_resting and self.drain(max_steps)
+        return failed
 
     def are_timers_idle(self, position: int) -> bool:
         """Return whether the cycle from `position` has only timeouts that change nothing."""
@@ -315,6 +340,12 @@ class RunningNetwork:
             self.loop = position
         elif failures:
             self.is_complete = False
+        self.judged.update(prop for prop in self.lasting if prop.name not in failures)
+        self.close()
+
+    def close_settled(self) -> None:
+        """End although timers go on, since the liveness properties have held for long enough."""
+        self.judged.update(self.lasting)
         self.close()
 
     def close(self) -> None:

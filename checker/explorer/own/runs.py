@@ -12,6 +12,8 @@ from typing import NamedTuple
 
 from roamcheck.checker.explorer.hunts.runs import Failure
 
+from .long_runs import USUAL_ROUNDS
+
 Graph = dict[str, list[str]]  # the sorted neighbours of each node; a link is listed at both ends
 MAX_STEPS = 20_000
 
@@ -67,6 +69,8 @@ class OwnRun:
     is_complete: bool = True  # False: its steps ran out, or it has no end that can be judged
     is_out_of_steps: bool = False
     unchecked: tuple[str, ...] = ()  # the properties that need the end which it lacks
+    judged: frozenset[str] = frozenset()  # the properties that it could have shown to be false
+    rounds: int = USUAL_ROUNDS  # as `rounds_of`, if its end has depended on that
     reached: frozenset[str] = frozenset()  # the properties of `sometimes` that held
     thinned: frozenset[str] = frozenset()  # the properties that were not called after every step
     start_choices: tuple[int, ...] = ()  # as `OwnStep.choices`, for the calls of `start`

@@ -3,10 +3,6 @@
 It serves a network that needs something the fast path lacks, such as TCP. It also gets some of the
 smallest graphs of any network. A run of the fast path ends in rounds that fire every timer, and so
 misses a cycle that is fair although it starves one.
-
-The runs of a search are short, and swarm testing may starve a link for all of a run. So a run that
-is still busy at its limit shows nothing yet. The same runs are then continued with equal weights,
-which tells a protocol that takes long from one that never stops.
 """
 
 from __future__ import annotations
@@ -19,19 +15,21 @@ from roamcheck.checker.core.support.options import DEFAULT_RUN_LENGTH, SamplingO
 from roamcheck.checker.core.verdicts.verdict import Reachable, Violated
 from roamcheck.checker.explorer.hunts.runs import Failure
 from roamcheck.checker.explorer.sampling.search import search_system
-from roamcheck.model.interface import PropertyKind
 from roamcheck.nodes.errors import ModelError, ReplayMismatch, UsageError
 from roamcheck.nodes.violation import Violation
 
+from .fair_run import FairRun
 from .hunt import OwnHunt
 from .hunter import generalized
+from .long_runs import USUAL_ROUNDS
 from .runs import Graph
 from .shrinking import shrink_searched
 from .system import system_for
 
 NODES_PER_SEARCH = 24  # a search has as many runs as make up this, so all sizes take alike
 STEPS_PER_NODE = 40
-LONGER = 10  # how many times longer a run may be in the second search
+LONGER = 10  # how many times longer than the others the fair run may be
+STEPS_PER_ROUND = 4  # for each node: a timeout, and a message to each of a few neighbours
 
 
 @dataclass(frozen=True, slots=True)
@@ -41,6 +39,11 @@ class SearchedRun:
     graph: Graph
     result: Result
     failures: tuple[Failure, ...]
+    # These are as in `OwnRun`.
+    judged: frozenset[str]
+    unchecked: tuple[str, ...]
+    is_out_of_steps: bool
+    rounds: int
 
     @property
     def length(self) -> int:
@@ -51,24 +54,12 @@ class SearchedRun:
         verdicts = self.result.verdicts
         return frozenset(name for name in verdicts if isinstance(verdicts[name], Reachable))
 
-    @property
-    def is_out_of_steps(self) -> bool:
-        return not self.failures and self.result.stats.restless_examples > 0
-
-    @property
-    def unchecked(self) -> tuple[str, ...]:
-        """The properties that need the rest which a run has not reached."""
-        if not self.is_out_of_steps or self.result.model is None:
-            return ()
-        properties = self.result.model.properties
-        return tuple(prop.name for prop in properties if prop.kind is PropertyKind.QUIESCENT)
-
     def led_by(self, name: str) -> SearchedRun:
         failures = sorted(self.failures, key=lambda failure: failure.property != name)
         return replace(self, failures=tuple(failures))
 
 
-def search_graph(hunt: OwnHunt, graph: Graph, seed: int) -> SearchedRun:
+def search_graph(hunt: OwnHunt, graph: Graph, seed: int, rounds: int) -> SearchedRun:
     options = SamplingOptions(
         # Hypothesis begins each test with its simplest examples, and these searches are short.
         strategy="random" if hunt.strategy == "random" else "swarm",
@@ -79,23 +70,30 @@ def search_graph(hunt: OwnHunt, graph: Graph, seed: int) -> SearchedRun:
         first=True,
         deviates=False,
     )
-    run = sample(hunt, graph, options)
-    if not run.is_out_of_steps:
-        return run
-    max_steps = hunt.max_steps or LONGER * options.max_steps
-    swarm_steps = min(options.max_steps, max(1, max_steps // 2))
-    return sample(hunt, graph, replace(options, max_steps=max_steps, swarm_steps=swarm_steps))
-
-
-def sample(hunt: OwnHunt, graph: Graph, options: SamplingOptions) -> SearchedRun:
-    result = search_system(system_for(hunt, graph), options)
+    min_steps = rounds * STEPS_PER_ROUND * len(graph)
+    max_steps = hunt.max_steps or max(min_steps, LONGER * options.max_steps)
+    fair = FairRun(
+        seed=seed,
+        move_steps=min(options.max_steps, STEPS_PER_NODE * len(graph)) // 2,
+        min_steps=min(min_steps, max_steps),
+        max_steps=max_steps,
+    )
+    result = search_system(system_for(hunt, graph), options, last_run=fair.add_to)
     if result.stats.interrupted:  # a partial answer would depend on timing
         raise KeyboardInterrupt
     if result.disagreements:
         raise ReplayMismatch(f"seed {options.seed}: {result.disagreements[0]}")
     failures = (failure_of(name, result[name]) for name in result)
     ordered = sorted(filter(None, failures), key=lambda failure: failure.is_suspected)
-    return SearchedRun(graph, result, tuple(ordered))
+    return SearchedRun(
+        graph,
+        result,
+        tuple(ordered),
+        judged=fair.judged,
+        unchecked=fair.unchecked,
+        is_out_of_steps=fair.is_out_of_steps,
+        rounds=rounds if result.stats.depth > options.max_steps else USUAL_ROUNDS,
+    )
 
 
 def failure_of(name: str, found: PropertyResult) -> Failure | None:
@@ -112,7 +110,7 @@ def shrink_by_searches(hunt: OwnHunt, run: SearchedRun, sizes: range) -> Searche
 
     def search(graph: Graph) -> tuple[SearchedRun | None, int]:
         try:
-            found = search_graph(hunt, graph, next(seeds)).led_by(wanted.property)
+            found = search_graph(hunt, graph, next(seeds), run.rounds).led_by(wanted.property)
         except (ModelError, UsageError):  # the model need not work on a graph that no seed draws
             return None, 0
         is_alike = any(

@@ -11,7 +11,7 @@ The graph samples the models that live objects would serve badly; see `Sampling`
 from __future__ import annotations
 
 from abc import ABC, abstractmethod
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import cached_property, partial
 from random import Random
@@ -119,6 +119,7 @@ class Memory:
     layout: object = None  # of the model to which `lengths` applies
     lengths: dict[int, int] = field(default_factory=dict)  # of the runs without a finding, by seed
     executors: dict[int, DirectExecutor] | None = None  # if they are kept: by address of the model
+    last_run: Callable[[Sampler], None] | None = None  # see `search_system`
 
 
 @dataclass
@@ -329,11 +330,9 @@ class PlainRuns(LiveRuns):
         return True
 
     def count_clean(self, seed: int, walk: Walk) -> None:
-        """Count a run without a finding. If its length tells all, a rebuild need not repeat it."""
+        """Count a run without a finding. A rebuild need not repeat it."""
         self.count(len(walk.taken))
-        if self.sampler.is_restless(walk.taken):
-            self.sampler.restless_runs += 1
-        elif len(self.lengths) < MAX_REMEMBERED_RUNS:
+        if len(self.lengths) < MAX_REMEMBERED_RUNS:
             self.lengths[seed] = len(walk.taken)
 
     @cached_property

@@ -11,7 +11,7 @@ from roamcheck.model.interface import Model
 
 from .plans import Planner
 from .sampler import Sampler
-from .weights import LazyWeights, Periods, Weigh, constant, uniform_after
+from .weights import LazyWeights, Periods, Weigh, constant
 
 if TYPE_CHECKING:
     from .live_runs import LiveRuns
@@ -22,7 +22,7 @@ def uniform(runs: Sampler | LiveRuns, seed: int) -> None:
     sample_forever(runs, seed, lambda _: constant(None))
 
 
-def swarm(runs: Sampler | LiveRuns, seed: int, weighted_steps: int | None = None) -> None:
+def swarm(runs: Sampler | LiveRuns, seed: int) -> None:
     """Sample runs that each use their own random step weights. Raises StopSampling.
 
     A step of weight 0 is taken only when nothing else is enabled, because some bugs need an event
@@ -33,8 +33,7 @@ def swarm(runs: Sampler | LiveRuns, seed: int, weighted_steps: int | None = None
     def weigh(rng: Random) -> Periods:
         groups = weight_groups(runs.model, rng.choice)
         weights = LazyWeights(groups, partial(swarm_weight, rng))
-        periods = planner.swarm_periods(weights, rng)
-        return periods if weighted_steps is None else uniform_after(weighted_steps, periods)
+        return planner.swarm_periods(weights, rng)
 
     sample_forever(runs, seed, weigh)
 

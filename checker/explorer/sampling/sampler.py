@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Sequence
+from collections.abc import Callable, Collection
 from dataclasses import dataclass, replace
 from math import inf
 from random import Random
@@ -407,7 +407,6 @@ class Sampler(RunLedger):
         self.max_steps = max_steps
         self.later_outcomes: dict[int, int] = {}  # see `Run.advance`
         self.graph_from = examples  # the runs before the graph took over from live objects
-        self.restless_runs = 0
 
     @property
     def max_runs(self) -> int:
@@ -427,24 +426,7 @@ class Sampler(RunLedger):
         run = self.catching(execute, *arguments)
         self.count(len(run.steps))
         self.record(run)
-        if len(run.steps) >= self.max_steps:
-            self.restless_runs += self.is_restless([*zip(run.steps, run.nodes[1:], strict=True)])
         return run
-
-    def is_restless(self, taken: Sequence[tuple[int, object]]) -> bool:
-        """Return whether a run has reached the limit while a property still awaits its rest.
-
-        `taken` has each step with its target. Endless moves and idle timers also reach the limit,
-        so in the last quarter of the run, the nodes must change the state by themselves.
-        """
-        if len(taken) < self.max_steps:
-            return False
-        tail = taken[len(taken) * 3 // 4 :]
-        return (
-            any(prop.kind is PropertyKind.QUIESCENT for prop in self.pending_properties())
-            and all(self.model.steps[step].kind.is_node_step for step, _ in tail)
-            and any(state != tail[0][1] for _, state in tail)
-        )
 
     def walk(self, seed: int, weigh: Weigh) -> Run:
         """Execute a run until it fails, ends or reaches the step limit."""

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
+from contextlib import suppress
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
@@ -53,12 +54,13 @@ def search_system(
     options: SamplingOptions,
     progress: Callable[[SamplingProgress], None] | None = None,
     on_violation: ViolationListener | None = None,
+    last_run: Callable[[Sampler], None] | None = None,
 ) -> Result:
     """Sample executions of the system. After Ctrl-C, the result holds what was found so far.
 
     Unless `options.compare` is 0, a breadth-first search of up to that many states then determines
     whether each trace is a shortest one. `on_violation` learns of violations while a long search
-    goes on, before they are shrunk.
+    goes on, before they are shrunk. `last_run` may add a run after those of the strategy.
     """
     options.validate()
     progress = as_callback(progress)
@@ -69,7 +71,7 @@ def search_system(
     if options.database is not None:
         prepare_database(options.database)
     builder.prepare(Uses(widening=True))
-    memory = Memory(sampling_of(system.runtime))
+    memory = Memory(sampling_of(system.runtime), last_run=last_run)
     memory.sampling.begin(system, options, on_violation)
     result = None
     try:
@@ -184,6 +186,7 @@ def search_model(
         options,
         options.database and options.database / safe_stem(builder.system.trace_files.database_name),
         live,
+        memory.last_run,
     )
     ending = Ending() if live is None else live.finish()
     # Without measures there was nothing to maximize, so the report must not claim targets.
@@ -215,7 +218,6 @@ def search_model(
         seconds=seconds,
         examples=sampler.run_count,
         live_examples=sampler.live_runs,
-        restless_examples=sampler.restless_runs,
         sampling=options,
     )
     result = make_result(builder, options.strategy, model, {**undecided, **verdicts}, stats)
@@ -250,6 +252,7 @@ def run_strategy(
     options: SamplingOptions,
     database: Path | None = None,
     live: LiveRuns | None = None,
+    last_run: Callable[[Sampler], None] | None = None,
 ) -> bool:
     """Sample until the budget is spent, and return whether the search was interrupted.
 
@@ -261,17 +264,19 @@ def run_strategy(
         if options.strategy == "hypothesis":
             import_hypothesis_guide().guided(sampler, seed, options.targets, database, live)
         elif options.strategy == "swarm":
-            random_walks.swarm(live or sampler, seed, options.swarm_steps)
+            random_walks.swarm(live or sampler, seed)
         else:
             random_walks.uniform(live or sampler, seed)
 
     try:
-        with defer_interrupts():
+        with suppress(StopSampling), defer_interrupts():
             try:
                 sample(live)
             except NeedsGraph:
                 sampler.graph_from = sampler.run_count
                 sample(None)
+        if last_run is not None and sampler.error is None:
+            last_run(sampler)
     except StopSampling:
         pass  # the normal end, or an error that is kept in `sampler.error`
     except KeyboardInterrupt:

@@ -38,15 +38,6 @@ def constant(weights: Weights) -> Periods:
     return iter([(NEVER, weights)])
 
 
-def uniform_after(length: int, periods: Periods) -> Periods:
-    """Yield the periods of a run's first steps, and then one that starves no step."""
-    for end, weights in periods:
-        yield min(end, length), weights
-        if end >= length:
-            break
-    yield NEVER, None
-
-
 def draw(steps: Sequence[int], weights: Weights, fraction: float) -> int:
     """Return one of `steps`, given a random number below 1.
 

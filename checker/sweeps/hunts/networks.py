@@ -66,8 +66,9 @@ class GraphWorker(SeedWorker[GraphRun, GraphFinding]):
         with hunter.guarded():
             run = hunter.run(seed)
         row = seed_columns(run) | {"nodes": len(run.graph), "warnings": hunter.warnings()}
+        row["unjudged"] = hunter.unjudged(run)
         if run.unchecked and run.is_out_of_steps:
-            row["warnings"].append(unfinished_warning("some runs", run.unchecked))
+            row["warnings"].append(unfinished_warning(hunter.system, "some runs", run.unchecked))
         elif run.unchecked:
             row["warnings"].append(unjudged_note("some runs"))
         if isinstance(run, SearchedRun):

@@ -25,7 +25,7 @@ COLUMNS = (
     *("job", "label", "protocol", "mutant", "seed", "outcome", "exit_code", "error", "warnings"),
     *("brokers", "subscribers", "moves", "steps", "shrunk_seed", "scenario", "scenario_text"),
     *("cause_key", "cause_text", "cause_readings", "traces", "verdicts"),
-    *("cause_functions", "base_outcome", "blame", "nodes", "graph"),
+    *("cause_functions", "base_outcome", "blame", "nodes", "graph", "unjudged"),
 )
 
 
@@ -58,6 +58,9 @@ class Tally:
     lowest: dict[Kind, list[int]] = field(default_factory=dict)  # to shrink, by leading failure
     # The lowest seed with an error, by configuration and exit code.
     errors: dict[tuple[int, int], SeedError] = field(default_factory=dict)
+    # The seeds that say nothing about a property, by configuration and property.
+    unjudged: Counter[tuple[int, str]] = field(default_factory=Counter)
+    completed: Counter[int] = field(default_factory=Counter)  # the seeds without an error
     warnings: set[str] = field(default_factory=set)
     findings: list[JobRow] = field(default_factory=list)
 
@@ -70,6 +73,9 @@ class Tally:
         if self.has_violation:
             codes.append(ExitCode.VIOLATED)
         return worst(codes)
+
+    def judged_runs(self, number: int, names: Iterable[str]) -> dict[str, int]:
+        return {name: self.completed[number] - self.unjudged[number, name] for name in names}
 
     def add_rows(self, table: pa.Table) -> None:
         for name in {*COLUMNS} - {*table.column_names}:  # in the rows of an older release
@@ -101,6 +107,12 @@ class Tally:
             assert row["seed"] is not None
             assert row["error"] is not None
             self.add_error((row["number"], row["exit_code"]), SeedError(row["seed"], row["error"]))
+        completed = seeds.filter(seeds["error"].is_null())
+        numbers = completed["number"].to_pylist()
+        self.completed.update(numbers)
+        for number, names in zip(numbers, completed["unjudged"].to_pylist(), strict=True):
+            for name in names or ():
+                self.unjudged[number, name] += 1
         for chunk in seeds["warnings"].chunks:
             self.warnings.update(chunk.flatten().unique().to_pylist())
 
@@ -120,6 +132,8 @@ class Tally:
         self.cut_short.update(other.cut_short)
         self.inherited.update(other.inherited)
         self.has_violation |= other.has_violation
+        self.unjudged.update(other.unjudged)
+        self.completed.update(other.completed)
         self.warnings |= other.warnings
         self.findings += other.findings
         for kind, count in other.failures.items():

@@ -108,6 +108,8 @@ def outcome_sentences(summary: Row) -> list[str]:
     for hunt in summary["hunts"]:
         causes = causes_of(summary, hunt)
         outcomes.append(outcome_sentence(hunt, causes))
+        if never := hunt.get("never_judged"):
+            outcomes.append(f"But {never_judged_text(hunt['label'], never)}.")
         if hunt["cut_short"] and (others := hunt["not_violated"]):
             outcomes.append(
                 f"No seed of {hunt['label']} violates {', '.join(others)}, but a failure cut short"
@@ -116,6 +118,10 @@ def outcome_sentences(summary: Row) -> list[str]:
     if summary["errors"]:
         outcomes.append("Some jobs ended in an error, so the results are incomplete.")
     return outcomes
+
+
+def never_judged_text(label: str, names: list[str]) -> str:
+    return f"no seed of {label} has judged {', '.join(names)}"
 
 
 def outcome_sentence(hunt: Row, causes: list[Row]) -> str:

@@ -48,6 +48,7 @@ def summarize_hunt(
         findings = select(database, queries.HUNT_FINDINGS)
         errors = select(database, queries.HUNT_ERRORS)
         pairs = select(database, queries.HUNT_PAIRS)
+        unjudged = select(database, queries.HUNT_UNJUDGED)
         lines = [] if is_brief else select(database, queries.HUNT_LINES)
     for kind in failures:  # SQLite has no Booleans
         kind["suspected"] = bool(kind["suspected"])
@@ -73,7 +74,11 @@ def summarize_hunt(
         failed.update(each["property"] for row in own for each in row["traces"])
         # A row of 0.5.0 names one failure of its run, and so clears no other property.
         is_known = not failed or rows_of(with_verdicts, number)
-        others = [name for name in entry["properties"] if name not in failed]
+        completed = hunt["seeds"] - hunt["errors"]
+        never = [row["property"] for row in rows_of(unjudged, number) if row["seeds"] == completed]
+        if "network" in entry:
+            hunt["never_judged"] = never
+        others = [name for name in entry["properties"] if name not in (*failed, *never)]
         hunt["not_violated"] = others if is_known else None
         hunt["shrunk"] = len(own)  # a seed can be shrunk for several properties
         hunt["shrunk_seeds"] = len({row["shrunk_seed"] for row in own})

@@ -204,6 +204,9 @@ HUNTS_WITH_VERDICTS = "SELECT DISTINCT number FROM verdicts WHERE searched"
 HUNT_FINDINGS = """
     SELECT * FROM jobs WHERE seed IS NULL AND error IS NULL ORDER BY number, shrunk_seed, job"""
 HUNT_PAIRS = "SELECT number, pair FROM pairs WHERE pair IS NOT NULL ORDER BY number, seed"
+HUNT_UNJUDGED = """
+    SELECT number, item AS property, sum(jobs) AS seeds
+    FROM unjudged GROUP BY number, item ORDER BY number, item"""
 HUNT_LINES = "SELECT DISTINCT number, item AS line FROM passed ORDER BY number, line"
 # A refused variant has the same error in every seed.
 HUNT_ERRORS = f"""

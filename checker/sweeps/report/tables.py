@@ -91,6 +91,7 @@ BRIEF_HUNT_LAYOUT = Layout(
             items="verdicts",
             fields=("property", "why"),
         ),
+        "unjudged": Tally(("number",), items="unjudged"),
         "pairs": Tally(("number", "pair")),  # only the first seeds have one
     },
 )

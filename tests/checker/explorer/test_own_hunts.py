@@ -269,8 +269,8 @@ def test_the_trace_of_an_unfinished_run_is_saved_and_replays(tmp_path):
     ids=["no property needs an end", "a stated bound"],
 )
 def test_a_protocol_may_run_for_ever(keywords):
-    result = hunt(network_of(Restless, **keywords), nodes=5, examples=2, steps=300)
-    assert not result.warnings
+    result = hunt(network_of(Restless, **keywords), nodes=5, examples=1, steps=300)
+    assert ["never judged" in text for text in result.warnings] == [True] * result.unjudged_runs
     assert ("ended at the constraint" in " ".join(result.footer())) == ("constraint" in keywords)
 
 

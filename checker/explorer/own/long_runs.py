@@ -1,0 +1,16 @@
+"""Which seeds go on for long if the timers never stop.
+
+Most bugs show within a few rounds of timers, but a lease expires or a counter wraps much later. A
+run costs as much as it has rounds, so the longer runs are the rarer. A hunt's seeds are
+consecutive, so choosing by their remainder gives even a short hunt its share.
+"""
+
+USUAL_ROUNDS = 3
+MORE_ROUNDS = 40
+MOST_ROUNDS = 300  # a counter of one byte wraps
+LONGEST_RUN_SIZES = 3  # such a run draws from so many of the hunt's lowest sizes
+
+
+def rounds_of(seed: int) -> int:
+    """Return for how many rounds the liveness properties must hold before a run may end."""
+    return {4: MORE_ROUNDS, 19: MOST_ROUNDS, 36: MORE_ROUNDS}.get(seed % 64, USUAL_ROUNDS)

@@ -47,7 +47,13 @@ MANIFEST = "sweep.json"
 HUNT = "hunt"  # the kind of sweep that has no explorations, which older releases would misread
 CLOSURE = "closure"  # a sweep of scopes, which they would take for a damaged one
 DEVIATIONS = "deviations"  # a sweep of the executions of one model; see `answers.py`
-CURRENT_FORMATS = (formats.SWEEP, formats.SWEEP_4, formats.SWEEP_3, formats.SWEEP_2)
+CURRENT_FORMATS = (
+    formats.SWEEP,
+    formats.SWEEP_5,
+    formats.SWEEP_4,
+    formats.SWEEP_3,
+    formats.SWEEP_2,
+)
 FORMATS = (*CURRENT_FORMATS, "roamcheck-sweep/1")
 T = TypeVar("T")
 
@@ -173,10 +179,11 @@ def make_manifest(kind: str, asked: Mapping[str, Any], questions: int) -> dict[s
     the number of configurations.
     """
     inputs = {"version": version(), **asked}
-    markers = {CLOSURE: formats.SWEEP, DEVIATIONS: formats.SWEEP, HUNT: formats.SWEEP_4}
+    markers = {CLOSURE: formats.SWEEP_5, DEVIATIONS: formats.SWEEP_5, HUNT: formats.SWEEP_4}
     marker = markers.get(kind, formats.SWEEP_2)
-    # Older releases would take inherited failures for findings, and a network for a protocol.
-    if asked.get("regressions") or (kind == HUNT and "nodes" in asked):
+    if asked.get("regressions"):  # older releases would take inherited failures for findings
+        marker = formats.SWEEP_5
+    if kind == HUNT and "nodes" in asked:  # they would clear a property that was never judged
         marker = formats.SWEEP
     return {"format": marker, "kind": kind, "asked": inputs, "questions": questions}
 

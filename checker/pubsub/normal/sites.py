@@ -14,6 +14,7 @@ import sys
 import warnings
 from collections.abc import Collection
 from functools import lru_cache
+from io import TextIOWrapper
 from itertools import islice
 from types import FrameType
 
@@ -122,7 +123,8 @@ class UseSite:
                 function = self.resolved(node.func)
                 if function is print:
                     files = (self.resolved(k.value) for k in node.keywords if k.arg == "file")
-                    return all(file in (sys.stdout, sys.stderr) for file in files)
+                    # A variant could read the text back from a buffer of its own.
+                    return all(isinstance(file, TextIOWrapper) for file in files)
                 if module_origin(getattr(function, "__module__", "builtins")) is Origin.DIAGNOSTIC:
                     return True
             if isinstance(node, ast.NamedExpr):

@@ -447,12 +447,14 @@ class NormalArrays:
         self,
         marks: _U64,
         load: _U32,
+        is_marked: _U8,
         limit: int,
         needs: _U64,
         unless: _U64,
         rewritten: _I32,
         keys: _U64,
         total: _U64,
+        marked: _U32,
     ) -> None: ...
 
 def normalise_rows(form: NormalArrays, rows: _Rows, todo: _U32) -> int: ...

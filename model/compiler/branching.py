@@ -80,7 +80,8 @@ class NodeAction(BranchingAction):
         for k, slot in enumerate(reads):
             slots[names[slot]] = values[k]
         if layout.wraps_nodes:
-            slots = {name: layout.wrap_node(name, value) for name, value in slots.items()}
+            for name in slots.keys() & layout.nodes.keys():
+                slots[name] = layout.wrap_node(name, slots[name])
         if layout.step_checks is None:
             runs = layout.link_orders.run(self.act, slots, message)
         else:
@@ -163,7 +164,7 @@ class NodeAction(BranchingAction):
             try:
                 for k, slot in enumerate(reads):
                     new = after[layout.names[slot]]
-                    if layout.wraps_nodes:
+                    if layout.wraps_nodes and new is not values[k]:
                         new = layout.unwrap_node(new)
                     # The dequeue has changed the slot `takes`, so even its old value is a write.
                     if new is not values[k] or slot == footprint.takes:

@@ -15,22 +15,30 @@ cdef class NormalArrays:
 
     cdef const u64[:, ::1] marks  # [value, word]
     cdef const u32[::1] load  # [value]
+    cdef const u8[::1] is_marked  # [value] whether it has a mark or a load
     cdef u32 limit
     cdef const u64[:, ::1] needs  # [rule, word]
     cdef const u64[:, ::1] unless  # [rule, word]
     cdef i32[:, ::1] rewritten  # [value, rule]
     cdef const u64[:, ::1] keys  # [value, renaming]
     cdef u64[::1] total  # [word]
+    # The slots of the current state that matter to the rules. Most others are empty channels.
+    cdef u32[::1] marked
+    cdef u64[256] normal_totals  # by hash: those of one word to which no rule has applied
 
-    def __init__(self, marks, load, limit, needs, unless, rewritten, keys, total):
+    def __init__(
+        self, marks, load, is_marked, limit, needs, unless, rewritten, keys, total, marked
+    ):
         self.marks = marks
         self.load = load
+        self.is_marked = is_marked
         self.limit = limit
         self.needs = needs
         self.unless = unless
         self.rewritten = rewritten
         self.keys = keys
         self.total = total
+        self.marked = marked
 
 
 cdef inline bint share_a_mark(const u64 *first, const u64 *second, i64 words) noexcept nogil:
@@ -41,49 +49,114 @@ cdef inline bint share_a_mark(const u64 *first, const u64 *second, i64 words) no
     return shared != 0
 
 
-cdef inline i64 first_rule(NormalArrays form, const u32 *row, i64 slots) noexcept nogil:
+cdef inline i64 list_marked(NormalArrays form, const u32 *row, i64 slots) noexcept nogil:
+    """Fill `form.marked` for a state, and return how many slots it has."""
+    cdef const u8 *is_marked = &form.is_marked[0]
+    cdef u32 *marked = &form.marked[0]
+    cdef i64 count = 0
+    cdef i64 slot
+    for slot in range(slots):
+        marked[count] = slot
+        count += is_marked[row[slot]]
+    return count
+
+
+cdef inline i64 list_slot(
+    NormalArrays form, const u32 *parent, i64 slot, i64 known, i64 count
+) noexcept nogil:
+    """Add a slot to the `count` in `form.marked`, of which the first `known` are the parent's."""
+    cdef i64 k
+    if form.is_marked[parent[slot]]:
+        return count
+    for k in range(known, count):
+        if form.marked[k] == slot:
+            return count
+    form.marked[count] = slot
+    return count + 1
+
+
+cdef inline i64 list_written(
+    TableArrays tables, NormalArrays form, const u32 *parent, i64 reaction, i64 known
+) noexcept nogil:
+    """Add the slots that a reaction writes to the parent's marked ones, and count them all."""
+    cdef const i32 *columns = &tables.reactions[reaction, 0]
+    cdef i64 count = known
+    cdef i64 k
+    if columns[<int>TAKES] >= 0:
+        count = list_slot(form, parent, columns[<int>TAKES], known, count)
+    for k in range(columns[<int>CHANGES], columns[CHANGES + 1]):
+        count = list_slot(form, parent, tables.change[k, 0], known, count)
+    for k in range(columns[<int>APPENDS], columns[APPENDS + 1]):
+        count = list_slot(form, parent, tables.append[k, 0], known, count)
+    return count
+
+
+cdef inline i64 first_rule(NormalArrays form, const u32 *row, i64 count) noexcept nogil:
     """Return the first rule that applies to a state, or -1 if that is in normal form."""
     cdef i64 words = form.marks.shape[1]
     cdef const u64 *marks = &form.marks[0, 0]
     cdef u64 *total = &form.total[0]
+    cdef const u32 *loads = &form.load[0]
+    cdef const u32 *marked = &form.marked[0]
     cdef u64 load = 0
-    cdef u64 combined
-    cdef i64 slot, word, rule
-    for slot in range(slots):
-        load += form.load[row[slot]]
-    for word in range(words):
-        combined = 0
-        for slot in range(slots):
-            combined |= marks[row[slot] * words + word]
-        total[word] = combined
-    total[0] |= LOADED if load >= form.limit else NOT_LOADED
+    cdef u64 combined = 0
+    cdef i64 k, word, rule
+    for k in range(count):
+        load += loads[row[marked[k]]]
+        combined |= marks[row[marked[k]] * words]
+    total[0] = combined | (LOADED if load >= form.limit else NOT_LOADED)
+    cdef u64 *normal = &form.normal_totals[spread_bits(total[0]) >> 56]
+    if words == 1 and normal[0] == total[0]:
+        return -1
+    for word in range(1, words):
+        total[word] = 0
+        for k in range(count):
+            total[word] |= marks[row[marked[k]] * words + word]
     for rule in range(form.needs.shape[0]):
         if share_a_mark(total, &form.needs[rule, 0], words):
             if not share_a_mark(total, &form.unless[rule, 0], words):
                 return rule
+    normal[0] = total[0]
     return -1
 
 
-cdef inline bint normalise(NormalArrays form, u32 *row, i64 slots) noexcept nogil:
+cdef inline bint normalise(NormalArrays form, u32 *row, i64 count) noexcept nogil:
     """Apply the rules until none is left. On a miss, return False before its rule changes `row`."""
     cdef i64 words = form.marks.shape[1]
-    cdef i64 rule = first_rule(form, row, slots)
-    cdef i64 slot
+    cdef i64 rule = first_rule(form, row, count)
+    cdef i64 k, slot
     cdef bint is_known
     while rule >= 0:
         is_known = True
-        for slot in range(slots):
+        for k in range(count):
+            slot = form.marked[k]
             if share_a_mark(&form.marks[row[slot], 0], &form.needs[rule, 0], words):
                 if form.rewritten[row[slot], rule] < 0:
                     form.rewritten[row[slot], rule] = REWRITE_WANTED
                     is_known = False
         if not is_known:
             return False
-        for slot in range(slots):
+        for k in range(count):
+            slot = form.marked[k]
             if share_a_mark(&form.marks[row[slot], 0], &form.needs[rule, 0], words):
                 row[slot] = form.rewritten[row[slot], rule]
-        rule = first_rule(form, row, slots)
+        rule = first_rule(form, row, count)
     return True
+
+
+cdef inline void set_slot(
+    NormalArrays form, u32 *row, i64 slot, u32 value, u64 *sums
+) noexcept nogil:
+    """Change a slot, and with it the fingerprint of each renaming."""
+    cdef const u64 *old
+    cdef const u64 *new
+    cdef i64 k
+    if row[slot] != value:
+        old = &form.keys[row[slot], 0]
+        new = &form.keys[value, 0]
+        for k in range(form.keys.shape[1]):
+            sums[k] ^= old[k] ^ new[k]
+        row[slot] = value
 
 
 cdef inline void sum_keys(NormalArrays form, const u32 *row, i64 slots, u64 *sums) noexcept nogil:
@@ -111,9 +184,11 @@ def normalise_rows(NormalArrays form not None, u32[:, ::1] rows, u32[::1] todo):
     """Normalise the rows `todo` in place. Move those with a miss to its front, and count them."""
     cdef i64 unfinished = 0
     cdef i64 i
+    cdef u32 *row
     with nogil:
         for i in range(todo.shape[0]):
-            if not normalise(form, &rows[todo[i], 0], rows.shape[1]):
+            row = &rows[todo[i], 0]
+            if not normalise(form, row, list_marked(form, row, rows.shape[1])):
                 todo[unfinished] = todo[i]
                 unfinished += 1
     return unfinished
@@ -154,26 +229,28 @@ def fingerprint_successors(
     cdef u64 *after = &sums[1, 0]
     cdef const u32 *parent
     cdef i64 unfinished = 0
-    cdef i64 i, r, j, slot, k
+    cdef i64 i, r, j, slot, k, known, count
     cdef bint is_finished
     cdef RowSummary unused = RowSummary(0, 0)
     with nogil:
         for i in range(todo.shape[0]):
             r = todo[i]
             parent = &rows[r, 0]
-            sum_keys(form, parent, slots, before)
+            if i == 0:
+                memcpy(row, parent, slots * sizeof(u32))
+                sum_keys(form, row, slots, before)
+            for slot in range(slots):  # consecutive rows are relatives, and differ in few slots
+                set_slot(form, row, slot, parent[slot], before)
+            known = list_marked(form, parent, slots)
             is_finished = True
             for j in range(start[r], start[r] + size[r]):
-                memcpy(row, parent, slots * sizeof(u32))
                 apply_reaction(tables, row, reaction[j], &unused)
-                if not normalise(form, row, slots):
-                    is_finished = False
-                    continue
+                count = list_written(tables, form, parent, reaction[j], known)
+                is_finished &= normalise(form, row, count)
                 memcpy(after, before, renamings * sizeof(u64))
-                for slot in range(slots):
-                    if row[slot] != parent[slot]:
-                        for k in range(renamings):
-                            after[k] ^= form.keys[row[slot], k] ^ form.keys[parent[slot], k]
+                for k in range(count):  # to undo a change toggles the same keys as to make it
+                    slot = form.marked[k]
+                    set_slot(form, row, slot, parent[slot], after)
                 fingerprints[j, 0] = orbit_fingerprint(after, renamings)
             if not is_finished:
                 todo[unfinished] = r

@@ -46,6 +46,7 @@ class ValueTable:
         self.values = memos.steps.values
         self.value_ids = memos.steps.value_ids  # by slot and identity
         self.slots: list[Slot] = []  # by value
+        self._by_address: dict[int, int] = {}  # a memoized handler returns the very same object
         self.fingerprints = Fingerprints()
         self.messages: list[SlotItem] = []
         self._message_ids: dict[tuple[Slot, str], int] = {}
@@ -64,7 +65,9 @@ class ValueTable:
 
     def intern(self, slot: Slot, value: Value) -> int:
         """Return the id of a value of state variable `slot`, assigning one if the value is new."""
-        value_id = self.value_ids[slot].get(identity(value))
+        value_id = self._by_address.get(id(value))
+        if value_id is None or self.slots[value_id] != slot:
+            value_id = self.value_ids[slot].get(identity(value))
         return self._add_value(slot, value) if value_id is None else value_id
 
     def row(self, state: State) -> list[int]:
@@ -85,6 +88,7 @@ class ValueTable:
             head = self._intern_message(slot, value[0])
         value_id = self.memos.steps.intern(slot, value)
         self._add_columns(slot, key, head, tail)
+        self._by_address[id(self.values[value_id])] = value_id
         return value_id
 
     def _assign_key(self, slot: Slot, value: Value) -> tuple[int, ...]:

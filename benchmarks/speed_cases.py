@@ -144,6 +144,6 @@ CASES: dict[str, Case | Sampling] = {
         exit_code=1,
     ),
     "closure": Case(
-        "--protocol=mft-pubsub-r", "", 1_698_604, options="--brokers 3 --concurrent-moves 2"
+        "--protocol=mft-pubsub-r", "", 1_378_477, options="--brokers 3 --concurrent-moves 2"
     ),
 }

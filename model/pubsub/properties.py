@@ -160,7 +160,7 @@ def _with_event_sources(world: World, subscriber: int) -> tuple[int, ...]:
 def universe_of(world: World) -> p.DeclaredNames:
     """Return all names that the scenario declares."""
     return p.DeclaredNames(
-        frozenset(world.broker),
+        world.broker_names(),
         frozenset(world.subscriber),
         frozenset(world.publisher),
         frozenset(FilterId(name) for name, _ in world.scenario.filters),

@@ -195,6 +195,10 @@ class World(NodeLayout):
             *((HALF_OPEN, *end) for end in half_open),
         ]
 
+    def broker_names(self) -> frozenset[BrokerId]:
+        """Return what a well-formed state or message may call a broker."""
+        return frozenset(self.broker)
+
     def possible_brokers(self, client: str) -> tuple[BrokerId, ...]:
         """Return the brokers to which a client may ever attach."""
         return tuple(b for b, visitors in self.visitors.items() if client in visitors)

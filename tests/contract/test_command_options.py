@@ -138,14 +138,14 @@ FORMS = [
     ),
     Form(
         "check --brokers 2 --concurrent-moves 1",
-        refused=f"{NOT_IN_SCOPES} engine checkpoint resume workers fingerprint-bits counts cost"
+        refused=f"{NOT_IN_SCOPES} engine checkpoint resume fingerprint-bits counts cost"
         f" losses repeats periods audit deviations {SPARK}",
         warned="unordered at-most yes",
         reaches={
             f"{COMMAND}.papers.closure.load_closure": (
                 f"{SCENARIO_ONLY} world property brokers subscribers filters events kinds {OVERLAP}"
             ),
-            f"{COMMAND}.papers.closure.check_scopes": "no-reduction without max-memory strict",
+            f"{COMMAND}.papers.closure.check_scopes": "workers no-reduction without max-memory strict",
             f"{COMMAND}.papers.closure.HuntOutput": "first",
             f"{COMMAND}.papers.closure.TimeLimit": "seconds",
             f"{COMMAND}.papers.closure.check_sizes": "debug",

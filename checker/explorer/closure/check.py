@@ -39,7 +39,15 @@ from .result import ClosureResult, ClosureStats, ScopeResult
 from .scopes import NAME, ClosureSystem, Scope, moves_of
 from .unreached import VariantLines, never_run
 
-SUPPORTED_OPTIONS = ("max_states", "max_depth", "max_memory", "first", "reduce", "strict")
+SUPPORTED_OPTIONS = (
+    "max_states",
+    "max_depth",
+    "max_memory",
+    "first",
+    "reduce",
+    "strict",
+    "workers",
+)
 INTERNAL_OPTIONS = ("warn_only", "takes_all_cores")  # a command sets them; they have no flag
 NOT_WITH_SIZES = "does not apply to a check of every small network"
 

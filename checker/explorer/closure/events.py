@@ -10,6 +10,7 @@ from typing import Any
 
 from roamcheck.checker.explorer.hunts.universe import FILTER_NAMES, MATCHED, attributes_of
 from roamcheck.checker.pubsub.config import ScenarioConfig
+from roamcheck.checker.pubsub.normal.event_premise import WITNESS_COUNTS
 from roamcheck.checker.pubsub.normal.form import event_records, events_in
 from roamcheck.checker.pubsub.normal.numbers import declarations
 from roamcheck.model.interface import (
@@ -50,10 +51,10 @@ class EventNames:
         fresh = self.fresh_names(Counter(self.names), above=LAST_NAME_IN_PLAY)
         self.aliases = {e: names[0] for e, names in fresh.items()}
         highest = max(int(e[1:]) for e in self.aliases.values())
-        self.finished = f"e{highest + 1}"
+        self.finished = [f"e{highest + 1 + k}" for k in range(max(WITNESS_COUNTS))]
 
     def declared(self) -> tuple[ScenarioEvent, ...]:
-        names = (*self.names, *self.aliases.values(), self.finished)
+        names = (*self.names, *self.aliases.values(), *self.finished)
         return tuple(ScenarioEvent(e, PUBLISHER, attributes_of(e)) for e in names)
 
     @staticmethod

@@ -1,7 +1,7 @@
 """The model of all networks of some sizes: the scenarios' own steps, and moves that never run out.
 
-The budget slot holds how many moves may still overlap. A move takes one, and only the normal form
-gives it back. So the scopes of one size differ only in their normal form, and share their tables.
+The bound on moves is a matter of the normal form (`allowance.py`). So the scopes of one size differ
+only in that form, and share their tables.
 """
 
 from __future__ import annotations
@@ -11,15 +11,21 @@ from contextlib import contextmanager
 from dataclasses import replace
 from functools import partial
 from itertools import combinations, permutations, product
-from typing import Any
+from typing import Any, NamedTuple
 
-from roamcheck.checker.core.search.normal_form import LOADED, NOT_LOADED, NormalForm, Rule
+from roamcheck.checker.core.search.normal_form import NormalForm
 from roamcheck.checker.explorer.hunts.hunt import Hunt
 from roamcheck.checker.explorer.hunts.network import initial_slots
 from roamcheck.checker.explorer.hunts.runs import Placement, RunStep, Setup
 from roamcheck.checker.explorer.hunts.steps import define_move
 from roamcheck.checker.explorer.hunts.universe import FILTER_NAMES, universe
-from roamcheck.checker.pubsub.normal.form import EventRules, Marks, NumberRules, Reduction
+from roamcheck.checker.pubsub.normal.form import (
+    EventRules,
+    FormerBrokerRules,
+    Marks,
+    NumberRules,
+    Reduction,
+)
 from roamcheck.checker.pubsub.normal.names import BrokerSymmetry
 from roamcheck.checker.pubsub.normal.premises import Premises
 from roamcheck.checker.pubsub.system import ScenarioSystem
@@ -33,9 +39,10 @@ from roamcheck.model.pubsub.world import World
 from roamcheck.nodes.guards.functions import FunctionGuards
 from roamcheck.spec.state import Broker
 
+from .allowance import NOTHING, Allowance, AllowanceRules
 from .events import PUBLISHER, EventNames, memory_property
 from .publishing import publication_steps
-from .scopes import Scope, moves_of
+from .scopes import Scope, Sizes, moves_of
 from .unreached import VariantLines
 from .views import with_views
 from .world import ScopeWorld
@@ -44,10 +51,6 @@ from .world import ScopeWorld
 # each failure of a link can double the copies of an event, and the states never end.
 MAX_COPIES = 1
 KINDS_BY_ACTION = {"detach": "client-move", "attach": "join"}  # the others are named alike
-
-
-def spend(left: int) -> int | Disabled:
-    return left - 1 if left else Disabled("few moves overlap")
 
 
 def needs_leaders(hunt: Hunt, protocol_reroots: bool) -> bool:
@@ -63,15 +66,24 @@ def needs_leaders(hunt: Hunt, protocol_reroots: bool) -> bool:
     return reroots and "merge" in kinds
 
 
+class ModelKey(NamedTuple):
+    """All that the steps of a scope depend on, besides the hunt."""
+
+    sizes: Sizes
+    varies_events: bool
+    has_leaders: bool
+    publisher_stays: bool  # it can be attached between two steps
+
+
 class ScopeModel:
     """The steps of one size. Fire them within `guarded`."""
 
-    def __init__(self, hunt: Hunt, scope: Scope, has_leaders: bool) -> None:
+    def __init__(self, hunt: Hunt, scope: Scope, key: ModelKey) -> None:
         """The bound of `scope` does not matter."""
         self.hunt = hunt
         self.sizes = sizes = scope.sizes
-        self.has_leaders = has_leaders
-        self.key = sizes, scope.varies_events, has_leaders
+        self.has_leaders = key.has_leaders
+        self.key = key
         self.events = EventNames(scope)
         scenario = universe(sizes.brokers, sizes.subscribers, events=0)
         scenario = replace(
@@ -97,11 +109,16 @@ class ScopeModel:
         self.bounds_copies = world.layered or bool(world.doubtful_channels)
         base = build(world, hunt.config.properties)
         kinds = moves_of(hunt)
-        cost = world.budget, spend
+        cost = world.budget, Allowance.after_move
         steps = [with_timer_hint(world, step) for step in base.steps if self.is_kept(step)]
-        steps += publication_steps(world, base, self.events, cost, "publisher-move" in kinds)
+        if "publisher-move" in kinds:
+            steps += publication_steps(
+                world, base, self.events, visits=True, stays=key.publisher_stays
+            )
+        if key.publisher_stays:
+            steps += publication_steps(world, base, self.events, visits=False, stays=True)
         for move in self.moves(kinds):
-            steps += action_steps(world, move, spend)
+            steps += action_steps(world, move, Allowance.after_move)
         world.factory.dynamic_footprints.update(delivery_hints(world, steps))
         self.model = replace(
             base,
@@ -129,8 +146,8 @@ class ScopeModel:
         """Return whether a step of the scenario is the protocol's, or a loss that is a move."""
         nodes = dict(step.arguments).values()
         if PUBLISHER in nodes:
-            # A publication has the rest. Only a crash can part a publisher from its broker.
-            return step.action == "notice" and "publisher-move" not in self.hunt.kinds
+            # A publication has the rest.
+            return step.action == "notice" and self.key.publisher_stays
         if step.kind is StepKind.LOSS:
             return step.action in moves_of(self.hunt)
         return step.kind is StepKind.PROTOCOL
@@ -139,8 +156,10 @@ class ScopeModel:
         world = self.world
         filters = FILTER_NAMES[: self.sizes.filters]
         # A client that a crash has cut off comes back, even if it never moves by itself.
-        clients = [*world.subscriber, *(() if "publisher-move" in kinds else (PUBLISHER,))]
+        clients = [*world.subscriber, *(world.publisher if self.key.publisher_stays else ())]
         steps: list[RunStep] = [("attach", c, b) for c in clients for b in world.broker]
+        if self.key.publisher_stays and "publisher-move" in kinds:
+            steps.append(("detach", PUBLISHER, ""))
         for s in world.subscriber:
             steps += [("detach", s, "")] if "client-move" in kinds else []
             for do in filter(kinds.__contains__, ("subscribe", "unsubscribe")):
@@ -168,17 +187,20 @@ class ScopeModel:
         wants = [each for n in range(len(filters) + 1) for each in combinations(filters, n)]
         homes = [*brokers, *((None,) if "join" in kinds else ())]
         placements = [Placement(home, each) for home in homes for each in wants]
+        publisher_homes: list[str | None] = [None] if "publisher-move" in kinds else []
+        if self.key.publisher_stays:
+            publisher_homes += brokers
         return [
             Setup(parents, dict(zip(self.world.subscriber, placed, strict=True)), {PUBLISHER: home})
             for parents in forests(brokers, "merge" in kinds, is_symmetric)
             for placed in product(placements, repeat=self.sizes.subscribers)
-            for home in ([None] if "publisher-move" in kinds else brokers)
+            for home in publisher_homes
         ]
 
     def state_of(self, setup: Setup) -> State:
         world = self.world
         slots = initial_slots(world, setup)
-        slots[BUDGET] = 0  # the normal form grants the moves
+        slots[BUDGET] = NOTHING  # the normal form grants the moves
         if not self.has_leaders:
             slots[GROUND] = leaderless(slots[GROUND])
         return tuple(
@@ -187,26 +209,28 @@ class ScopeModel:
         )
 
     def form(
-        self, scope: Scope, reductions: Collection[Reduction], properties: Collection[str]
+        self,
+        scope: Scope,
+        reductions: Collection[Reduction],
+        properties: Collection[str],
+        max_publications: int | None = None,
     ) -> NormalForm:
         """Return the normal form that has these reductions, and preserves these properties."""
         mark = Marks()
-        most = 1 if scope.counts_pending else scope.overlap
-        rules = [Rule(mark["has moved"], unless=LOADED, rewrite=lambda slot, left: most)]
-        if scope.counts_pending:
-            rules.append(Rule(mark["may move"], unless=NOT_LOADED, rewrite=lambda slot, left: 0))
+        allowance = AllowanceRules(scope, max_publications, mark)
+        former = FormerBrokerRules(reductions, mark)
         numbers = NumberRules(self.world, reductions, mark)
         reused = self.events.names if Reduction.EVENTS in reductions else ()
         events = EventRules(self.world, reused, mark, properties)
 
         def marks(slot: Slot, value: Any) -> int:
             if slot == self.world.budget:
-                return (mark["has moved"] if value < most else 0) | (value and mark["may move"])
-            return numbers.marks(slot, value) | events.marks(slot, value)
+                return allowance.marks(value)
+            return numbers.marks(slot, value) | events.marks(slot, value) | former.marks(value)
 
         limit = scope.overlap if scope.counts_pending else 1
         return NormalForm(
-            rules=[*rules, *events.rules(), *numbers.rules()],
+            rules=[*allowance.rules(), *former.rules(), *events.rules(), *numbers.rules()],
             marks=marks,
             load=partial(self.load, limit),
             limit=limit,
@@ -229,6 +253,8 @@ class ScopeModel:
 
 def kind_of(step: Step) -> str:
     """Return a move's name in `--kinds`."""
+    if PUBLISHER in dict(step.arguments).values():
+        return "publisher-move"
     if step.action == "crash":
         return f"crash-{dict(step.arguments)['state']}"
     return KINDS_BY_ACTION.get(step.action, step.action)

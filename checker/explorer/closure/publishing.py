@@ -1,15 +1,17 @@
 """The one step in which an event of a scope is published.
 
-A publisher with a state of its own would multiply the states, and show nothing new: an event that
-waits on its link is an event that is published later. So one step is composed of the publisher's
-real steps, from its arrival to its departure.
+An event that waits on the publisher's link is an event that is published later. So one step is
+composed of the publisher's real steps, until the broker has handled the event. A publisher that is
+not attached *visits*: that step also has its arrival and its departure. Unless a broker can tell
+whether the publisher is there, visits are enough, which saves most of the states.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
 from functools import partial
+from itertools import count
 from typing import Any
 
 from roamcheck.checker.explorer.hunts.runs import RunStep
@@ -30,7 +32,10 @@ from roamcheck.model.interface import (
 from roamcheck.model.pubsub.build import action_steps
 from roamcheck.model.pubsub.world import World
 
+from .allowance import Allowance
 from .events import PUBLISHER, EventNames
+
+VISITOR = "visitor"
 
 
 def publisher_moves(b: str, event: str, visits: bool) -> list[RunStep]:
@@ -40,30 +45,33 @@ def publisher_moves(b: str, event: str, visits: bool) -> list[RunStep]:
 
 
 def publication_steps(
-    world: World, base: Model, events: EventNames, cost: Any, visits: bool
+    world: World, base: Model, events: EventNames, visits: bool, stays: bool
 ) -> Iterator[Step]:
     """Yield the step for each broker and event. Unless it `visits`, the publisher is there."""
+    cost = world.budget, Allowance.after_publication
     for b in world.broker:
-        link = PublisherLink(world, base, b, visits)
+        link = PublisherLink(world, base, b, visits, stays)
         for alike in events.alike:
             for k, event in enumerate(alike):
                 moves = [define_move(world, move) for move in publisher_moves(b, event, visits)]
                 parts = [next(action_steps(world, move, cost=None)) for move in moves]
-                act = partial(link.publish, parts, alike[:k], events.in_play)
-                arguments = ("broker", b), ("event", event)
+                footprint = partial(link.footprint_for, alike[:k], events.in_play)
+                act = partial(link.publish, parts, footprint)
+                arguments = ("broker", b), ("event", event), ("as", VISITOR if visits else "client")
+                world.factory.dynamic_footprints["publish", arguments] = link.publisher, footprint
                 yield Step("publish", arguments, StepKind.ENVIRONMENT, act, link.footprint, cost)
 
 
 class PublisherLink:
     """Fires the steps between the publisher and one broker, on a state that has little else."""
 
-    def __init__(self, world: World, base: Model, b: str, visits: bool) -> None:
+    def __init__(self, world: World, base: Model, b: str, visits: bool, stays: bool) -> None:
         self.b = b
         self.visits = visits
         self.publisher = world.slot[PUBLISHER]
         reads, appends = world.handler_accesses(b, PUBLISHER)
         flags: list[SlotName] = (
-            [] if visits else [(HALF_OPEN, PUBLISHER, b), (HALF_OPEN, b, PUBLISHER)]
+            [(HALF_OPEN, PUBLISHER, b), (HALF_OPEN, b, PUBLISHER)] if stays else []
         )
         self.flags = world.factory.footprint((flags, [])).reads
         appends = [*appends, *(("back", *c) for c in world.return_channels if c[0] == b)]
@@ -82,17 +90,24 @@ class PublisherLink:
             if step.kind is StepKind.PROTOCOL and {*dict(step.arguments).values()} == {b, PUBLISHER}
         ]
 
-    def publish(
-        self, moves: Sequence[Step], earlier: Sequence[str], in_play: int, context: StepContext
-    ) -> Disabled | None:
+    def footprint_for(
+        self, earlier: Sequence[str], in_play: int, publisher: Any
+    ) -> Footprint | Disabled:
         """`earlier` are the names with the same filters, which are used first."""
-        publisher = context[self.publisher]
         if len(publisher.published) >= in_play or not set(earlier) <= set(publisher.published):
             return Disabled("few events are in play")
-        is_there = publisher.broker == self.b and not any(context[flag] for flag in self.flags)
-        if not self.visits and not is_there:
+        if not self.visits and publisher.broker != self.b:
             return Disabled(f"{PUBLISHER} is attached to {self.b}")
-        state: State = tuple([context.get(slot, blank) for slot, blank in enumerate(self.blank)])
+        return self.footprint
+
+    def publish(
+        self, moves: Sequence[Step], guard: Callable[[Any], object], context: StepContext
+    ) -> Disabled | None:
+        if isinstance(disabled := guard(context[self.publisher]), Disabled):
+            return disabled
+        if any(context[flag] for flag in self.flags):
+            return Disabled(f"{PUBLISHER} and {self.b} have detected that their link is down")
+        state: State = tuple(map(context.get, count(), self.blank))
         for move in moves:
             after = fire(self.model, move, state)
             if isinstance(after, Disabled):

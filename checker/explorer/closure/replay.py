@@ -17,7 +17,7 @@ from roamcheck.model.interface import Step
 
 from .events import PUBLISHER
 from .model import ScopeModel
-from .publishing import publisher_moves
+from .publishing import VISITOR, publisher_moves
 
 
 class RealRun:
@@ -58,10 +58,10 @@ class RealRun:
         arguments = dict(step.arguments)
         if step.action == "publish":
             event = self.names[arguments["event"]].pop(0)
-            visits = "publisher-move" in self.model.hunt.kinds
+            visits = arguments["as"] == VISITOR
             for move in publisher_moves(arguments["broker"], event, visits):
                 yield move
-                yield from pending(network, PUBLISHER)
+                yield from pending(network, PUBLISHER, arguments["broker"])
         elif step.action == "link-down":
             u, v = arguments["link"].split("–")
             yield "link-down", u, v
@@ -80,7 +80,7 @@ class RealRun:
             yield from pending(network, "turn")
 
 
-def pending(network: RunningNetwork, word: str) -> Iterator[RunStep]:
-    """Yield an enabled step with this action or node, for as long as there is one."""
-    while not network.is_over and (steps := [step for step in network.enabled if word in step]):
+def pending(network: RunningNetwork, *words: str) -> Iterator[RunStep]:
+    """Yield an enabled step with this action or these nodes, for as long as there is one."""
+    while not network.is_over and (steps := [*filter({*words}.issubset, network.enabled)]):
         yield steps[0]

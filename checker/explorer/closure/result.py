@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Iterator, Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any
 
@@ -31,6 +31,8 @@ class ScopeResult:
     fired: Collection[str] = ()  # the kinds of move
     has_owed_event: bool = False
     without_subject: Collection[str] = ()  # the variant's properties that match no nodes
+    echo: str | None = None  # the kind of message for whose sake publications are counted
+    max_publications: int | None = None  # between two moments of rest
     max_copies: int | None = None  # of an event in a queue, if that bound has held a move back
     remembers: str | None = None  # which node keeps a finished event
     warnings: Collection[str] = ()  # of a variant's guards
@@ -39,12 +41,27 @@ class ScopeResult:
     def is_closed(self) -> bool:
         return self.why_open is None
 
+    def despite(self, doubts: Mapping[Reduction, str]) -> ScopeResult:
+        """Return this result as a pass that rests on doubtful premises."""
+        warnings = [
+            f"the pass relies on {reduction.value}, which may hide a bug: {why}"
+            for reduction, why in doubts.items()
+        ]
+        return replace(
+            self, why_open=None, refuted={**self.refuted}, warnings=(*self.warnings, *warnings)
+        )
+
     def lines(self) -> Iterator[str]:
         yield f"{'closed' if self.is_closed else 'not closed'}: {self.scope}"
         counts = f"{plural(self.states, 'state')}, {self.rest_states:,} at rest"
         yield f"  {counts}; {self.seconds:.1f} s"
         for reduction, why in self.refuted.items():
             yield f"  searched without {reduction.value}: {why}"
+        if self.max_publications is not None:
+            yield (
+                f"  at most {plural(self.max_publications, 'publication')} between two moments of"
+                f" rest, since {self.echo} answers an event without naming it"
+            )
         if self.max_copies is not None:
             yield f"  no more moves once a queue has over {self.max_copies} copy of an event"
         if not self.is_closed:
@@ -60,6 +77,7 @@ class ScopeResult:
             "seconds": round(self.seconds, 3),
             "reductions": [each.value for each in Reduction if each in self.reductions],
             "refuted": {each.value: why for each, why in self.refuted.items()},
+            "max_publications": self.max_publications,
             "max_copies": self.max_copies,
             "moves_fired": sorted(self.fired),
         }

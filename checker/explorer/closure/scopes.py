@@ -96,7 +96,7 @@ class ClosureSystem(HuntSystem):
             f"every network of {', '.join(sizes)} in play at a time",
             *dict.fromkeys(map(describe_bound, self.scopes)),
             f"moves: {', '.join(moves_of(self.hunt))}",
-            *limits_of(self.hunt, self.scopes[-1].sizes),
+            *limits_of(self.scopes[-1].sizes),
         ]
 
 
@@ -106,7 +106,10 @@ def describe_bound(scope: Scope) -> str:
             f"any number of moves, each while fewer than {scope.overlap} messages or detections"
             " are pending"
         )
-    return f"any number of moves, at most {scope.overlap} between two moments of rest"
+    return (
+        f"any number of moves, at most {scope.overlap} between two moments of rest,"
+        " not counting publications"
+    )
 
 
 def moves_of(hunt: Hunt) -> tuple[str, ...]:
@@ -115,12 +118,9 @@ def moves_of(hunt: Hunt) -> tuple[str, ...]:
     return ("publish", *hunt.kinds, *(("lose",) if is_lossy else ()))
 
 
-def limits_of(hunt: Hunt, sizes: Sizes) -> list[str]:
+def limits_of(sizes: Sizes) -> list[str]:
     """Return what the networks of a scope cannot do, although a scenario can."""
-    if "publisher-move" in hunt.kinds:
-        limits = ["one publisher attaches to any broker, publishes and leaves, in one step"]
-    else:
-        limits = ["one publisher hands each event to its broker in one step"]
+    limits = ["one publisher hands each event to its broker in one step"]
     if sizes.filters == len(FILTER_NAMES):
         limits.append(f"no event matches {FILTER_NAMES[-1]} alone")
     return limits

@@ -2,7 +2,8 @@
 
 A search with all reductions comes first, even if an earlier scope has refuted a premise: it is the
 quickest way to a failure, and a failure is confirmed with real numbers. The premises matter only
-for a pass. If one fails, the scope is searched again without its reduction.
+for a pass. If one fails, the scope is searched again without its reduction. If that cannot close
+it, a premise that was merely in `Doubt` leaves the earlier pass, with a warning.
 """
 
 from __future__ import annotations
@@ -21,19 +22,23 @@ from roamcheck.checker.core.engines.compiled.storage.store import StoreError
 from roamcheck.checker.core.engines.compiled.termination import check_termination
 from roamcheck.checker.core.search.reference import StopSearch
 from roamcheck.checker.core.support.collector import gc_disabled
+from roamcheck.checker.core.support.forks import CAN_FORK
 from roamcheck.checker.core.support.options import UNREDUCED, EngineOptions
 from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
 from roamcheck.checker.core.verdicts.verdict import Progress
 from roamcheck.checker.explorer.hunts.findings import SeedFinding, finding_of
 from roamcheck.checker.explorer.hunts.hunt import Hunt
 from roamcheck.checker.explorer.hunts.monitor import NEVER_AT_REST
+from roamcheck.checker.pubsub.normal.calls import Doubt
 from roamcheck.checker.pubsub.normal.form import READS_RECORDS, Reduction
 from roamcheck.checker.pubsub.normal.number_premise import early_number
 from roamcheck.model.interface import SCENARIO_SEMANTICS, StepKind
+from roamcheck.spec.repaired.state import ArrowBroker
 
+from .allowance import first_echo
 from .events import FORGETS_EVENTS, who_remembers
 from .growth import growing_part
-from .model import MAX_COPIES, ScopeModel, kind_of, needs_leaders
+from .model import MAX_COPIES, ModelKey, ScopeModel, kind_of, needs_leaders
 from .replay import RealRun
 from .result import ScopeResult
 from .scopes import Scope, Sizes
@@ -41,7 +46,7 @@ from .scopes import Scope, Sizes
 # A search that may be endless gets this many more states, unless the user has set a limit.
 DOUBTFUL_STATES = 500_000
 # Without these, the states are still finite, but more numerous by about this factor.
-STATES_SAVED = {Reduction.NAMES: 24, Reduction.LEADERS: 8}
+STATES_SAVED = {Reduction.NAMES: 24, Reduction.LEADERS: 8, Reduction.VISITS: 32}
 TURNS = 3  # of a cycle, in the run that shows it
 Path = tuple[int, tuple[int, ...]]  # an initial state and steps, by their indices
 
@@ -52,7 +57,7 @@ class Closure:
 
     hunt: Hunt
     on_finding: Callable[[SeedFinding], None]
-    options: EngineOptions = UNREDUCED  # `reduce` stands for symmetry and trees without leaders
+    options: EngineOptions = UNREDUCED  # `reduce` stands for those that only save states
     doubtful_states: int = DOUBTFUL_STATES
     observe: Callable[[Scope, Progress], object] = lambda scope, progress: None
     deadline: float = float("inf")  # by `monotonic`
@@ -78,24 +83,43 @@ class Closure:
         result = ScopeResult(scope)
         self.results.append(result)
         began = monotonic()
+        failed = {*self.failed}
+        in_doubt: list[ScopeResult] = []
         try:
-            yield from self.attempts(result)
+            yield from self.attempts(result, in_doubt)
+            if in_doubt and not result.is_closed and self.failed == failed and not self.is_over:
+                result = self.results[-1] = in_doubt[-1]
         finally:
             result.seconds = monotonic() - began
 
-    def attempts(self, result: ScopeResult) -> Iterator[None]:
+    def attempts(self, result: ScopeResult, in_doubt: list[ScopeResult]) -> Iterator[None]:
+        """Update `result`. Add a copy to `in_doubt` whenever only doubts keep it open."""
         scope = result.scope
         reductions = self.reductions(scope.sizes)
         extra_states = self.doubtful_states if self.failed else None
         while True:
-            attempt = Attempt(self, scope, reductions, extra_states)
+            attempt = Attempt(self, scope, reductions, extra_states, result.max_publications)
             try:
                 yield from attempt.run()
             finally:
                 attempt.report(result)
+            if attempt.reads_former_broker is not None:
+                result.refuted[Reduction.FORMER] = attempt.reads_former_broker
+                reductions.remove(Reduction.FORMER)
+                self.latest = None  # its calls and warnings are not those of real runs
+                continue
+            if attempt.echo is not None:
+                result.echo = attempt.echo
+                result.max_publications = max(scope.overlap, scope.sizes.events)
+                continue
             if self.is_over or not (attempt.is_complete or attempt.unconfirmed):
                 return
             refuted = attempt.refuted_premises()
+            certain = {each: why for each, why in refuted.items() if not isinstance(why, Doubt)}
+            if certain:
+                refuted = certain  # the doubts will come up again
+            elif refuted and Reduction.EVENTS in reductions and not attempt.unconfirmed:
+                in_doubt.append(result.despite(refuted))
             if refuted:
                 result.refuted |= refuted
                 reductions -= refuted.keys()
@@ -117,21 +141,32 @@ class Closure:
         config = self.hunt.config
         protocol = config.definition
         reduces = self.options.reduce and sizes.brokers > 1
+        # The published protocols route MIG by the former broker. A property may compare several.
+        may_forget = issubclass(protocol.broker, ArrowBroker) and not protocol.properties
         applies = {
             Reduction.RANKS: True,
             Reduction.FRAMES: config.readings.acknowledged_links == "on",
             Reduction.EVENTS: True,
             Reduction.NAMES: reduces,
             Reduction.LEADERS: reduces and not needs_leaders(self.hunt, protocol.reroot_migrates),
+            Reduction.FORMER: reduces and may_forget,
+            Reduction.VISITS: "publisher-move" in self.hunt.kinds,
         }
         return {reduction for reduction, is_used in applies.items() if is_used}
 
-    def model_for(self, scope: Scope, has_leaders: bool) -> tuple[ScopeModel, NormalSearch | None]:
+    def model_for(
+        self, scope: Scope, reductions: Collection[Reduction]
+    ) -> tuple[ScopeModel, NormalSearch | None]:
         """Return the model, and an earlier search of it if there is one."""
-        key = scope.sizes, scope.varies_events, has_leaders
+        key = ModelKey(
+            scope.sizes,
+            scope.varies_events,
+            has_leaders=Reduction.LEADERS not in reductions,
+            publisher_stays=Reduction.VISITS not in reductions,
+        )
         if self.latest is None or self.latest[0].key != key:
             self.latest = None  # which frees its tables first
-            self.latest = ScopeModel(self.hunt, scope, has_leaders), None
+            self.latest = ScopeModel(self.hunt, scope, key), None
         return self.latest
 
 
@@ -144,17 +179,21 @@ class Attempt:
         scope: Scope,
         reductions: Collection[Reduction],
         extra_states: int | None,
+        max_publications: int | None,
     ) -> None:
         self.began = monotonic()
         self.closure = closure
         self.scope = scope
         self.reductions = frozenset(reductions)
-        self.model, previous = closure.model_for(scope, Reduction.LEADERS not in reductions)
+        self.model, previous = closure.model_for(scope, reductions)
+        self.tested = self.reductions
+        if not self.model.world.is_variant:  # no bundled handler asks, as our own tests show
+            self.tested -= {Reduction.VISITS}
         # The user's `fresh` and `settled` may give renamed networks different first states.
         has_own_start = self.model.world.protocol.has_own_broker
         self.setups = self.model.setups(Reduction.NAMES in reductions and not has_own_start)
         self.properties = closure.remaining()
-        form = self.model.form(scope, reductions, self.properties)
+        form = self.model.form(scope, reductions, self.properties, max_publications)
         with self.model.guarded():
             starts = tuple(map(self.model.state_of, self.setups))
         self.search = NormalSearch(
@@ -175,6 +214,11 @@ class Attempt:
         self.is_complete = False
         self.why_stopped = "the search was interrupted"
         self.doubt: str | None = None  # why the search may be endless
+        self.publishes_freely = max_publications is None and not scope.counts_pending
+        self.calls_without_echo = 0
+        # Either ends the attempt at once, since its search would be endless or meaningless.
+        self.echo: str | None = None
+        self.reads_former_broker: str | None = None
         if extra_states is not None:
             self.limit_to(extra_states)
 
@@ -192,6 +236,8 @@ class Attempt:
         is_stopped = False
         while not is_stopped and (search.frontier or not search.states):
             is_stopped = not self.advance(self.search_level)
+            if self.must_restart():
+                return
             self.examine_violations()
             if self.closure.is_over or self.unconfirmed:
                 return
@@ -207,11 +253,26 @@ class Attempt:
             # A flood makes the states endless, and cycles are sought only among all of them.
             self.examine(search.path(search.states - 1), NEVER_AT_REST, settles=True)
 
+    def must_restart(self) -> bool:
+        model = self.model
+        if Reduction.FORMER in self.reductions:
+            with gc_disabled(may_collect=False), model.guarded():
+                self.reads_former_broker = model.premises.former_broker_failure()
+        if self.publishes_freely and model.world.is_variant:
+            calls = model.world.calls[self.calls_without_echo :]
+            self.echo = first_echo(calls, model.events.names)
+            self.calls_without_echo += len(calls)
+        return self.echo is not None or self.reads_former_broker is not None
+
     def advance(self, work: Callable[[], None]) -> bool:
         """Do some of the search under the guards. Return False if a limit has stopped it."""
         search = self.search
         try:
-            with gc_disabled(may_collect=False), self.model.guarded():
+            with (
+                gc_disabled(may_collect=False),
+                self.model.guarded(),
+                search.threads.fast_switching(),
+            ):
                 work()
         except StopSearch:
             at_depth = search.states < search.max_states
@@ -324,11 +385,15 @@ class Attempt:
         model = self.model
         progress = self.search.progress(frontier=0, depth=0, now=monotonic())
         self.observe(replace(progress, task="testing the premises of the reductions"))
+        workers = self.closure.options.workers
+        if workers > 1 and CAN_FORK:
+            with gc_disabled(may_collect=False):
+                model.premises.test_in_parallel(self.tested, workers, model.guarded)
         with gc_disabled(may_collect=False), model.guarded():
-            refuted = dict(model.premises.failures(self.reductions, self.closure.remaining()))
+            refuted = dict(model.premises.failures(self.tested, self.closure.remaining()))
         starts = self.search.model.initial_states
         if Reduction.RANKS in self.reductions and (problem := early_number(model.world, starts)):
-            refuted.setdefault(Reduction.RANKS, problem)
+            refuted[Reduction.RANKS] = problem
         if Reduction.NAMES in self.reductions and (b := model.world.ordered_crash) is not None:
             refuted.setdefault(Reduction.NAMES, f"when {b} crashes, the order of its links matters")
         return refuted
@@ -337,7 +402,7 @@ class Attempt:
         """Write what the search has covered into the result, which stays open for now."""
         search = self.search
         model = self.model
-        result.reductions = self.reductions
+        result.reductions = self.tested
         result.states = search.states
         result.rest_states = search.quiescent
         result.transitions = int(search.fired.sum())

@@ -10,20 +10,37 @@ crash is also tried in the other orders.
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
+from functools import cache
 from itertools import permutations
 from typing import Any
 
 from roamcheck.checker.pubsub.normal.calls import RecordingWorld
+from roamcheck.checker.pubsub.normal.form import SOME_BROKER
 from roamcheck.model.compiler.execution import StepExecution
-from roamcheck.model.compiler.layout import Accesses, SlotName
+from roamcheck.model.compiler.layout import Accesses, Channel, SlotName
 from roamcheck.model.interface import SCENARIO_SEMANTICS
 from roamcheck.model.network import Change
+from roamcheck.model.pubsub.world import World
+from roamcheck.spec.messages import BrokerId
 
 
 class ScopeWorld(RecordingWorld):
     ordered_crash: str | None = None  # the first broker whose crash has depended on the order
+
+    def __init__(self, plain: World) -> None:
+        super().__init__(plain)
+        self.splits = cache(super().split_by_detection)  # the same few moves recur
+
+    def broker_names(self) -> frozenset[BrokerId]:
+        return super().broker_names() | {SOME_BROKER}
+
+    def split_by_detection(
+        self, falls: Sequence[Channel], cuts: Sequence[Channel] = ()
+    ) -> tuple[list[Channel], list[Channel]]:
+        now, later = self.splits(tuple(falls), tuple(cuts))
+        return [*now], [*later]
 
     def begin_step(self, values: Mapping[SlotName, Any]) -> StepExecution:
         return ScopeExecution(self, values)
@@ -49,13 +66,15 @@ class ScopeExecution(StepExecution):
     def apply_change(self, change: Change) -> Iterator[StepExecution]:
         world = self.layout
         links = tuple(link for link in change.falls if link[1] in world.broker)
-        if len(links) > 1 and world.ordered_crash is None:
-            clients = tuple(link for link in change.falls if link not in links)
-            orders = (replace(change, falls=(*clients, *order)) for order in permutations(links))
-            first, *others = map(self.result_of, orders)
-            if any(other != first for other in others):
-                world.ordered_crash = links[0][0]
-        return super().apply_change(change)
+        if len(links) < 2 or world.ordered_crash is not None:
+            return super().apply_change(change)
+        clients = tuple(link for link in change.falls if link not in links)
+        _, *orders = permutations(links)
+        others = [self.result_of(replace(change, falls=(*clients, *order))) for order in orders]
+        (after,) = super().apply_change(change)
+        if any(other != (after.values, after.appended) for other in others):
+            world.ordered_crash = links[0][0]
+        return iter([after])
 
     def result_of(self, change: Change) -> object:
         try:

@@ -5,14 +5,16 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from typing import Any, NamedTuple
 
-from roamcheck.model.compiler.layout import Inputs
+from roamcheck.model.compiler.layout import Inputs, SlotName
 from roamcheck.model.pubsub.world import World
 from roamcheck.nodes.interface import Note
 from roamcheck.nodes.recording import Recorder, recorded, traced
-from roamcheck.nodes.values.identity import encode_tuple, identity
+from roamcheck.nodes.values.identity import identity
 from roamcheck.spec.own import OwnProperty
+from roamcheck.spec.pubsub import Party, party
 
 Reactions = tuple[tuple[Any, Sequence[Any]], ...]  # the node and its sends; none if it defers
+CallKey = tuple[int, str, int]  # a `Call`, with the addresses of its shared values
 
 
 class Call(NamedTuple):
@@ -20,15 +22,21 @@ class Call(NamedTuple):
     event: str  # the name of its handler
     arguments: Inputs
 
-    def key(self) -> tuple[str, str, str]:
-        return identity(self.own), self.event, encode_tuple(self.arguments)
-
 
 class Reaction(NamedTuple):
     """The result of a call, in a form that can be compared."""
 
     own: Any  # None if the event is deferred; the exception if the handler raises
     sends: tuple[tuple[str, Any], ...] = ()
+
+
+class Doubt(str):
+    """A problem with a premise that leaves a pass standing, with a warning.
+
+    Release 0.6.0 passed such handlers, and may have been right.
+    """
+
+    __slots__ = ()
 
 
 React = Callable[[Call], Reaction]
@@ -50,6 +58,28 @@ class Observation(NamedTuple):
     holds: bool
 
 
+class SharedValues:
+    """Keeps one object for each distinct value, so that its address can stand for it.
+
+    A few thousand states recur in all calls, and to encode one takes about as long as its handler.
+    """
+
+    def __init__(self) -> None:
+        self.by_identity: dict[str, Any] = {}
+        self.identities: dict[int, str] = {}  # by address
+
+    def share(self, value: Any) -> Any:
+        if id(value) not in self.identities:
+            text = identity(value)
+            value = self.by_identity.setdefault(text, value)
+            self.identities.setdefault(id(value), text)
+        return value
+
+    def text_of(self, call: Call) -> str:
+        """Return the encoded input of a recorded call."""
+        return self.identities[id(call.own)] + self.identities[id(call.arguments)]
+
+
 class RecordingWorld(World):
     lines: Recorder | None = None  # of a variant
 
@@ -62,8 +92,11 @@ class RecordingWorld(World):
             algorithms=plain.algorithms,
             is_variant=plain.is_variant,
         )
-        self.calls: list[tuple[Call, Reactions]] = []
-        self.reactions: dict[tuple[str, str, str], Reactions] = {}  # by `Call.key`
+        self.shared = SharedValues()  # of the states, arguments and sends in `calls`
+        self.calls: list[tuple[Call, Reaction]] = []
+        self.reactions: dict[CallKey, tuple[Reactions, Reaction]] = {}
+        self.parties: dict[int, Party[Any]] = {}  # by the address of their shared state
+        self.raising_calls: list[Call] = []
         self.observations: list[Observation] = []
 
     def decide(self, own: OwnProperty, arguments: tuple[Any, ...]) -> bool | str:
@@ -80,14 +113,44 @@ class RecordingWorld(World):
     def react(
         self, node_name: str, state: Any, event: str, arguments: Inputs, connection: int = 0
     ) -> Reactions:
-        key = identity(state.own), event, encode_tuple(arguments)  # `Call.key`, in a hot loop
-        reactions = self.reactions.get(key)
-        if reactions is None:
-            inputs = node_name, state, event, arguments
+        return self.record(state.own, event, arguments)[0]
+
+    def wrap_node(self, name: SlotName, value: Any) -> Any:
+        if name not in self.nodes:
+            return value
+        return self.parties.get(id(value)) or self.party_of(value)
+
+    def party_of(self, own: Any) -> Party[Any]:
+        own = self.shared.share(own)
+        if id(own) not in self.parties:
+            self.parties[id(own)] = party(own, self.family)
+        return self.parties[id(own)]
+
+    def record(self, own: Any, event: str, arguments: Inputs) -> tuple[Reactions, Reaction]:
+        """Return the result of a call, as a step needs it and as a test does."""
+        share = self.shared.share
+        node = self.parties.get(id(own)) or self.party_of(own)
+        arguments = share(arguments)
+        key = id(node.own), event, id(arguments)
+        known = self.reactions.get(key)
+        if known is not None:
+            return known
+        call = Call(node.own, event, arguments)
+        try:
             if self.lines is None:
-                reactions = super().react(*inputs)
+                reactions = super().react(own.me, node, event, arguments)
             else:
-                reactions = recorded(self.lines, traced, super().react, *inputs)
-            self.reactions[key] = reactions
-            self.calls.append((Call(state.own, event, arguments), reactions))
-        return reactions
+                reactions = recorded(
+                    self.lines, traced, super().react, own.me, node, event, arguments
+                )
+        except Exception:
+            self.raising_calls.append(call)
+            raise
+        reaction = plain(reactions)
+        if reactions:
+            after = self.party_of(reaction.own)
+            reactions = ((after, reactions[0][1]),)
+            reaction = Reaction(after.own, share(reaction.sends))
+        self.calls.append((call, reaction))
+        self.reactions[key] = reactions, reaction
+        return reactions, reaction

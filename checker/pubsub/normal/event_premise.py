@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Callable, Hashable, Mapping
+from collections.abc import Callable, Hashable, Mapping, Sequence
 from functools import partial
 from itertools import permutations
 from typing import Any
@@ -14,7 +14,7 @@ from roamcheck.nodes.values.identity import SET, identity
 from roamcheck.spec.copying import replace
 from roamcheck.spec.state import Broker, Publisher, Subscriber
 
-from .calls import Call, React, Reaction
+from .calls import Call, Doubt, React, Reaction
 from .form import event_records, events_in
 from .lookups import listed, values_at_hand
 from .names import Renaming
@@ -22,16 +22,18 @@ from .numbers import declarations
 from .opaque import Misuse, Usage
 from .opaque_events import EVENT_NAME, EventName, recast, watching_class
 
+WITNESS_COUNTS = (1, 2, 3, 4, 8, 64)  # of finished events, which may turn a doubt into a certainty
+
 
 class EventTest:
     """Repeats a call with opaque events, and expects the recorded reaction with opaque events.
 
-    Each record of a client gets the event `finished`, which stands for all that it has forgotten.
+    Each record of a client gets one `finished` event, which stands for all that it has forgotten.
     An opaque event has the hash of its alias, so it meets no real one in a variant's cache.
     """
 
     def __init__(
-        self, world: World, react: React, aliases: Mapping[str, str], finished: str
+        self, world: World, react: React, aliases: Mapping[str, str], finished: Sequence[str]
     ) -> None:
         self.world = world
         self.react = react
@@ -39,7 +41,9 @@ class EventTest:
         self.events = [*aliases]
         opaque: dict[str, Any] = {e: EventName(self.usage, e) for e in world.rules.matching}
         self.hidden = Renaming({e: opaque[alias] for e, alias in aliases.items()})
-        self.finished: Any = opaque.get(finished)
+        self.finished: Any = opaque[finished[0]] if finished else None
+        self.alias = Renaming(aliases)
+        self.past = tuple(finished)
         self.watching: dict[type, type] = {}  # by the class of a client
 
     def __call__(self, call: Call, expected: Reaction) -> str | None:
@@ -52,13 +56,33 @@ class EventTest:
             expected=lambda: Reaction(self.hidden(expected.own), self.hidden(expected.sends)),
             inputs=(own, call.arguments),
         )
-        if problem is not None or expected.own is None:
-            return problem
-        if isinstance(own, Publisher) and not own.attached:
+        if problem is not None:
+            return problem if self.has_witness(call, expected) else Doubt(problem)
+        if isinstance(own, Publisher) and not own.attached and expected.own is not None:
             for b in self.world.broker:
                 if self.react(call._replace(own=replace(own, broker=b))) != expected:
                     return "depends on its former broker"
         return None
+
+    def has_witness(self, call: Call, expected: Reaction) -> bool:
+        """Return whether other real names, or real finished events, change the reaction."""
+        own, event, arguments = call
+        alias = self.alias
+        if self.react(Call(alias(own), event, alias(arguments))) != (*map(alias, expected),):
+            return True
+        if isinstance(own, Broker) or expected.own is None:
+            return False
+        for count in WITNESS_COUNTS:
+            past = self.past[:count]
+            longer = {name: past + events for name, events in event_records(own).items()}
+            after, sends = self.react(Call(replace(own, **longer), event, arguments))
+            if not isinstance(after, type(own)):
+                return True
+            records = event_records(after).items()
+            in_play = {name: tuple(e for e in events if e not in past) for name, events in records}
+            if (replace(after, **in_play), sends) != expected:
+                return True
+        return False
 
     def problem(
         self, run: Callable[[], object], expected: Callable[[], object], inputs: object

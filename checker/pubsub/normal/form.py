@@ -14,7 +14,7 @@ from roamcheck.model.pubsub.world import World
 from roamcheck.nodes.values.identity import identity
 from roamcheck.spec.copying import replace
 from roamcheck.spec.declared import Use
-from roamcheck.spec.messages import Interface
+from roamcheck.spec.messages import BrokerId, Interface
 from roamcheck.spec.properties import no_duplicate, no_phantom, no_replay
 from roamcheck.spec.repaired.frames import FRESH
 from roamcheck.spec.repaired.state import ArrowBroker
@@ -27,6 +27,7 @@ HIGHEST_MARKED = 16
 READS_RECORDS = frozenset(
     ("delivered", "eventual-delivery", "no-duplicate", "no-replay", "no-phantom", "publisher-order")
 )
+SOME_BROKER = BrokerId("(some broker)")
 
 
 class Reduction(Enum):
@@ -37,6 +38,8 @@ class Reduction(Enum):
     EVENTS = "reuse of finished events"
     NAMES = "symmetry of brokers"
     LEADERS = "trees without leaders"
+    FORMER = "forgetting a subscriber's former broker"
+    VISITS = "a publisher that only visits"
 
 
 class Marks(dict[Hashable, int]):
@@ -112,6 +115,20 @@ def with_all_lines(i: ArrowBroker) -> ArrowBroker:
 
 def without_fresh_lines(slot: Slot, i: ArrowBroker) -> ArrowBroker:
     return replace(i, lines=tuple(row for row in i.lines if row[1] != FRESH))
+
+
+class FormerBrokerRules:
+    """Replaces the broker that a subscriber has left by SOME_BROKER, which its MIG then names."""
+
+    def __init__(self, reductions: Collection[Reduction], mark: Marks) -> None:
+        self.remembers = mark["remembers its broker"] if Reduction.FORMER in reductions else 0
+
+    def rules(self) -> Iterator[Rule]:
+        yield Rule(self.remembers, unless=0, rewrite=lambda _, s: replace(s, broker=SOME_BROKER))
+
+    def marks(self, value: Any) -> int:
+        has_left = isinstance(value, Subscriber) and not value.attached
+        return self.remembers if has_left and value.broker not in (None, SOME_BROKER) else 0
 
 
 class EventRules:

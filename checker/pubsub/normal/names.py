@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from hashlib import blake2b
 from itertools import permutations
 from typing import Any, get_args
@@ -57,6 +57,32 @@ def set_levels_of(hint: Any) -> int:
     if use_of(hint) is not Use.SORTED_SET:
         return 0
     return 1 + set_levels_of(get_args(plain_type(hint))[0])
+
+
+class Orbits:
+    """The images of shared values under all renamings of the brokers.
+
+    The images of an image are the same objects in another order, so only one value of each orbit
+    is renamed.
+    """
+
+    def __init__(self, renamings: Sequence[Renaming], share: Callable[[Any], Any]) -> None:
+        self.renamings = renamings
+        self.share = share
+        self.positions = {(*each.names.values(),): k for k, each in enumerate(renamings)}
+        self.products: dict[int, list[int]] = {}  # by k: the k-th renaming, followed by each
+        self.known: dict[int, tuple[list[Any], int]] = {}  # by address: an orbit, and its position
+
+    def images(self, value: Any) -> list[Any]:
+        if id(value) not in self.known:
+            orbit = [self.share(rename(value)) for rename in self.renamings]
+            self.known |= {id(image): (orbit, k) for k, image in enumerate(orbit)}
+            return orbit
+        orbit, k = self.known[id(value)]
+        if k not in self.products:
+            names = (*self.renamings[k].names.values(),)
+            self.products[k] = [self.positions[then(names)] for then in self.renamings]
+        return [orbit[position] for position in self.products[k]]
 
 
 class BrokerSymmetry:

@@ -10,13 +10,12 @@ from typing import Any, get_args
 from roamcheck.model.interface import State
 from roamcheck.model.pubsub.world import World
 from roamcheck.nodes.analysis.origins import is_roamcheck
-from roamcheck.nodes.values.identity import identity
 from roamcheck.spec.declared import Use
 from roamcheck.spec.pubsub import party
 from roamcheck.spec.repaired.state import ArrowBroker
 from roamcheck.spec.state import Subscriber
 
-from .calls import Call, React, Reaction
+from .calls import Call, Doubt, React, Reaction
 from .form import subscriber_at, with_all_lines
 from .lookups import colliding_hashes, values_at_hand
 from .numbers import NOWHERE, End, Owner, declarations, renumbered
@@ -39,7 +38,8 @@ class NumberTest:
         self.world = world
         self.usage = Usage()
         self.numbers: dict[tuple[Owner, int], Any] = {}  # shared, so most comparisons end early
-        self.known: dict[tuple[str, End], Any] = {}
+        self.known: dict[tuple[int, End], Any] = {}  # by the address of a value in `kept`
+        self.kept: list[Any] = []
 
     def opaque(self, owner: Owner, n: int) -> Any:
         raise NotImplementedError
@@ -53,15 +53,18 @@ class NumberTest:
         return self.numbers[owner, n]
 
     def hidden(self, value: Any, end: End = NOWHERE) -> Any:
-        key = identity(value), end
+        key = id(value), end
         if key not in self.known:
+            self.kept.append(value)
             subscriber = subscriber_at(self.world, end)
             self.known[key] = renumbered(self.completed(value), self.hide, subscriber, end)
         return self.known[key]
 
-    def try_lookups(self, run: Callable[[], object]) -> None:
+    def try_lookups(self, run: Callable[[], object]) -> Doubt | None:
         """Repeat a call with the hash of each constant, so that a table that has it compares it."""
         usage = self.usage
+        if not usage.has_hashed:
+            return None
         before = usage.misuse, usage.highest_made
         values = values_at_hand(run)
         usage.misuse, usage.highest_made = before  # that evaluates more than the call does
@@ -72,6 +75,7 @@ class NumberTest:
                     run()
         finally:
             usage.hashes = None
+        return None if usage.misuse is None else Doubt(usage.misuse)
 
     def __call__(self, call: Call, expected: Reaction) -> str | None:
         own, event, arguments = call
@@ -83,14 +87,12 @@ class NumberTest:
             arguments = peer, self.hidden(arguments[1], end)
         call = Call(self.hidden(own), event, arguments)
         actual = self.react(call)
-        if usage.has_hashed:
-            self.try_lookups(partial(self.react, call))
         if usage.misuse is not None:
             return usage.misuse
         sends = tuple([(to, self.hidden(message, (own.me, to))) for to, message in expected.sends])
         try:
             if self.completed(actual.own) == self.hidden(expected.own) and actual.sends == sends:
-                return None
+                return self.try_lookups(partial(self.react, call))
             problem = f"depends on the value of a {self.noun}"
         except Misuse:
             problem = (
@@ -133,12 +135,12 @@ class RankTest(NumberTest):
         usage.latest = {own.me: own.sent} if isinstance(own, Subscriber) else {}
         usage.highest_made = 0
         problem = super().__call__(call, expected)
-        if problem is not None or not usage.latest or expected.own is None:
+        if type(problem) is str or not usage.latest or expected.own is None:
             return problem
         # The number after the latest must be higher than all others, whatever their gaps.
         if expected.own.sent < max(own.sent, usage.highest_made):
             return "leaves its counter below its highest sequence number"
-        return None
+        return problem
 
 
 def early_number(world: World, starts: Iterable[State]) -> str | None:

@@ -21,7 +21,7 @@ from roamcheck.spec.messages import Pub
 from roamcheck.spec.own import Link
 from roamcheck.spec.state import Broker, Publisher, Subscriber
 
-from .calls import Observation, RecordingWorld
+from .calls import Doubt, Observation, RecordingWorld
 from .event_premise import EventTest
 from .form import Reduction, event_records
 from .names import Renaming
@@ -76,6 +76,7 @@ class ObserverTests:
             Reduction.NAMES: self.test_names,
         }  # no property sees the leaders
         self.passed = dict.fromkeys(self.tests, 0)  # how many of the calls
+        self.doubts: dict[Reduction, Doubt] = {}
 
     def failure(self, reduction: Reduction, properties: Collection[str]) -> str | None:
         """Return why one of these properties does not allow the reduction. They may only shrink."""
@@ -84,9 +85,12 @@ class ObserverTests:
         for call in self.recorded.observations[self.passed[reduction] :]:
             check_interrupt()
             if call.own.name in properties and (problem := self.tests[reduction](call)):
-                return f"the property {call.own.name} {problem}"
+                text = f"the property {call.own.name} {problem}"
+                if not isinstance(problem, Doubt):
+                    return text
+                self.doubts.setdefault(reduction, Doubt(text))
             self.passed[reduction] += 1
-        return None
+        return self.doubts.get(reduction)
 
     def agrees(self, call: Observation, arguments: Sequence[Any]) -> bool:
         try:
@@ -97,10 +101,9 @@ class ObserverTests:
     def test_numbers(self, test: NumberTest, call: Observation) -> str | None:
         test.usage.reset()
         run = partial(self.agrees, call, [changed(value, test.hidden) for value in call.arguments])
-        agrees = run()
-        if test.usage.has_hashed:
-            test.try_lookups(run)
-        return test.usage.misuse or (None if agrees else f"depends on the value of a {test.noun}")
+        if run() and test.usage.misuse is None:
+            return test.try_lookups(run)
+        return test.usage.misuse or f"depends on the value of a {test.noun}"
 
     def test_names(self, call: Observation) -> str | None:
         if any(role in self.world.broker for roles in call.own.parameters for role in roles):
@@ -114,7 +117,10 @@ class ObserverTests:
         def agrees() -> bool:
             return self.agrees(call, [renamed(each, self.events.hidden) for each in call.arguments])
 
-        if problem := self.events.problem(agrees, expected=lambda: True, inputs=call.arguments):
+        problem = self.events.problem(agrees, expected=lambda: True, inputs=call.arguments)
+        if problem and not self.agrees(
+            call, [renamed(each, self.events.alias) for each in call.arguments]
+        ):
             return problem
         reads: list[str] = []
 
@@ -130,7 +136,7 @@ class ObserverTests:
             return f"reads `{reads[0]}`" if reads else "depends on events that are finished"
         if not all(self.agrees(call, arguments) for arguments in self.while_publishing(call)):
             return "depends on the publisher, whose visit is a single step here"
-        return None
+        return None if problem is None else Doubt(problem)
 
     def while_publishing(self, call: Observation) -> Iterator[list[Any]]:
         """Yield the arguments as they are within a publication, which a scope takes at once."""

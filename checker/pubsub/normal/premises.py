@@ -6,9 +6,13 @@ reaction.
 
 from __future__ import annotations
 
+from collections import defaultdict
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from contextlib import AbstractContextManager, ExitStack, suppress
+from itertools import chain
 from typing import Any
 
+from roamcheck.checker.core.support.forks import ForkedFunction
 from roamcheck.checker.core.support.interrupts import check_interrupt
 from roamcheck.model.interface import SCENARIO_SEMANTICS
 from roamcheck.model.pubsub.world import World
@@ -16,14 +20,18 @@ from roamcheck.spec.messages import kind
 from roamcheck.spec.pubsub import party
 from roamcheck.spec.state import Broker
 
-from .calls import Call, Reaction, RecordingWorld, plain
+from .calls import Call, CallKey, Doubt, Reaction, RecordingWorld, plain
+from .client_premises import READS_FORMER, FormerBrokerTest, VisitTest
 from .event_premise import EventTest
-from .form import Reduction
-from .names import Renaming
+from .form import SOME_BROKER, Reduction
+from .names import Orbits, Renaming
 from .number_premise import FrameTest, RankTest
 from .observers import ObserverTests
 
 Test = Callable[[Call, Reaction], str | None]  # says how the call breaks the premise, if it does
+CALLS_BETWEEN_CHECKS = 32  # for Ctrl-C; most tests take less time than that check
+RECORDING = (Reduction.FORMER, Reduction.VISITS)  # their tests record calls, so they come first
+COSTLY = (Reduction.NAMES, Reduction.RANKS, Reduction.FRAMES, Reduction.EVENTS)  # the most first
 
 
 class Premises:
@@ -31,7 +39,7 @@ class Premises:
     so that a variant's own caches never hold the tests' values.
 
     `renamings` are those of the brokers. `aliases` gives each event another name with the same
-    attributes, in the same order, and `finished` is a further event of `world`.
+    attributes, in the same order, and `finished` lists further events of `world`.
     """
 
     def __init__(
@@ -40,15 +48,17 @@ class Premises:
         world: World,
         renamings: Sequence[Renaming] = (),
         aliases: Mapping[str, str] | None = None,
-        finished: str = "",
+        finished: Sequence[str] = (),
     ) -> None:
         self.recorded = recorded
         self.world = world
-        self.renamings = renamings
+        self.orbits = Orbits(renamings, recorded.shared.share)
         events = EventTest(world, self.react, aliases or {}, finished)
         ranks, frames = RankTest(world, self.react), FrameTest(world, self.react)
         self.observers = ObserverTests(recorded, world, renamings, events, ranks, frames)
         self.tests: dict[Reduction, Test] = {
+            Reduction.FORMER: FormerBrokerTest(recorded),
+            Reduction.VISITS: VisitTest(recorded),
             Reduction.RANKS: ranks,
             Reduction.FRAMES: frames,
             Reduction.EVENTS: events,
@@ -56,7 +66,8 @@ class Premises:
             Reduction.LEADERS: self.test_leaders,
         }
         self.passed = dict.fromkeys(Reduction, 0)  # how many of the calls
-        self.renamed_calls: set[tuple[str, str, str]] = set()  # those whose orbit has passed
+        self.doubts: dict[Reduction, Doubt] = {}  # their calls count as passed
+        self.renamed_calls: set[CallKey] = set()  # those whose orbit has passed
 
     def failures(
         self, reductions: Collection[Reduction], properties: Collection[str] = ()
@@ -65,17 +76,74 @@ class Premises:
 
         `properties` are those that are still being checked.
         """
-        for reduction in filter(reductions.__contains__, Reduction):
-            test = self.tests[reduction]
-            for call, reactions in self.recorded.calls[self.passed[reduction] :]:
+        for reduction in filter(reductions.__contains__, self.tests):
+            problem = self.failure(reduction) or self.observers.failure(reduction, properties)
+            if problem := problem or self.doubts.get(reduction):
+                yield reduction, problem
+
+    def failure(self, reduction: Reduction) -> str | None:
+        """Test the new calls. Those of one handler go together, which keeps its code in the cache.
+
+        The earliest failure counts, since the search has reached it in the fewest steps.
+        """
+        test = self.tests[reduction]
+        calls = self.recorded.calls
+        end = len(calls)
+        by_handler: defaultdict[object, list[int]] = defaultdict(list)
+        for index in range(self.passed[reduction], end):
+            _, event, arguments = calls[index][0]
+            by_handler[event, arguments and type(arguments[-1])].append(index)
+        failure = None
+        for done, index in enumerate(chain(*by_handler.values())):
+            if done % CALLS_BETWEEN_CHECKS == 0:
                 check_interrupt()
-                if (problem := test(call, plain(reactions))) is not None:
-                    yield reduction, f"{describe(call)}, it {problem}"
-                    break
-                self.passed[reduction] += 1
+            if index >= end or (problem := test(*calls[index])) is None:
+                continue
+            text = f"{describe(calls[index][0])}, it {problem}"
+            if isinstance(problem, Doubt):
+                self.doubts.setdefault(reduction, Doubt(text))
             else:
-                if problem := self.observers.failure(reduction, properties):
-                    yield reduction, problem
+                end, failure = index, text
+        self.passed[reduction] = end
+        return failure
+
+    def test_in_parallel(
+        self,
+        reductions: Collection[Reduction],
+        workers: int,
+        guarded: Callable[[], AbstractContextManager[None]],
+    ) -> None:
+        """Let each of some forked processes test one premise, so that `failures` has less to do.
+
+        A process only reports how many calls have passed. The others are tested here again, so
+        whatever goes wrong is reported as it is with one worker.
+        """
+
+        def count_passed(reduction: Reduction) -> int:
+            with guarded():
+                self.failure(reduction)
+            return 0 if reduction in self.doubts else self.passed[reduction]
+
+        for reduction in filter(reductions.__contains__, RECORDING):
+            count_passed(reduction)
+        others = [each for each in COSTLY if each in reductions]
+        forked = {each: ForkedFunction(count_passed) for each in others[: workers - 1]}
+        with ExitStack() as stack:
+            for reduction, process in forked.items():
+                stack.callback(process.close)
+                process.send(reduction)
+            for reduction in others[workers - 1 :]:
+                count_passed(reduction)
+            for reduction, process in forked.items():
+                with suppress(Exception):
+                    self.passed[reduction] = process.receive()
+
+    def former_broker_failure(self) -> str | None:
+        """Test that premise alone. A handler that breaks it may also raise, given no real name."""
+        for call in self.recorded.raising_calls:
+            if SOME_BROKER in self.recorded.shared.text_of(call):
+                return f"{describe(call)}, it {READS_FORMER}, or raises"
+        return self.failure(Reduction.FORMER)
 
     def react(self, call: Call) -> Reaction:
         own, event, arguments = call
@@ -87,19 +155,20 @@ class Premises:
             return Reaction(error)
 
     def test_names(self, call: Call, expected: Reaction) -> str | None:
-        keep_names, *renamings = self.renamings
-        if keep_names(expected.own) != expected.own or keep_names(expected.sends) != expected.sends:
-            return "leaves a set unsorted"
-        if call.key() in self.renamed_calls:
+        event = call.event
+        if (id(call.own), event, id(call.arguments)) in self.renamed_calls:
             return None
+        states, inputs, results, outputs = map(
+            self.orbits.images, (call.own, call.arguments, *expected)
+        )
+        if (results[0], outputs[0]) != expected:
+            return "leaves a set unsorted"
         orbit = []
-        for rename in renamings:
-            other = Call(rename(call.own), call.event, rename(call.arguments))
-            orbit.append(key := other.key())
+        for own, arguments, *renamed in zip(states, inputs, results, outputs, strict=True):
+            orbit.append(key := (id(own), event, id(arguments)))
             known = self.recorded.reactions.get(key)
-            actual = self.react(other) if known is None else plain(known)
-            renamed = Reaction(rename(expected.own), rename(expected.sends))
-            if actual != renamed and by_neighbour(actual) != by_neighbour(renamed):
+            actual = self.react(Call(own, event, arguments)) if known is None else known[1]
+            if [*actual] != renamed and by_neighbour(actual) != by_neighbour(Reaction(*renamed)):
                 return "depends on the names of brokers"
         self.renamed_calls.update(orbit)
         return None

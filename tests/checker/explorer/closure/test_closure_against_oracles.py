@@ -42,12 +42,12 @@ def all_states(search):
 @pytest.mark.parametrize(
     ("keywords", "states", "rest_states"),
     [
-        ({"brokers": 1}, 459, 57),
-        pytest.param({"brokers": 2}, 28_546, 593, marks=pytest.mark.integration),
-        pytest.param({"brokers": 2, "pending": 2}, 57_782, 604, marks=pytest.mark.integration),
-        pytest.param({"brokers": 3}, 1_698_604, 5_684, marks=pytest.mark.slow),
+        ({"brokers": 1}, 485, 57),
+        pytest.param({"brokers": 2}, 27_374, 427, marks=pytest.mark.integration),
+        pytest.param({"brokers": 2, "pending": 2}, 48_299, 428, marks=pytest.mark.integration),
+        pytest.param({"brokers": 3}, 1_378_477, 3_305, marks=pytest.mark.slow),
         pytest.param(
-            {"brokers": 3, "concurrent_moves": 1}, 70_769, 3_645, marks=pytest.mark.integration
+            {"brokers": 3, "concurrent_moves": 1}, 64_802, 2_483, marks=pytest.mark.integration
         ),
     ],
 )
@@ -107,7 +107,7 @@ FAULTS_OF_RECORDS = {
             lambda i, m, sends: [Send(s, m) for s in i.subscribers if not sends]
         )
     },
-    "publisher-order": {**REPAIR, "events": 2, "concurrent_moves": 3},
+    "publisher-order": {**REPAIR, "events": 2, "concurrent_moves": 2},
     "delivered": {**REPAIR, "assumptions": {"in-flight": "lost"}},
 }
 
@@ -125,7 +125,7 @@ def test_the_normal_form_erases_no_violation(name):
     def fails(state):
         return predicate.fails(tuple(state[slot] for slot in predicate.reads))
 
-    successors = [fire(model, step, s) for s in all_states(search)[-300:] for step in model.steps]
+    successors = [fire(model, step, s) for s in all_states(search)[-600:] for step in model.steps]
     outcomes = {(fails(s), fails(form.of(s))) for s in successors if not isinstance(s, Disabled)}
     assert outcomes == {(False, False), (True, True)}
 
@@ -295,16 +295,19 @@ def test_runs_with_real_numbers_visit_only_known_normal_forms(keywords):
             assert tuple(by_hand(slots).values()) in known, network.steps
             if not network.enabled and not any(map(model.has_many_copies, slots.values())):
                 moves_left = 2
-            if network.enabled and (not moves_left or rng.random() < 0.6):
+            if network.enabled and rng.random() < (0.6 if moves_left else 0.8):
                 network.take(rng.choice(network.enabled))
-            elif moves_left:
+            else:
                 event = None if events_in_play(slots) else f"e{next(events, 1)}"
                 move = random_move(network, rng, [*model.world.broker], event)
+                is_publication = len(move) > 1
+                if not moves_left and not is_publication:
+                    continue
                 for step in move:
                     is_taken = network.take(step)
                     while own := [step for step in network.enabled if "p1" in step]:
                         network.take(own[0])
-                moves_left -= is_taken
+                moves_left -= is_taken and not is_publication
         highest = max(highest, network.value("s1").sent)
         publications += len(network.value("p1").published)
         assert not network.failures

@@ -59,7 +59,7 @@ def test_a_pass_names_its_scopes_bounds_and_unfired_moves():
     ("keywords", "warning"),
     [
         ({"kinds": ["client-move", "merge"]}, "the move merge never fires"),
-        ({"concurrent_moves": 1, **LOSSY}, "no message is ever lost"),
+        ({"pending": 1, **LOSSY}, "no message is ever lost"),
     ],
 )
 def test_a_requested_move_that_never_fires_fails_strict(keywords, warning):
@@ -259,7 +259,7 @@ def test_an_interrupted_check_claims_nothing(monkeypatch):
         ({"brokers": 2, "moves": 3}, "any number of moves"),
         ({"brokers": 2, "losses": 1}, "a loss is a move"),
         ({"brokers": 2, "pending": 0}, "at least 1"),
-        ({"brokers": 2, "workers": 2}, "--workers does not apply"),
+        ({"brokers": 2, "fingerprint_bits": 128}, "--fingerprint-bits does not apply"),
         ({"brokers": 2, "engine": "reference"}, "does not apply"),
         ({"concurrent_moves": 2}, "missing model"),
     ],

@@ -70,8 +70,16 @@ def close(tmp_path):
 
 
 def why_refuted(result, reduction):
-    assert not result.ok
+    assert not result.passes_strict
+    if result.ok:
+        return next(text for text in result.warnings if reduction.value in text)
     return result.scopes[0].refuted[reduction]
+
+
+@pytest.mark.parametrize(("limit", "exit_code"), [(2, 3), (100, 0)])
+def test_a_use_without_a_witness_only_warns(close, limit, exit_code):
+    result = close(ON_EVENT.format(f"if len(s.received) == {limit}: after = s"))
+    assert (result.exit_code, result.passes_strict) == (exit_code, False)
 
 
 @pytest.mark.parametrize(
@@ -88,7 +96,7 @@ def why_refuted(result, reduction):
         "x = any(old != e for old in s.received)",
         "x = len(replace(s, received=(*s.received, e)).received)",
         "x = astuple(s)",
-        "x = hash(s)",
+        "x = hash(s.received)",
         "for old in s.received: x = old",
         "after = replace(after, asked=s.received + s.asked)",
         "match s.received:\n        case [_, _, _]: after = s",

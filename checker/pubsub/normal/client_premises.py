@@ -1,0 +1,89 @@
+"""The premises about where clients are: a subscriber's former broker, and the publisher's visit."""
+
+from __future__ import annotations
+
+from roamcheck.nodes.values.identity import identity
+from roamcheck.spec.copying import replace
+from roamcheck.spec.repaired.state import ArrowBroker
+from roamcheck.spec.state import Broker
+
+from .calls import Call, Doubt, Reaction, RecordingWorld
+from .form import SOME_BROKER
+from .names import Renaming
+
+READS_FORMER = "depends on a subscriber's former broker"
+
+
+def reacts_so(world: RecordingWorld, call: Call, expected: Reaction) -> bool:
+    """Make a call that a real run could make in place of one of the search.
+
+    It is recorded, so the other premises are tested on it too. They would otherwise miss the second
+    half of `m.previous == i.me and m.t == 1000`.
+    """
+    try:
+        return world.record(*call)[1] == expected
+    except MemoryError:
+        raise
+    except Exception:  # the search without the reduction shows whether a real run raises it
+        return False
+
+
+class FormerBrokerTest:
+    """Repeats a call with each broker in place of the forgotten one."""
+
+    def __init__(self, world: RecordingWorld) -> None:
+        self.world = world
+        self.choices = [Renaming({SOME_BROKER: b}) for b in world.broker]
+
+    def __call__(self, call: Call, expected: Reaction) -> str | None:
+        count = self.world.shared.text_of(call).count(SOME_BROKER)
+        if count == 0:
+            return None
+        # Two may stand for different brokers, and the properties read a broker's tables.
+        if count > 1 or (isinstance(call.own, Broker) and SOME_BROKER in identity((*expected,))):
+            return "keeps or passes on a subscriber's former broker"
+        for chosen in self.choices:
+            real = Call(chosen(call.own), call.event, chosen(call.arguments))
+            if not reacts_so(self.world, real, Reaction(*map(chosen, expected))):
+                return READS_FORMER
+        return None
+
+
+class VisitTest:
+    """Expects that the publisher's coming, presence and going change only a broker's links."""
+
+    def __init__(self, world: RecordingWorld) -> None:
+        self.world = world
+        self.visited: set[int] = set()  # the brokers' states, by address
+
+    def __call__(self, call: Call, expected: Reaction) -> str | None:
+        own = call.own
+        if not isinstance(own, Broker):
+            return None
+        if not own.publishers and call.event != "restart" and not self.is_about_publisher(call):
+            present = Reaction(self.with_publisher(expected.own), expected.sends)
+            if not reacts_so(self.world, call._replace(own=self.with_publisher(own)), present):
+                return Doubt("depends on whether the publisher is attached")
+        if not all(map(self.ignores_visit, (own, expected.own))):
+            return Doubt("has a state that the publisher's arrival or departure changes")
+        return None
+
+    def is_about_publisher(self, call: Call) -> bool:
+        return call.arguments[0] in self.world.publisher
+
+    def with_publisher(self, i: Broker) -> Broker:
+        return replace(i, publishers=tuple(self.world.publisher))
+
+    def ignores_visit(self, i: Broker) -> bool:
+        if id(i) in self.visited:
+            return True
+        (p,) = self.world.publisher
+        present = self.with_publisher(i)
+        absent = ArrowBroker.unlinked(i, p) if isinstance(i, ArrowBroker) else Broker.unlinked(i, p)
+        if not reacts_so(self.world, Call(present, "link_down", (p,)), Reaction(absent)):
+            return False
+        arrived = Reaction(self.with_publisher(absent))
+        if not reacts_so(self.world, Call(absent, "link_up", (p,)), arrived):
+            return False
+        self.visited.add(id(i))
+        return True

@@ -118,14 +118,14 @@ def check(
     )
     limit = TimeLimit(limits.seconds)
     if target is None:
-        from roamcheck.checker.explorer.closure.check import NOT_WITH_SIZES, check_scopes
-        from roamcheck.checker.explorer.closure.scopes import load_closure
+        from roamcheck.checker.scopes.check import NOT_WITH_SIZES, check_scopes
+        from roamcheck.checker.scopes.scopes import load_scopes
 
         known = {*SCOPE_BOUNDS, *HUNT_BOUNDS, *loader.LOAD_OPTIONS}
         reject_keywords("check", sorted(keywords.keys() - known))
         if engine != "tabled":
             raise UsageError(f"{engine=} {NOT_WITH_SIZES}")
-        scopes = limit.run(partial(load_closure, properties=property_names(properties), **keywords))
+        scopes = limit.run(partial(load_scopes, properties=property_names(properties), **keywords))
         return check_scopes(
             scopes, limits, lambda _, snapshot: progress and progress(snapshot), limit=limit
         )
@@ -215,8 +215,8 @@ def search(
     if (target is None or nodes is not None) and (database is not None or not targets or compare):
         raise UsageError("a hunt takes no database, targets or compare")
     if nodes is not None:
-        from roamcheck.checker.explorer.own.search import OwnSearch
-        from roamcheck.checker.explorer.own.system import load_own_hunt
+        from roamcheck.checker.hunts.networks.search import OwnSearch
+        from roamcheck.checker.hunts.networks.system import load_own_hunt
 
         reject_keywords("search", sorted(hunt.keys() - {*loader.LOAD_OPTIONS}))
         settings: dict[str, Any] = {"strategy": strategy, "max_steps": steps, **hunt}
@@ -224,8 +224,8 @@ def search(
         own = limit.run(partial(load_own_hunt, target, nodes=nodes, properties=names, **settings))
         return in_time(limit, lambda: OwnSearch(own, seconds=limit.seconds_left, **limits).run())
     if target is None:
-        from roamcheck.checker.explorer.closure.ladder import run_hunt
-        from roamcheck.checker.explorer.hunts.system import load_hunt
+        from roamcheck.checker.hunts.scenarios.system import load_hunt
+        from roamcheck.checker.scopes.ladder import run_hunt
 
         known = {*HUNT_BOUNDS, "regressions", *loader.LOAD_OPTIONS}
         reject_keywords("search", sorted(hunt.keys() - known))

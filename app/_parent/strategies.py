@@ -26,16 +26,16 @@ from roamcheck.checker.explorer.enumeration.space import (
     ScenarioSize,
     to_scenario,
 )
-from roamcheck.checker.explorer.hunts.hunt import make_hunt
-from roamcheck.checker.explorer.hunts.system import as_kinds
-from roamcheck.checker.explorer.own.graphs import named, node_names
+from roamcheck.checker.hunts.networks.graphs import named, node_names
+from roamcheck.checker.hunts.scenarios.hunt import make_hunt
+from roamcheck.checker.hunts.scenarios.system import as_kinds
 from roamcheck.model.scenario import Scenario
 from roamcheck.model.scenario.serializer import to_toml
 from roamcheck.nodes.errors import UsageError
 
 if TYPE_CHECKING:
     from roamcheck.app.api import Sizes
-    from roamcheck.checker.explorer.own.runs import Graph
+    from roamcheck.checker.hunts.networks.runs import Graph
     from roamcheck.checker.pubsub.variants.variant import ProtocolChoice
 
 __all__ = ["graphs", "scenarios"]

@@ -238,7 +238,7 @@ def check(
             targets, given, partial(check_target, reporter, options, engine_options)
         )
     else:
-        from .papers.closure import check_sizes
+        from .papers.scopes import check_sizes
 
         code = reporter.for_each(
             ["closure"], (), lambda *_: check_sizes(reporter, options, engine_options)

@@ -13,12 +13,12 @@ from roamcheck.checker.core.results.out_of_time import in_time
 from roamcheck.checker.core.support.time_limit import TimeLimit
 from roamcheck.checker.core.traces.stored.folder import TraceFolder
 from roamcheck.checker.core.verdicts.exit_code import ExitCode
-from roamcheck.checker.explorer.hunts.interface import FindingFiles
-from roamcheck.checker.explorer.own.findings import GraphFinding
-from roamcheck.checker.explorer.own.hunt import link_list
-from roamcheck.checker.explorer.own.search import OwnSearch
-from roamcheck.checker.explorer.own.system import load_own_hunt
 from roamcheck.checker.explorer.sampling.sampler import SamplingProgress
+from roamcheck.checker.hunts.networks.findings import GraphFinding
+from roamcheck.checker.hunts.networks.hunt import link_list
+from roamcheck.checker.hunts.networks.search import OwnSearch
+from roamcheck.checker.hunts.networks.system import load_own_hunt
+from roamcheck.checker.hunts.scenarios.interface import FindingFiles
 
 from .hunt_output import FindingOutput, search_options
 

@@ -12,7 +12,7 @@ from roamcheck.app.options import given_options, reject_options, warn_unused
 from roamcheck.app.sweep_options import SweepOptions
 from roamcheck.checker.core.support.text import plural
 from roamcheck.checker.core.verdicts.exit_code import ExitCode
-from roamcheck.checker.explorer.hunts.hunt import NO_HEARTBEATS
+from roamcheck.checker.hunts.scenarios.hunt import NO_HEARTBEATS
 from roamcheck.checker.sweeps.grid import Point
 from roamcheck.checker.sweeps.hunts.plan import DEFAULT_SEEDS, plan_hunts
 from roamcheck.checker.sweeps.hunts.results import Tally, finding_files, tally, trace_file

@@ -48,7 +48,7 @@ from .engines import EngineChoice, cached_result, note_once, state_limit
 from .names import BY_DEVIATIONS, DOUBTFUL, SAMPLED, TRACE
 
 if TYPE_CHECKING:
-    from roamcheck.checker.explorer.hunts.result import HuntResult
+    from roamcheck.checker.hunts.scenarios.result import HuntResult
     from roamcheck.checker.logs.validation import ValidationResult
 
 T = TypeVar("T")

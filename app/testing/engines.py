@@ -141,23 +141,23 @@ def run_engine(config: pytest.Config, system: System, choice: EngineChoice) -> R
 
 
 def run_closure(system: System, options: EngineOptions) -> Result:
-    from roamcheck.checker.explorer.closure.check import check_scopes
-    from roamcheck.checker.explorer.closure.scopes import ClosureSystem
+    from roamcheck.checker.scopes.check import check_scopes
+    from roamcheck.checker.scopes.scopes import ScopesSystem
 
-    assert isinstance(system, ClosureSystem)
+    assert isinstance(system, ScopesSystem)
     return check_scopes(system, options)
 
 
 def run_hunt(system: System, **sampling: Any) -> Result:
-    from roamcheck.checker.explorer.closure import ladder
-    from roamcheck.checker.explorer.hunts.system import HuntSystem
+    from roamcheck.checker.hunts.scenarios.system import HuntSystem
+    from roamcheck.checker.scopes import ladder
 
     sampling.pop("steps", None)  # one of the system's bounds
     limit = TimeLimit(sampling["seconds"], only_if_stalled=True)
     if isinstance(system, HuntSystem):
         return in_time(limit, lambda: ladder.run_hunt(system, **sampling))
-    from roamcheck.checker.explorer.own.search import OwnSearch
-    from roamcheck.checker.explorer.own.system import OwnSystem
+    from roamcheck.checker.hunts.networks.search import OwnSearch
+    from roamcheck.checker.hunts.networks.system import OwnSystem
 
     assert isinstance(system, OwnSystem)
     return in_time(limit, lambda: OwnSearch(system, **sampling).run())

@@ -94,7 +94,7 @@ class Checker:
         if options.get("regressions") and not is_hunt:
             fail(self._item, 'regressions=True applies only to a hunt, such as brokers="2-32"')
         choices = {key: options[key] for key in ENGINE_KEYWORDS if key in options}
-        load = closure_system if has_scopes else hunt_system if is_hunt else self._load
+        load = scopes_system if has_scopes else hunt_system if is_hunt else self._load
         has_nodes = options.get("nodes") is not None
         if has_nodes:
             load = self._load_hunt
@@ -122,7 +122,7 @@ class Checker:
         return target
 
     def _load_hunt(self, options: Mapping[str, Any]) -> System:
-        from roamcheck.checker.explorer.own.system import load_own_hunt
+        from roamcheck.checker.hunts.networks.system import load_own_hunt
 
         if others := [key for key in (*SIZE_KEYWORDS, "regressions") if options.get(key)]:
             raise UsageError(f"{others[0]} is for the bundled protocols, and not for nodes=")
@@ -170,8 +170,8 @@ class Checker:
         )
 
 
-def closure_system(options: Mapping[str, Any]) -> System:
-    from roamcheck.checker.explorer.closure.scopes import load_closure
+def scopes_system(options: Mapping[str, Any]) -> System:
+    from roamcheck.checker.scopes.scopes import load_scopes
 
     if options.get("scenario") is not None:
         raise UsageError(
@@ -180,7 +180,7 @@ def closure_system(options: Mapping[str, Any]) -> System:
         )
     if options.get("engine") not in (None, "tabled"):
         raise UsageError(f"every small network is checked; leave out engine={options['engine']!r}")
-    return load_closure(
+    return load_scopes(
         properties=api.property_names(options.get("properties") or ()),
         **{key: options[key] for key in (*SIZE_KEYWORDS, *LOAD_OPTIONS) if key in options},
     )
@@ -192,7 +192,7 @@ def require_sampling(options: Mapping[str, Any]) -> None:
 
 
 def hunt_system(options: Mapping[str, Any]) -> System:
-    from roamcheck.checker.explorer.hunts.system import load_hunt
+    from roamcheck.checker.hunts.scenarios.system import load_hunt
 
     if options.get("scenario") is not None:
         raise UsageError(f"{', '.join(HUNT_BOUNDS)} are for a hunt, which takes no model")

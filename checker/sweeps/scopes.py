@@ -15,11 +15,11 @@ from typing import Any
 from roamcheck import __version__
 from roamcheck.checker.core.support.options import EngineOptions
 from roamcheck.checker.core.verdicts.exit_code import ExitCode
-from roamcheck.checker.explorer.closure.check import check_scopes, validate
-from roamcheck.checker.explorer.closure.scopes import ClosureSystem, Scope, load_closure
-from roamcheck.checker.explorer.hunts.system import review_mutants
+from roamcheck.checker.hunts.scenarios.system import review_mutants
 from roamcheck.checker.pubsub.coverage.substitution import require_unassigned
 from roamcheck.checker.pubsub.radio import Radio
+from roamcheck.checker.scopes.check import check_scopes, validate
+from roamcheck.checker.scopes.scopes import Scope, ScopesSystem, load_scopes
 from roamcheck.model.scenario import ASSUMPTIONS
 from roamcheck.nodes.errors import UsageError
 
@@ -49,7 +49,7 @@ class ScopePlan(Plan):
 class ScopeChecker(ReportsDeaths):
     """Runs jobs whose payload is the index of a configuration, and one of its scopes."""
 
-    systems: Sequence[ClosureSystem]
+    systems: Sequence[ScopesSystem]
     names: Sequence[JobRow]  # the columns that name each configuration
     options: EngineOptions
 
@@ -104,16 +104,16 @@ def parse_scope_radio(text: str) -> Radio:
 def plan_scopes(
     axes: Axes, mutants: Sequence[str | None], max_states: int | None, bounds: Mapping[str, Any]
 ) -> ScopePlan:
-    """Return the plan. `bounds` are keywords of `load_closure`. Raises RoamcheckError."""
+    """Return the plan. `bounds` are keywords of `load_scopes`. Raises RoamcheckError."""
     require_unassigned()
     options = EngineOptions(max_states)
     validate(options)
     axes = replace(axes, protocols=load_protocols(axes.protocols))
-    systems: dict[str, ClosureSystem] = {}
+    systems: dict[str, ScopesSystem] = {}
     names: list[JobRow] = []
     for keywords, mutant in product(axes.combinations(), mutants or [None]):
         del keywords["losses"]
-        system = load_closure(mutant=mutant, **bounds, **keywords)
+        system = load_scopes(mutant=mutant, **bounds, **keywords)
         config = system.config
         key = signature(config_to_json(config), mutant, system.hunt.kinds, max_states, __version__)
         if key not in systems:

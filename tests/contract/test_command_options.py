@@ -142,13 +142,13 @@ FORMS = [
         f" losses repeats periods audit deviations {SPARK}",
         warned="unordered at-most yes",
         reaches={
-            f"{COMMAND}.papers.closure.load_closure": (
+            f"{COMMAND}.papers.scopes.load_scopes": (
                 f"{SCENARIO_ONLY} world property brokers subscribers filters events kinds {OVERLAP}"
             ),
-            f"{COMMAND}.papers.closure.check_scopes": "workers no-reduction without max-memory strict",
-            f"{COMMAND}.papers.closure.HuntOutput": "first",
-            f"{COMMAND}.papers.closure.TimeLimit": "seconds",
-            f"{COMMAND}.papers.closure.check_sizes": "debug",
+            f"{COMMAND}.papers.scopes.check_scopes": "workers no-reduction without max-memory strict",
+            f"{COMMAND}.papers.scopes.HuntOutput": "first",
+            f"{COMMAND}.papers.scopes.TimeLimit": "seconds",
+            f"{COMMAND}.papers.scopes.check_sizes": "debug",
         },
         slow=True,
     ),

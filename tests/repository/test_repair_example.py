@@ -7,8 +7,8 @@ import pytest
 
 from roamcheck import check, load
 from roamcheck.app.commands.papers.radio_simulation import parse_config, run_experiment
-from roamcheck.checker.explorer.hunts.hunter import Hunter
-from roamcheck.checker.explorer.hunts.system import load_hunt
+from roamcheck.checker.hunts.scenarios.hunter import Hunter
+from roamcheck.checker.hunts.scenarios.system import load_hunt
 from roamcheck.checker.pubsub.config import make_config
 from roamcheck.checker.pubsub.costs import worst_case_cost
 from roamcheck.checker.pubsub.scenario_files import bundled_scenarios, load_scenario

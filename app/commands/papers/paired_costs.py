@@ -13,12 +13,12 @@ from roamcheck.app.sampling_options import SearchOptions
 from roamcheck.checker.core.support.interrupts import check_interrupt, defer_interrupts
 from roamcheck.checker.core.support.text import plural
 from roamcheck.checker.core.verdicts.exit_code import ExitCode
-from roamcheck.checker.explorer.hunts import cost_wording
-from roamcheck.checker.explorer.hunts.costs import UNITS, summarize_costs
-from roamcheck.checker.explorer.hunts.pairs import Pair, Pairing
-from roamcheck.checker.explorer.hunts.search import seeds_from
-from roamcheck.checker.explorer.hunts.system import review_mutants
 from roamcheck.checker.explorer.sampling.sampler import PROGRESS_INTERVAL
+from roamcheck.checker.hunts.scenarios import cost_wording
+from roamcheck.checker.hunts.scenarios.costs import UNITS, summarize_costs
+from roamcheck.checker.hunts.scenarios.pairs import Pair, Pairing
+from roamcheck.checker.hunts.scenarios.search import seeds_from
+from roamcheck.checker.hunts.scenarios.system import review_mutants
 from roamcheck.nodes.errors import UsageError
 from roamcheck.simulator.radio.frames import message_size
 

@@ -12,20 +12,20 @@ from roamcheck import __version__
 from roamcheck.checker.core.loading.factories import as_params
 from roamcheck.checker.core.loading.libraries import require_libraries
 from roamcheck.checker.core.storage.resume import SOURCES
-from roamcheck.checker.explorer.own.findings import (
+from roamcheck.checker.hunts.networks.findings import (
     SHRUNK_PER_KIND,
     GraphFinding,
     GraphHunter,
     GraphRun,
 )
-from roamcheck.checker.explorer.own.search import (
+from roamcheck.checker.hunts.networks.search import (
     slow_path_note,
     thinned_note,
     unfinished_warning,
     unjudged_note,
 )
-from roamcheck.checker.explorer.own.searches import SearchedRun
-from roamcheck.checker.explorer.own.system import OwnSystem, load_own_hunt, require_python_model
+from roamcheck.checker.hunts.networks.searches import SearchedRun
+from roamcheck.checker.hunts.networks.system import OwnSystem, load_own_hunt, require_python_model
 from roamcheck.checker.loader import Target
 from roamcheck.checker.spark.shipping import ShippedTarget, ship
 from roamcheck.checker.sweeps.grid import Point

@@ -18,9 +18,9 @@ from typing import Any, Final
 
 from roamcheck import __version__
 from roamcheck.checker.core.verdicts.exit_code import ExitCode
-from roamcheck.checker.explorer.hunts.hunt import Hunt
-from roamcheck.checker.explorer.hunts.pairs import MessageSize
-from roamcheck.checker.explorer.hunts.system import load_hunt, require_base, review_mutants
+from roamcheck.checker.hunts.scenarios.hunt import Hunt
+from roamcheck.checker.hunts.scenarios.pairs import MessageSize
+from roamcheck.checker.hunts.scenarios.system import load_hunt, require_base, review_mutants
 from roamcheck.checker.pubsub.coverage.substitution import require_unassigned
 from roamcheck.checker.sweeps.jobs import Batch, Job, JobList, signature
 from roamcheck.checker.sweeps.local_store import LocalStore

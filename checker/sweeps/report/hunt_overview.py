@@ -9,7 +9,7 @@ from collections.abc import Iterator
 from typing import NamedTuple
 
 from roamcheck.checker.core.support.text import plural
-from roamcheck.checker.explorer.hunts.cost_wording import cost_sentence
+from roamcheck.checker.hunts.scenarios.cost_wording import cost_sentence
 from roamcheck.checker.pubsub.coverage.line_tags import describe, parse_citations
 
 from .hunt_comparison import property_sentences, rate_phrase

@@ -12,11 +12,11 @@ from collections.abc import Callable, Sequence
 from contextlib import suppress
 from typing import cast
 
-from roamcheck.checker.explorer.hunts.blame import BLAMES
-from roamcheck.checker.explorer.hunts.confirmation import BaseOutcome, base_outcome
-from roamcheck.checker.explorer.hunts.costs import summarize_costs
-from roamcheck.checker.explorer.hunts.pairs import Pair
-from roamcheck.checker.explorer.own.hunt import link_list
+from roamcheck.checker.hunts.networks.hunt import link_list
+from roamcheck.checker.hunts.scenarios.blame import BLAMES
+from roamcheck.checker.hunts.scenarios.confirmation import BaseOutcome, base_outcome
+from roamcheck.checker.hunts.scenarios.costs import summarize_costs
+from roamcheck.checker.hunts.scenarios.pairs import Pair
 from roamcheck.checker.pubsub import trace_format
 from roamcheck.checker.pubsub.coverage.line_coverage import printed_lines
 from roamcheck.checker.pubsub.presenter.scenario import describe_scenario

@@ -17,7 +17,7 @@ from roamcheck.checker.core.results.result import NOT_STRICT
 from roamcheck.checker.core.storage.filenames import safe_stem
 from roamcheck.checker.core.support.text import plural
 from roamcheck.checker.core.verdicts.exit_code import ExitCode, worst
-from roamcheck.checker.explorer.hunts.blame import BLAMES
+from roamcheck.checker.hunts.scenarios.blame import BLAMES
 from roamcheck.checker.pubsub.presenter.scenario import describe_scenario
 from roamcheck.checker.sweeps.schema import JobRow, Row, fails_only_strict
 from roamcheck.checker.sweeps.store import CLOSURE, Store

@@ -6,7 +6,7 @@ from random import Random
 import networkx as nx
 import pytest
 
-from roamcheck.checker.explorer.own.graphs import SHAPES, draw_graph, node_names
+from roamcheck.checker.hunts.networks.graphs import SHAPES, draw_graph, node_names
 
 
 @pytest.mark.parametrize("shape", dict.fromkeys(SHAPES))

@@ -10,8 +10,8 @@ import pytest
 
 import roamcheck as api
 from roamcheck import LinkDown, Network, Node
-from roamcheck.checker.explorer.own import confirmation, findings, shrinking
 from roamcheck.checker.explorer.sampling import search as sampling_search
+from roamcheck.checker.hunts.networks import confirmation, findings, shrinking
 from roamcheck.checker.sweeps.hunts.networks import GraphWorker
 from roamcheck.checker.sweeps.parquet import table_rows
 from roamcheck.checker.sweeps.pipeline import sweep_session

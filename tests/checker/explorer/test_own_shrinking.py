@@ -5,11 +5,11 @@ from random import Random
 import networkx as nx
 import pytest
 
-from roamcheck.checker.explorer.hunts.runs import Failure
-from roamcheck.checker.explorer.own import shrinking
-from roamcheck.checker.explorer.own.graphs import draw_graph, literal, node_names
-from roamcheck.checker.explorer.own.runs import OwnRun, OwnStep
-from roamcheck.checker.explorer.own.shrinking import graph_size, shrink, shrink_searched
+from roamcheck.checker.hunts.networks import shrinking
+from roamcheck.checker.hunts.networks.graphs import draw_graph, literal, node_names
+from roamcheck.checker.hunts.networks.runs import OwnRun, OwnStep
+from roamcheck.checker.hunts.networks.shrinking import graph_size, shrink, shrink_searched
+from roamcheck.checker.hunts.scenarios.runs import Failure
 from roamcheck.nodes.violation import Violation
 
 FAILURE = Failure("safe", Violation("broken"))

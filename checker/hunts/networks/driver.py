@@ -1,0 +1,239 @@
+"""Play the environment and the scheduler of a run: its moves, its faults and the order of steps.
+
+As in `hunts/plans.py`, each run has a plan, which leaves out some kinds of move and exaggerates
+the rest.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+from dataclasses import dataclass, replace
+from random import Random
+from typing import Any
+
+from roamcheck.checker.core.live.sparse import is_channel
+from roamcheck.checker.hunts.scenarios.plans import plan_digits
+from roamcheck.model.network import ALL
+from roamcheck.model.text import stable_str
+
+from .actions import Key, key_serving
+from .running import RunningNetwork
+from .runs import MAX_STEPS, MOVES, REST, OwnRun, OwnStep
+
+ACTIONS = sorted(MOVES - {"recover"})  # fairness brings that about
+WEIGHTS = (1, 1, 1, 1, 0.1, 0.1, 4, 4)
+TABLES = {
+    "pace": (0.1, 0.3, 1, 3, 0, 0.03, 0.3, 1),
+    "slow": (0, 0, 0.1, 0.2, 0.4, 0, 0.2, 0.4),
+    "aim": (0.6, 0.6, 0.3, 0.9, 0.3, 0.9, 0.6, 0.9),
+    "timers": (0.3, 0.3, 0.05, 1, 0.05, 1, 0.3, 1),
+    "eagerness": (0.33, 0.33, 0, 0, 0.33, 0.7, 0.7, 1),
+}
+SLOW_SPEED = 0.02  # of a slow slot, against 1
+UNLIMITED_MOVES = 20  # what a run takes at most from a budget without a limit
+PROPOSALS = 12  # for each move; most kinds are disabled in most places
+PATIENCE = 8  # one wait takes at most this fraction of a run's steps
+
+
+@dataclass(frozen=True, slots=True)
+class OwnPlan:
+    """How one run is drawn. The last four fields are probabilities."""
+
+    weights: Mapping[str, float]  # of each of ACTIONS
+    pace: float = 0.3  # the weight of making a move, against 1 for each pending slot
+    slow: float = 0  # that a slot, such as one channel, is held back throughout
+    aim: float = 0  # that a move goes where work is pending or a move has been
+    timers: float = 0.3  # that a timer fires although one slot is pending
+    eagerness: float = 0.33  # that the run spends all its budgets
+
+
+UNIFORM = OwnPlan(dict.fromkeys(ACTIONS, 1))
+
+
+def plan_of(strategy: str, seed: int, rng: Random) -> OwnPlan:
+    digits = plan_digits(strategy, seed, len(TABLES) + len(ACTIONS), rng)
+    if digits is None:
+        return UNIFORM
+    remaining = iter(digits)
+    settings = {name: table[next(remaining)] for name, table in TABLES.items()}
+    return OwnPlan({action: WEIGHTS[next(remaining)] for action in ACTIONS}, **settings)
+
+
+def random_run(
+    running: RunningNetwork, plan: OwnPlan, rng: Random, max_steps: int = MAX_STEPS
+) -> OwnRun:
+    with running.guarding():
+        Driver(running, plan, rng, max_steps).play()
+        running.settle(max_steps)
+    return running.record()
+
+
+def follow(running: RunningNetwork, steps: Iterable[OwnStep], max_steps: int = MAX_STEPS) -> OwnRun:
+    """Take those of the steps that are enabled, and then end the run fairly."""
+    with running.guarding():
+        for step in steps:
+            if step.action == REST.action:
+                running.drain(max_steps)
+            elif len(running.steps) < max_steps:
+                running.take(step)
+        running.settle(max_steps)
+    return running.record()
+
+
+def improvise(
+    running: RunningNetwork, steps: Iterable[OwnStep], rng: Random, max_steps: int = MAX_STEPS
+) -> OwnRun:
+    """As `follow`, for the moves among the steps. The rest is scheduled anew."""
+    driver = Driver(running, replace(UNIFORM, slow=rng.choice((0, 0.2, 0.4))), rng, max_steps)
+    with running.guarding():
+        for step in steps:
+            if step.is_move:
+                driver.advance(rng.choice((0, 0.3, 3, 30)))
+                running.take(step)
+        driver.advance(0)
+        running.settle(max_steps)
+    return running.record()
+
+
+class Driver:
+    def __init__(self, running: RunningNetwork, plan: OwnPlan, rng: Random, max_steps: int) -> None:
+        self.running = running
+        self.plan = plan
+        self.rng = rng
+        self.max_steps = max_steps
+        self.names = [*running.layout.nodes]
+        self.patience = max(max_steps // PATIENCE, 4 * len(self.names))  # steps, for one wait
+        self.speeds: dict[Any, float] = {}  # by slot
+        self.recent = [rng.choice(self.names)]  # the nodes of the moves so far
+        self.latest: Key = ("", (), "")
+        # The moves that `may` writes out, by action and by their first node.
+        self.listed: dict[str, dict[tuple[str, ...], list[Key]]] = {}
+        self.acting = [name for name in self.names if running.layout.has_handler(name, "act")]
+
+    def is_over(self) -> bool:
+        return self.running.has_ended or len(self.running.steps) >= self.max_steps
+
+    def play(self) -> None:
+        running, rng = self.running, self.rng
+        for key in running.actions.optional:
+            self.listed.setdefault(key[0], {}).setdefault(key[1][:1], []).append(key)
+        budgets = self.budgets()
+        actions = [action for group in budgets for action in group]
+        weights = [self.plan.weights[action] for action in actions]
+        total = sum(UNLIMITED_MOVES if limit == ALL else limit for limit in budgets.values())
+        count = most = int(min(total, self.max_steps))
+        if rng.random() >= self.plan.eagerness:
+            count = rng.randint(0, rng.choice((min(3, most), most)))
+        for left in range(count + len(running.actions.once), 0, -1):
+            self.advance(self.plan.pace if rng.random() < 0.7 else rng.choice((0, 30)))
+            if self.is_over():
+                return
+            due = running.due_moves()
+            if due and rng.random() < max(0.4, len(due) / left) and self.move(rng.choice(due)):
+                continue
+            for action in rng.choices(actions, weights, k=PROPOSALS) if actions else ():
+                if (proposal := self.propose(action)) and self.move(proposal):
+                    break
+        self.advance(0)
+
+    def budgets(self) -> dict[tuple[str, ...], float]:
+        """Return how many steps the environment may take, by the actions that share a budget."""
+        layout = self.running.layout
+        budgets = {
+            (*sorted({*self.listed, *self.running.actions.bare}),): layout.net.at_most,
+            ("lose",): sum(layout.losses.counters),
+            ("repeat",): sum(layout.duplicates.counters),
+            ("fail",): sum(layout.crashes.counters),
+            ("cut",): sum(layout.disconnects.counters),
+            ("act",): ALL if self.acting else 0,
+        }
+        return {actions: count for actions, count in budgets.items() if actions and count}
+
+    def move(self, key: Key) -> bool:
+        is_taken = self.running.attempt(key)
+        if is_taken:
+            self.recent += key[1]
+            self.latest = key
+        return is_taken
+
+    def advance(self, pace: float) -> None:
+        """Take the network's own steps until a move is due; with no `pace`, until it rests."""
+        running, random = self.running, self.rng.random
+        timer_share = self.plan.timers
+        timeouts = self.rng.randrange(1 + int(2 * timer_share * len(running.timed)))
+        stuck: set[Any] = set()  # the pending slots that cannot be served in this state
+        end = min(self.max_steps, len(running.steps) + self.patience)
+        while not running.has_ended:
+            if len(running.steps) >= end:  # it may never rest, and the moves need steps too
+                self.patience = 4 * len(self.names)
+                return
+            pending = running.pending()
+            if timeouts and (not pending or random() < timer_share / len(pending)):
+                timeouts -= 1
+                key = self.offer("timeout", self.rng.choice(running.timed))
+                if key and running.attempt(key):
+                    stuck.clear()
+            elif len(stuck) == len(pending):
+                running.rest()
+                return
+            elif (slot := self.pick(pending, stuck, pace)) is None:
+                return
+            elif running.attempt(key_serving(slot)):
+                stuck.clear()
+            else:
+                stuck.add(slot)
+
+    def pick(self, pending: list[Any], stuck: set[Any], pace: float) -> Any:
+        """Return the slot to serve next, or None if a move comes first."""
+        random = self.rng.random
+        while (index := int(random() * (len(pending) + pace))) < len(pending):
+            slot = pending[index]
+            if (speed := self.speeds.get(slot)) is None:
+                speed = self.speeds[slot] = SLOW_SPEED if random() < self.plan.slow else 1
+            if slot not in stuck and (speed == 1 or random() < speed):
+                return slot
+        return None
+
+    def offer(self, action: str, name: str) -> Key | None:
+        """Return a step for one of the node's timers or actions."""
+        options = self.running.offered(action, name)
+        return (action, (name,), stable_str(self.rng.choice(options))) if options else None
+
+    def node(self) -> str:
+        """Moves at random places seldom meet, so most are aimed."""
+        rng = self.rng
+        if rng.random() >= self.plan.aim:
+            return rng.choice(self.names)
+        if (pending := self.running.pending()) and rng.random() < 0.5:
+            slot: tuple[str, ...] = rng.choice(pending)
+            return rng.choice([name for name in slot[-2:] if name])
+        return rng.choice(self.recent[-4:])
+
+    def propose(self, action: str) -> Key | None:
+        """Return a step of the environment that is likely to be enabled."""
+        running, rng = self.running, self.rng
+        if action in ("lose", "repeat"):
+            channels = [*filter(is_channel, running.pending())]
+            return (action, rng.choice(channels), "") if channels else None
+        who = self.node()
+        if action == "act":
+            return self.offer(action, who if who in self.acting else rng.choice(self.acting))
+        key = (action, self.nodes_for(action, who), "")
+        is_free = action in ("fail", "cut") or action in running.actions.bare
+        if is_free or key in running.actions.optional:
+            return key
+        by_node = self.listed[action]
+        return rng.choice(by_node.get(key[1][:1]) or rng.choice([*by_node.values()]))
+
+    def nodes_for(self, action: str, who: str) -> tuple[str, ...]:
+        rng, state = self.rng, self.running.state
+        if action in ("up", "down") and self.latest[0] in ("up", "down") and rng.random() < 0.2:
+            return tuple(rng.sample(self.latest[1], 2))  # a link flaps
+        if action == "up":
+            return who, self.node()
+        if action in ("down", "cut", "walk"):
+            peer = rng.choice(sorted(state[who].links - {who}) or [who])
+            return (who, peer, self.node()) if action == "walk" else (who, peer)
+        if action == "restart":
+            return (rng.choice([name for name in self.names if not state[name].up] or [who]),)
+        return (who,)

@@ -1,0 +1,198 @@
+"""`GraphHunter`: chooses the path for each seed, and turns a failing run into a `GraphFinding`."""
+
+from __future__ import annotations
+
+import json
+from contextlib import AbstractContextManager, suppress
+from dataclasses import dataclass, replace
+from random import Random
+from typing import Any, TypeAlias
+
+from roamcheck.checker.core.networks.system import NetworkSystem
+from roamcheck.checker.core.storage.filenames import safe_stem
+from roamcheck.checker.core.support.text import plural
+from roamcheck.checker.core.traces.trace import Trace
+from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
+from roamcheck.checker.hunts.scenarios.interface import Cause, Finding, FindingFiles, SeedHunter
+from roamcheck.checker.hunts.scenarios.runs import Failure
+from roamcheck.model.interface import Step, StepKind
+from roamcheck.nodes.errors import ModelError, RoamcheckError
+
+from .confirmation import confirm_run, trace_of_beginning
+from .graphs import draw_graph
+from .hunt import GRAPH, OwnHunt
+from .hunter import OwnHunter
+from .long_runs import LONGEST_RUN_SIZES, MOST_ROUNDS, rounds_of
+from .runs import Graph, OwnRun
+from .searches import SearchedRun, search_graph, shrink_by_searches
+from .shrinking import SMALL, shrink
+from .system import OwnSystem, sample_graph, with_size
+
+GraphRun: TypeAlias = OwnRun | SearchedRun
+
+SHRUNK_PER_KIND = 2  # fewer than for a scenario, since each takes seconds
+SMALLEST_NODES = range(3, 7)  # the smallest graphs: up to the hunt's least size, within these
+SEARCHED_SHARE = 1 / 16  # of those; a search costs as much as a hundred runs
+# A least size up to this is what the protocol needs, as for a quorum, and shrinking keeps it.
+# A greater one only asks for large runs.
+MAX_REQUIRED_NODES = 5
+MOVE_LIMIT = "at_most"
+
+
+@dataclass(frozen=True, eq=False, kw_only=True)
+class GraphFinding(Finding):
+    """A finding in a user's network. `result` is that of the network for `graph`."""
+
+    graph: Graph
+    moves: int  # with the faults
+    check_options: tuple[str, ...]  # with which `check` looks for a shortest trace
+
+    def priority(self) -> tuple[bool, int, int]:
+        length = 0 if self.trace is None else self.trace.length
+        return not self.outcome.failed, len(self.graph), length
+
+    def origin(self) -> str:
+        assert self.discovery is not None
+        found = f"{plural(self.found_size, 'node')}, {plural(self.discovery.length, 'step')}"
+        size = f"{plural(len(self.graph), 'node')} and {plural(self.moves, 'move')}"
+        return f"seed {self.seed} ({found}), shrunk to {size}"
+
+    def check_command(self) -> list[str]:
+        target = self.result.system.trace_files.required_target
+        return ["roamcheck", "check", str(target), *self.check_options]
+
+    def to_json(self, files: FindingFiles) -> dict[str, Any]:
+        return super().to_json(files) | {
+            "found_nodes": self.found_size,
+            "nodes": len(self.graph),
+            "moves": self.moves,
+            "graph": self.graph,
+            "check": self.check_command(),
+        }
+
+
+class GraphHunter(SeedHunter[GraphRun, GraphFinding]):
+    def __init__(self, system: OwnSystem) -> None:
+        self.system = system
+        self.hunt = system.hunt
+        self.fast = OwnHunter(self.hunt, self.hunt.system(sample_graph(self.hunt.nodes[0])))
+        self.property_names = system.property_names()
+        least = min(max(self.hunt.nodes[0], SMALLEST_NODES[0]), SMALLEST_NODES[-1])
+        self.smallest = range(least + 1)
+
+    def guarded(self) -> AbstractContextManager[None]:
+        """Each run and each search verifies the guards by itself."""
+        return self.system.imports()
+
+    def size(self, run: GraphRun) -> int:
+        return len(run.graph)
+
+    def warnings(self) -> list[str]:
+        return [*self.system.warnings, *self.fast.launcher.set_warnings()]
+
+    def run(self, seed: int) -> GraphRun:
+        return self.run_among(self.hunt.nodes, seed)
+
+    def run_among(self, sizes: range, seed: int) -> GraphRun:
+        rng = Random(seed)
+        rounds = rounds_of(seed)
+        graph = draw_graph(sizes, rng)
+        is_searched = len(graph) in self.smallest and rng.random() < SEARCHED_SHARE
+        if not is_searched and self.fast.launcher.obstacle is None:
+            try:
+                network = self.hunt.network(graph)
+            except ModelError as error:
+                raise with_size(error, graph) from error
+            if self.fast.launcher.obstacle_of(network) is None:
+                running = self.fast.launcher.start(network, graph, rng)
+                lowest = sizes[:LONGEST_RUN_SIZES]
+                if rounds == MOST_ROUNDS and running.timed and len(graph) not in lowest:
+                    return self.run_among(lowest, seed)
+                running.rounds = rounds
+                return self.fast.random_run(running, seed, rng)
+        return search_graph(self.hunt, graph, seed, rounds)
+
+    def unjudged(self, run: GraphRun) -> list[str]:
+        """Return the properties about which a run says nothing."""
+        judged = {NO_EXCEPTION, *run.judged, *(failure.property for failure in run.failures)}
+        return [name for name in self.property_names if name not in judged]
+
+    def shrink(self, run: GraphRun) -> GraphRun:
+        nodes = self.hunt.nodes
+        sizes = nodes if nodes[0] <= MAX_REQUIRED_NODES else range(2, nodes.stop)
+        if isinstance(run, SearchedRun):
+            return shrink_by_searches(self.hunt, run, sizes)
+        return shrink(self.fast.with_rounds(run.rounds), run, sizes)
+
+    def trace_unfinished(self, run: OwnRun) -> Trace | None:
+        """Return how a run that does not end begins, unless its graph is too large to compile.
+
+        Moves that come when the network is already restless would only lengthen the trace.
+        """
+        if len(run.graph) > SMALL:
+            return None
+        ends = [0, *(end for end, step in enumerate(run.steps, 1) if step.is_move)]
+        limit = self.fast.max_steps
+        fast = self.fast.with_rounds(run.rounds)
+        shorter = (fast.follow(run.graph, run.steps[:end], limit) for end in ends[:-1])
+        run = next((each for each in shorter if each.is_out_of_steps), run)
+        return trace_of_beginning(self.hunt.system(run.graph), run, self.hunt.strategy)
+
+    def confirm(self, run: GraphRun) -> GraphFinding:
+        hunt = self.hunt
+        if isinstance(run, SearchedRun):
+            failed = {each.property: run.result[each.property] for each in run.failures}
+            result = replace(run.result, properties=failed)
+        else:
+            result = confirm_run(hunt.system(run.graph), run, hunt.strategy)
+        leading = run.failures[0]
+        moves = moves_of(result[leading.property].trace)
+        assert isinstance(result.system, NetworkSystem)
+        return GraphFinding(
+            name=leading.property,
+            failures=run.failures,
+            cause=cause_of(leading, moves),
+            result=result,
+            graph=run.graph,
+            moves=len(moves),
+            check_options=check_options(hunt, run.graph, leading.property, len(moves)),
+        )
+
+
+def moves_of(trace: Trace | None) -> list[str]:
+    """Return the action of each step that the environment takes."""
+    steps = () if trace is None else (each.step for each in trace.steps)
+    return [move_name(step) for step in steps if step.kind is not StepKind.PROTOCOL]
+
+
+def move_name(step: Step) -> str:
+    """The model's action for LinkUp and LinkDown is a walk that lacks one of its two links."""
+    ends = {name for name, _ in step.arguments} & {"leaves", "joins"}
+    if step.action != "walk" or len(ends) != 1:
+        return step.action
+    return "link-up" if "joins" in ends else "link-down"
+
+
+def cause_of(failure: Failure, moves: list[str]) -> Cause:
+    """Failures are alike if they need the same kinds of move."""
+    _, subject = failure.kind()
+    kinds = sorted(set(moves))
+    key = safe_stem("+".join([subject, *kinds]))
+    if not kinds:
+        return Cause(key, f"{subject} in a network that does not change")
+    return Cause(key, f"{subject} after {' and '.join(kinds)}")
+
+
+def check_options(hunt: OwnHunt, graph: Graph, name: str, moves: int) -> tuple[str, ...]:
+    """Return the options of a `check` for this failure. Fewer moves make it end much sooner."""
+    system = hunt.system(graph)
+    with suppress(RoamcheckError):  # the function may have no such parameter
+        fewer = replace(hunt, params={**hunt.params, MOVE_LIMIT: moves}).system(graph)
+        if fewer.network.at_most == moves < system.network.at_most:
+            system = fewer
+    # Double quotes spare the shell's escapes.
+    params = {**system.params, GRAPH: json.dumps(graph, separators=(",", ":"))}
+    options = [word for key, text in params.items() for word in ("--set", f"{key}={text}")]
+    for key, value in hunt.overrides.items():
+        options += [f"--{key}", str(value)]
+    return *options, "--property", name, "--first"

@@ -1,0 +1,178 @@
+"""Call a property again only for the nodes that have changed since its last call."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterator, Mapping
+from functools import partial
+from itertools import product
+from typing import Any
+
+from roamcheck.checker.core.live.sparse import GuardedLayout, SparseLayout, SparseState
+from roamcheck.checker.hunts.scenarios.runs import Failure
+from roamcheck.model.compiler.predicates.lazy_net import LazyNet
+from roamcheck.model.compiler.predicates.projections import PropertyReads
+from roamcheck.model.compiler.predicates.properties import (
+    PropertyCaller,
+    PropertyFunction,
+    class_parameters,
+    description,
+    guarded_call,
+    has_repeats,
+    nodes_of_class,
+)
+from roamcheck.model.interface import PropertyKind
+from roamcheck.nodes.snapshot import PropertyCall
+from roamcheck.nodes.violation import Violation
+
+# Besides nodes, what a property may read and a step may change. No node has such a name.
+Part = str | tuple[str]
+IN_FLIGHT = ("in_flight",)
+TOPOLOGY = frozenset({("links",), ("down",)})
+
+
+class SlotView:
+    """A state for a `LazyNet`, which asks for nodes by position and for channels by name."""
+
+    def __init__(self, names: list[str], state: SparseState) -> None:
+        self.names = names
+        self.state = state
+
+    def __getitem__(self, slot: Any) -> Any:
+        return self.state[self.names[slot] if type(slot) is int else slot]
+
+
+class NotedNodes(Mapping[str, Any]):
+    """`net.nodes`, which notes the nodes that are read."""
+
+    def __init__(self, layout: SparseLayout, state: SparseState, reads: set[Part]) -> None:
+        self.layout = layout
+        self.state = state
+        self.reads = reads
+
+    def __getitem__(self, name: str) -> Any:
+        if name not in self.layout.nodes:
+            raise KeyError(name)
+        self.reads.add(name)
+        return self.layout.objects.view(self.state[name].node)
+
+    def __iter__(self) -> Iterator[str]:
+        return iter(self.layout.nodes)
+
+    def __len__(self) -> int:
+        return len(self.layout.nodes)
+
+    def __getattr__(self, name: str) -> Any:
+        """In a check it is a dict, so a property may use more than a mapping has."""
+        return getattr(dict(self), name)
+
+
+class NotedNet(LazyNet):
+    """`net`, which notes the attributes that are read."""
+
+    __slots__ = ()
+
+    def __getattr__(self, name: str) -> Any:
+        self.nodes.reads.add((name,))  # type: ignore[attr-defined]
+        return super().__getattr__(name)
+
+
+class WatchedProperty:
+    """One function of a running network. A `kind` of None marks the constraint.
+
+    A goal is *flagged* where it holds, and any other function where it does not.
+    """
+
+    def __init__(
+        self, layout: SparseLayout, name: str, kind: PropertyKind | None, analysis: PropertyReads
+    ) -> None:
+        self.layout = layout
+        self.name = name
+        self.kind = kind
+        self.analysis = analysis
+        self.func: PropertyFunction = analysis.func
+        self.names = [*layout.nodes]
+        # By parameter, the nodes that it ranges over.
+        self.ranging = {
+            parameter: dict.fromkeys(nodes_of_class(layout, annotation))
+            for parameter, annotation in class_parameters(layout, self.func)
+        }
+        self.takes_net = "net" in analysis.parameters
+        self.named = {p: p for p in analysis.parameters if p not in self.ranging}
+        self.is_guarded = isinstance(layout, GuardedLayout)
+        self.plain_call = PropertyCaller(layout, self.func, kind).call
+        self.calls: dict[tuple[str, ...], PropertyCall] = {}  # under the guards, by their nodes
+        # What its calls have read, apart from their ranging nodes. None: perhaps anything.
+        self.reads: set[Part] | None = None
+
+    @property
+    def is_costly(self) -> bool:
+        """Whether the calls after one step take longer in a larger network."""
+        return self.takes_net or len(self.ranging) > 1
+
+    @property
+    def matches_nodes(self) -> bool:
+        return not all(map(has_repeats, product(*self.ranging.values())))
+
+    def flag(self, state: SparseState, changed: Collection[Part] | None = None) -> Failure | None:
+        """Return how the function is flagged, given what has `changed` since it last was not."""
+        reads = self.reads
+        if changed is None or reads is None or not reads.isdisjoint(changed):
+            reads = {*self.named}
+            choices: Any = product(*self.ranging.values())
+        elif self.ranging:
+            choices = self.choices_with(changed)
+        else:
+            return None
+        self.reads = None
+        is_goal = self.kind is PropertyKind.REACHABILITY
+        is_noted = not self.is_guarded and self.analysis.identity is None
+        for chosen in choices:
+            if len(chosen) > 1 and has_repeats(chosen):
+                continue
+            result = self.evaluate(state, chosen, reads if is_noted else None)
+            if (result is True) == is_goal:
+                text = result if isinstance(result, str) else ""
+                violation = Violation(text or description(self.func), (), bool(text))
+                return Failure(self.name, violation)
+        if is_noted or not self.takes_net:
+            self.reads = reads
+        return None
+
+    def choices_with(self, changed: Collection[Part]) -> Iterator[tuple[Any, ...]]:
+        """Yield the choices of nodes for the ranging parameters that include a changed one."""
+        options = [*self.ranging.values()]
+        for position, candidates in enumerate(options):
+            # Sorted, so that every process finds the same violation first.
+            touched = sorted(filter(candidates.__contains__, changed))
+            yield from product(*options[:position], touched, *options[position + 1 :])
+
+    def evaluate(
+        self, state: SparseState, chosen: tuple[str, ...], reads: set[Part] | None
+    ) -> bool | str:
+        layout = self.layout
+        bindings = self.named | dict(zip(self.ranging, chosen, strict=True))
+        arguments = {}
+        for parameter, name in bindings.items():
+            if parameter == "net":
+                arguments["net"] = self.net(state, reads)
+            else:
+                node = state[name].node
+                arguments[parameter] = node if self.is_guarded else layout.objects.view(node)
+        call: PropertyCall = self.plain_call
+        if self.is_guarded:
+            if chosen not in self.calls:
+                self.calls[chosen] = guarded_call(layout, self.analysis, bindings, self.kind)
+            call = self.calls[chosen]
+        elif self.analysis.identity is not None:
+            call = partial(self.analysis.identity.call_on_copies, call, bindings)
+        return call(arguments)
+
+    def net(self, state: SparseState, reads: set[Part] | None) -> Any:
+        layout = self.layout
+        layout.channels.state = state
+        values: Any = SlotView(self.names, state)
+        if reads is None:
+            return LazyNet.from_state(layout, values)
+        net = NotedNet.from_state(layout, values)
+        object.__setattr__(net, "nodes", NotedNodes(layout, state, reads))
+        return net

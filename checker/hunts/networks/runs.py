@@ -1,0 +1,95 @@
+"""The record of one run of a user's network: its graph, its steps, and how it fails.
+
+A step names its nodes and never an index, so it means the same in a smaller network.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, replace
+from typing import NamedTuple
+
+from roamcheck.checker.hunts.scenarios.runs import Failure
+
+from .long_runs import USUAL_ROUNDS
+
+Graph = dict[str, list[str]]  # the sorted neighbours of each node; a link is listed at both ends
+MAX_STEPS = 20_000
+
+# The actions, and the nodes that their steps name.
+MOVES = frozenset({
+    "up", "down",  # LinkUp and LinkDown: who, the other end
+    "walk",  # who, leaves, joins
+    "crash", "restart",  # the moves: who
+    "inject",  # the receiver; the detail is the message
+    "call",  # none; the detail is the name of the function move
+    "act",  # the node; the detail is one of its `actions()`
+    "fail", "recover",  # the budget of `crashes`: the node
+    "cut",  # the budget of `disconnects`: both ends
+    "lose", "repeat",  # the sender, the receiver
+})  # fmt: skip
+# The others, which are the network's own work:
+#
+#   deliver          the sender, the receiver
+#   notice, return   the node that notices a failed link or gets a message back, its peer
+#   relink           the node that dials or hangs up
+#   timeout          the node; the detail is the timer
+
+
+class OwnStep(NamedTuple):
+    action: str
+    nodes: tuple[str, ...] = ()
+    detail: str = ""
+    choices: tuple[int, ...] = ()  # where the step branches; those that are missing are random
+
+    @property
+    def is_move(self) -> bool:
+        """Whether the environment takes the step, as a move or as a fault."""
+        return self.action in MOVES
+
+    def renamed(self, names: Mapping[str, str]) -> OwnStep:
+        """Return the step for other nodes. A timer or a message may name them too."""
+        nodes = tuple(names.get(name, name) for name in self.nodes)
+        detail = re.sub(r"\w+", lambda word: names.get(word[0], word[0]), self.detail)
+        return self._replace(nodes=nodes, detail=detail)
+
+
+REST = OwnStep("rest")  # no step of the model: the run waits until nothing is pending
+
+
+@dataclass(frozen=True, slots=True)
+class OwnRun:
+    """An execution. If a handler has raised an exception, its step is the last."""
+
+    graph: Graph
+    steps: Sequence[OwnStep]
+    failures: tuple[Failure, ...] = ()  # one for each property that it violates
+    loop: int | None = None  # of a lasso: `steps[loop:]` repeat forever
+    is_complete: bool = True  # False: its steps ran out, or it has no end that can be judged
+    is_out_of_steps: bool = False
+    unchecked: tuple[str, ...] = ()  # the properties that need the end which it lacks
+    judged: frozenset[str] = frozenset()  # the properties that it could have shown to be false
+    rounds: int = USUAL_ROUNDS  # as `rounds_of`, if its end has depended on that
+    reached: frozenset[str] = frozenset()  # the properties of `sometimes` that held
+    thinned: frozenset[str] = frozenset()  # the properties that were not called after every step
+    start_choices: tuple[int, ...] = ()  # as `OwnStep.choices`, for the calls of `start`
+
+    @property
+    def failure(self) -> Failure | None:
+        """The leading failure, for which the run is shrunk."""
+        return self.failures[0] if self.failures else None
+
+    def led_by(self, name: str) -> OwnRun:
+        """Return the run with the failure of this property first."""
+        failures = sorted(self.failures, key=lambda failure: failure.property != name)
+        return replace(self, failures=tuple(failures))
+
+    @property
+    def moves(self) -> list[OwnStep]:
+        return [step for step in self.steps if step.is_move]
+
+    @property
+    def length(self) -> int:
+        """The number of the model's steps."""
+        return sum(step.action != REST.action for step in self.steps)

@@ -1,0 +1,210 @@
+"""`search --nodes` in this process, and its result."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import suppress
+from dataclasses import dataclass, field, replace
+from pathlib import Path
+from typing import Any
+
+from roamcheck.checker.core.support.text import plural
+from roamcheck.checker.core.traces.trace import Trace
+from roamcheck.checker.core.verdicts.unreached import Caveat
+from roamcheck.checker.core.verdicts.verdict import Unknown, Verdict
+from roamcheck.checker.hunts.scenarios.result import SeedResult
+from roamcheck.checker.hunts.scenarios.search import SeedSearch
+from roamcheck.model.compiler.predicates.properties import declared_properties
+from roamcheck.model.interface import PropertyKind
+from roamcheck.nodes.errors import ReplayMismatch
+
+from .findings import SHRUNK_PER_KIND, GraphFinding, GraphHunter, GraphRun
+from .runs import OwnRun
+from .searches import SearchedRun
+from .system import OwnSystem
+
+UNFINISHED_RUN = "unfinished_run"  # names the trace of the warning
+NEEDS = {  # what a run must do to judge a property
+    PropertyKind.QUIESCENT: "comes to rest",
+    PropertyKind.TERMINATION: "comes to rest",
+    PropertyKind.EVENTUALLY_ALWAYS: "settles",
+    PropertyKind.LEADS_TO: "meets its trigger and then settles",
+}
+
+
+@dataclass(frozen=True, repr=False, kw_only=True)
+class OwnResult(SeedResult[GraphFinding]):
+    """The result for a user's network. The system of each trace is that of its graph."""
+
+    searched_runs: int = 0  # those on the slow path
+    slow_path: str | None = None  # why all are, if so
+    unfinished_runs: int = 0  # their steps ran out
+    unjudged_runs: int = 0  # they ended earlier, but not so that their end could be checked
+    judged_runs: Mapping[str, int] = field(default_factory=dict)  # by property
+    unreached_goals: tuple[str, ...] = ()
+    thinned: tuple[str, ...] = ()  # the properties that were not called after every step
+
+    def outcome_json(self, paths: Mapping[str, Path] | None = None) -> dict[str, Any]:
+        return super().outcome_json(paths) | {
+            "searched_runs": self.searched_runs,
+            "slow_path": self.slow_path,
+            "unfinished_runs": self.unfinished_runs,
+            "judged_runs": dict(self.judged_runs),
+            "thinned": list(self.thinned),
+        }
+
+    def explain(self, name: str, expectation: str) -> str:
+        text = super().explain(name, expectation)
+        if (finding := self.finding(name)) is None:
+            return text
+        return f"{text}\n{finding.origin()}: graph={finding.graph}"
+
+    def footer(self) -> list[str]:
+        return [*super().footer(), *self.limits()]
+
+    def limits(self) -> Iterator[str]:
+        if self.slow_path is not None:
+            yield slow_path_note(self.slow_path)
+        if self.unjudged_runs:
+            yield unjudged_note(plural(self.unjudged_runs, "run"))
+        runs = self.stats.examples
+        for name, count in self.judged_runs.items():
+            if 0 < count < runs - self.cut_short_runs:
+                yield f"{self.system.label(name)} was judged in {count:,} of {runs:,} runs"
+        yield from map(thinned_note, self.thinned)
+
+
+def slow_path_note(why: str) -> str:
+    return f"each graph was compiled and searched, which is slow, because {why}"
+
+
+def unjudged_note(runs: str) -> str:
+    return f"{runs} ended at the constraint or in a cycle that may be unfair; no end was checked"
+
+
+def unfinished_warning(system: OwnSystem, runs: str, unchecked: Sequence[str]) -> str:
+    names = ", ".join(map(system.label, unchecked))
+    return (
+        f"the protocol may never stop: {runs} reached the limit of --steps without coming to rest,"
+        f" which left {names} unchecked there"
+    )
+
+
+def never_judged_warning(system: OwnSystem, name: str) -> Caveat:
+    kind, _ = dict(declared_properties(system.network))[name]
+    need = NEEDS.get(kind, "takes a step")
+    text = f"{system.label(name)} was never judged: it needs a run that {need}"
+    if system.network.constraint is not None:
+        text += " within the constraint"
+    if kind is not PropertyKind.TERMINATION:
+        text += ", and nodes that match its parameters"
+    return Caveat(text)
+
+
+def thinned_note(name: str) -> str:
+    return f"in large networks, {name} is not called after every step; a brief violation can hide"
+
+
+def rank(run: GraphRun) -> tuple[bool, int]:
+    """Order the unfinished runs. Only those of the fast path can give a trace."""
+    return isinstance(run, SearchedRun), len(run.graph)
+
+
+class OwnSearch(SeedSearch[GraphRun, GraphFinding, OwnResult]):
+    shrunk_per_kind = SHRUNK_PER_KIND
+
+    def __init__(self, system: OwnSystem, **options: Any) -> None:
+        self.system = system
+        self.graph_hunter = hunter = GraphHunter(system)
+        self.obstacle = hunter.fast.launcher.obstacle
+        super().__init__(hunter, system.hunt.strategy, **options)
+        self.searched = self.unfinished = self.unjudged = 0
+        # The smallest unfinished run that leaves a property unchecked, with its seed.
+        self.restless: tuple[int, GraphRun] | None = None
+        self.thinned: set[str] = set()
+        declared = declared_properties(system.network)
+        self.goals = [name for name, (kind, _) in declared if kind is PropertyKind.REACHABILITY]
+        self.reached = Counter[str]()
+        self.not_judging = Counter[str]()  # runs, by property
+        self.search_warnings: tuple[str, ...] = ()
+
+    def count(self, seed: int, run: GraphRun) -> None:
+        super().count(seed, run)
+        self.reached.update(run.reached)
+        self.not_judging.update(self.graph_hunter.unjudged(run))
+        if isinstance(run, SearchedRun):
+            self.searched += 1
+            # Other graphs would repeat them, with other names.
+            self.search_warnings = self.search_warnings or run.result.warnings
+        else:
+            self.thinned |= run.thinned
+        if run.is_out_of_steps:
+            self.count_unfinished(seed, run)
+        elif run.unchecked:
+            self.unjudged += 1
+
+    def count_unfinished(self, seed: int, run: GraphRun) -> None:
+        self.unfinished += 1
+        is_smallest = self.restless is None or rank(run) < rank(self.restless[1])
+        if run.unchecked and is_smallest:
+            self.restless = seed, run
+
+    def unfinished_warnings(self) -> Iterator[Caveat]:
+        """A protocol may be meant to run for ever, so warn only if a property needs an end."""
+        if self.restless is not None:
+            seed, run = self.restless
+            warning = unfinished_warning(self.system, plural(self.unfinished, "run"), run.unchecked)
+            size = plural(len(run.graph), "node")
+            if isinstance(run, OwnRun):
+                size += f", {plural(len(run.moves), 'move')}"
+            yield Caveat(f"{warning}; the smallest is seed {seed} ({size})")
+
+    def never_judged(self) -> list[str]:
+        return [name for name, runs in self.not_judging.items() if runs == self.runs]
+
+    def never_judged_warnings(self) -> Iterator[Caveat]:
+        """Leave out what another warning names, and what `first` has given no chance."""
+        if self.options.first and self.cut_short:
+            return
+        named = () if self.restless is None else self.restless[1].unchecked
+        for name in self.never_judged():
+            if name not in named:
+                yield never_judged_warning(self.system, name)
+
+    def unfinished_traces(self) -> dict[str, Trace]:
+        trace = None
+        if self.restless is not None and isinstance(run := self.restless[1], OwnRun):
+            # The warning stands without a trace.
+            with suppress(ReplayMismatch, KeyboardInterrupt), self.hunter.guarded():
+                trace = self.graph_hunter.trace_unfinished(run)
+        return {} if trace is None else {UNFINISHED_RUN: trace}
+
+    def verdict_without_finding(self, name: str, claim: str = "not violated") -> Verdict:
+        if name in self.never_judged():
+            return Unknown(f"never judged in {plural(self.runs, 'run')}")
+        if name not in self.goals:
+            return super().verdict_without_finding(name, claim)
+        runs = plural(self.runs, "run")
+        if not self.reached[name]:
+            return Unknown(f"not reached in {runs}")
+        return Unknown(f"reached in {self.reached[name]:,} of {runs}; a hunt keeps no witness")
+
+    def result(self, interrupted: bool) -> OwnResult:
+        result = self.result_as(OwnResult, self.system, self.system.property_names(), interrupted)
+        of_findings = result.findings[0].result.warnings if result.findings else ()
+        of_searches = self.search_warnings or of_findings
+        caveats = (*self.unfinished_warnings(), *self.never_judged_warnings())
+        warnings = (*caveats, *result.warnings, *of_searches)
+        return replace(
+            result,
+            warnings=tuple(dict.fromkeys(warnings)),
+            warning_traces={} if interrupted else self.unfinished_traces(),
+            searched_runs=self.searched,
+            slow_path=self.obstacle,
+            unfinished_runs=self.unfinished,
+            unjudged_runs=self.unjudged,
+            judged_runs={name: self.runs - self.not_judging[name] for name in result},
+            unreached_goals=tuple(name for name in self.goals if not self.reached[name]),
+            thinned=tuple(sorted(self.thinned)),
+        )

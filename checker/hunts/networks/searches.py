@@ -1,0 +1,122 @@
+"""The slow path: a seed's graph is compiled, and sampled as by `search` without `--nodes`.
+
+It serves a network that needs something the fast path lacks, such as TCP. It also gets some of the
+smallest graphs of any network. A run of the fast path ends in rounds that fire every timer, and so
+misses a cycle that is fair although it starves one.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, replace
+from itertools import count
+
+from roamcheck.checker.core.results.result import PropertyResult, Result
+from roamcheck.checker.core.support.options import DEFAULT_RUN_LENGTH, SamplingOptions
+from roamcheck.checker.core.verdicts.verdict import Reachable, Violated
+from roamcheck.checker.explorer.sampling.search import search_system
+from roamcheck.checker.hunts.scenarios.runs import Failure
+from roamcheck.nodes.errors import ModelError, ReplayMismatch, UsageError
+from roamcheck.nodes.violation import Violation
+
+from .fair_run import FairRun
+from .hunt import OwnHunt
+from .hunter import generalized
+from .long_runs import USUAL_ROUNDS
+from .runs import Graph
+from .shrinking import shrink_searched
+from .system import system_for
+
+NODES_PER_SEARCH = 24  # a search has as many runs as make up this, so all sizes take alike
+STEPS_PER_NODE = 40
+LONGER = 10  # how many times longer than the others the fair run may be
+STEPS_PER_ROUND = 4  # for each node: a timeout, and a message to each of a few neighbours
+
+
+@dataclass(frozen=True, slots=True)
+class SearchedRun:
+    """The runs of one search, which count as one of the hunt. Its traces are already confirmed."""
+
+    graph: Graph
+    result: Result
+    failures: tuple[Failure, ...]
+    # These are as in `OwnRun`.
+    judged: frozenset[str]
+    unchecked: tuple[str, ...]
+    is_out_of_steps: bool
+    rounds: int
+
+    @property
+    def length(self) -> int:
+        return self.result.stats.transitions
+
+    @property
+    def reached(self) -> frozenset[str]:
+        verdicts = self.result.verdicts
+        return frozenset(name for name in verdicts if isinstance(verdicts[name], Reachable))
+
+    def led_by(self, name: str) -> SearchedRun:
+        failures = sorted(self.failures, key=lambda failure: failure.property != name)
+        return replace(self, failures=tuple(failures))
+
+
+def search_graph(hunt: OwnHunt, graph: Graph, seed: int, rounds: int) -> SearchedRun:
+    options = SamplingOptions(
+        # Hypothesis begins each test with its simplest examples, and these searches are short.
+        strategy="random" if hunt.strategy == "random" else "swarm",
+        examples=max(1, NODES_PER_SEARCH // len(graph)),
+        max_steps=hunt.max_steps or max(DEFAULT_RUN_LENGTH, STEPS_PER_NODE * len(graph)),
+        seed=seed,
+        compare=0,
+        first=True,
+        deviates=False,
+    )
+    min_steps = rounds * STEPS_PER_ROUND * len(graph)
+    max_steps = hunt.max_steps or max(min_steps, LONGER * options.max_steps)
+    fair = FairRun(
+        seed=seed,
+        move_steps=min(options.max_steps, STEPS_PER_NODE * len(graph)) // 2,
+        min_steps=min(min_steps, max_steps),
+        max_steps=max_steps,
+    )
+    result = search_system(system_for(hunt, graph), options, last_run=fair.add_to)
+    if result.stats.interrupted:  # a partial answer would depend on timing
+        raise KeyboardInterrupt
+    if result.disagreements:
+        raise ReplayMismatch(f"seed {options.seed}: {result.disagreements[0]}")
+    failures = (failure_of(name, result[name]) for name in result)
+    ordered = sorted(filter(None, failures), key=lambda failure: failure.is_suspected)
+    return SearchedRun(
+        graph,
+        result,
+        tuple(ordered),
+        judged=fair.judged,
+        unchecked=fair.unchecked,
+        is_out_of_steps=fair.is_out_of_steps,
+        rounds=rounds if result.stats.depth > options.max_steps else USUAL_ROUNDS,
+    )
+
+
+def failure_of(name: str, found: PropertyResult) -> Failure | None:
+    if isinstance(found.verdict, Violated):
+        return generalized(Failure(name, found.verdict.counterexample.violation))
+    return Failure(name, Violation(name), is_suspected=True) if found.suspected else None
+
+
+def shrink_by_searches(hunt: OwnHunt, run: SearchedRun, sizes: range) -> SearchedRun:
+    """Search smaller graphs for the leading failure."""
+    wanted = run.failures[0]
+    hunt = replace(hunt, selected=(wanted.property,))
+    seeds = count()
+
+    def search(graph: Graph) -> tuple[SearchedRun | None, int]:
+        try:
+            found = search_graph(hunt, graph, next(seeds), run.rounds).led_by(wanted.property)
+        except (ModelError, UsageError):  # the model need not work on a graph that no seed draws
+            return None, 0
+        is_alike = any(
+            each.kind() == wanted.kind() and each.is_suspected <= wanted.is_suspected
+            for each in found.failures
+        )
+        return found if is_alike else None, found.length
+
+    return shrink_searched(search, run.graph, run, sizes)[1]

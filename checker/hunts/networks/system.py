@@ -1,0 +1,177 @@
+"""Load the hunt of a user's network, and describe it as a `System` for results and pytest."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Mapping, Sequence
+from contextlib import suppress
+from dataclasses import fields
+from inspect import Parameter, signature
+from random import Random
+from typing import Any, NoReturn
+
+from roamcheck.checker import loader
+from roamcheck.checker.core.loading.projects import Project
+from roamcheck.checker.core.networks.loading import NetworkFactory, load_factory
+from roamcheck.checker.core.networks.system import NetworkSystem
+from roamcheck.checker.core.support.options import (
+    STRATEGIES,
+    as_sizes,
+    require_choice,
+    require_integer,
+)
+from roamcheck.checker.core.support.text import plural
+from roamcheck.checker.core.system.system import System
+from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
+from roamcheck.checker.hunts.scenarios.hunt import counted, ends, require_sizes
+from roamcheck.model.compiler.predicates.properties import declared_properties
+from roamcheck.model.compiler.validation import validate_keywords
+from roamcheck.nodes.class_caches import forget_classes
+from roamcheck.nodes.errors import ModelError, UsageError
+from roamcheck.nodes.records import record
+
+from .graphs import draw_graph
+from .hunt import GRAPH, OwnHunt
+from .runs import Graph
+
+MAX_NODES = 1_000
+COMPILED_NODES = 4  # a larger network may take seconds to compile
+
+
+@record(frozen=True, repr=False, kw_only=True)
+class OwnSystem(NetworkSystem):
+    """Stands for all networks that a hunt can draw. `network` is one of the smallest."""
+
+    hunt: OwnHunt
+    libraries: Mapping[str, str]  # as in `ModelBuilder.library_hashes`
+    warnings: tuple[str, ...]
+
+    def property_names(self) -> list[str]:
+        return [*self.selected] or [name for name, _ in declared_properties(self.network)]
+
+    def hunt_settings(self) -> dict[str, Any]:
+        hunt = self.hunt
+        return {"nodes": ends(hunt.nodes), "strategy": hunt.strategy, "max_steps": hunt.max_steps}
+
+    def bounds(self) -> str:
+        hunt = self.hunt
+        limit = "" if hunt.max_steps is None else f", at most {hunt.max_steps:,} steps"
+        return f"each run: a connected graph of {counted(hunt.nodes, 'node')}{limit}"
+
+    def settings(self) -> dict[str, Any]:
+        return super().settings() | {"hunt": self.hunt_settings()}
+
+    def heading(self) -> list[str]:
+        title, *assumptions = super().heading()
+        return [title, self.bounds(), *assumptions]
+
+    def builder(self) -> NoReturn:
+        raise UsageError("a hunt has no single model; use the graph of one of its findings")
+
+
+def load_own_hunt(
+    target: Any,
+    *,
+    nodes: object,
+    properties: Sequence[str] = (),
+    strategy: str = STRATEGIES[0],
+    max_steps: int | None = None,
+    import_context: Project | None = None,
+    **options: Any,
+) -> OwnSystem:
+    """Return a valid hunt. `options` are those of `load`. Raises UsageError and ModelError."""
+    sizes = as_sizes("--nodes", nodes) or range(0)
+    require_sizes("nodes", sizes, MAX_NODES)
+    require_choice("strategy", strategy, STRATEGIES)
+    require_integer("steps", max_steps, 1)
+    params = options.pop("params", None) or {}
+    overrides = loader.network_overrides(params=params, **options)
+    if GRAPH in params:
+        raise UsageError(f"--nodes draws the {GRAPH}, so it cannot be set too; leave one out")
+    hunt = OwnHunt(
+        factory=factory_of(target, params),
+        nodes=sizes,
+        params=params,
+        overrides=overrides,
+        selected=tuple(properties),
+        strategy=strategy,
+        max_steps=max_steps,
+        import_context=import_context,
+    )
+    require_graph_parameter(hunt.factory)
+    sample = system_for(hunt, sample_graph(sizes[0]))
+    validate_keywords(sample.network)
+    require_properties(sample)
+    parts = {field.name: getattr(sample, field.name) for field in fields(sample)}
+    parts["params"] = {name: text for name, text in sample.params.items() if name != GRAPH}
+    return OwnSystem(**parts, hunt=hunt, libraries=compile_once(hunt), warnings=size_warnings(hunt))
+
+
+def require_python_model(target: object) -> None:
+    if isinstance(target, System):
+        raise UsageError("nodes needs the model's function or file, and not a loaded model")
+    if not loader.takes_params(os.fspath(target) if isinstance(target, os.PathLike) else target):
+        raise UsageError("--nodes needs a Python model; to hunt a bundled protocol, use --brokers")
+
+
+def factory_of(target: Any, params: Mapping[str, object]) -> NetworkFactory:
+    require_python_model(target)
+    forget_classes()
+    target = os.fspath(target) if isinstance(target, os.PathLike) else target
+    return load_factory(target, {GRAPH: {}, **params})
+
+
+def require_graph_parameter(factory: NetworkFactory) -> None:
+    parameters = signature(factory.function).parameters if callable(factory.function) else {}
+    takes_any = any(each.kind is Parameter.VAR_KEYWORD for each in parameters.values())
+    if GRAPH not in parameters and not takes_any:
+        raise UsageError(
+            f"--nodes needs a function with a parameter `{GRAPH}`, such as def"
+            f" {factory.name}({GRAPH}); it gets {{name: [neighbours]}}"
+        )
+
+
+def require_properties(sample: NetworkSystem) -> None:
+    known = [name for name, _ in declared_properties(sample.network)]
+    for name in sample.selected:
+        if name not in (*known, NO_EXCEPTION):
+            choices = ", ".join(known or [NO_EXCEPTION])
+            raise UsageError(f"unknown property {name!r}; choose from {choices}")
+
+
+def sample_graph(size: int) -> Graph:
+    return draw_graph(range(size, size + 1), Random(0))
+
+
+def system_for(hunt: OwnHunt, graph: Graph) -> NetworkSystem:
+    """As `hunt.system`, with an error that names the size."""
+    try:
+        return hunt.system(graph)
+    except ModelError as error:
+        raise with_size(error, graph) from error
+
+
+def with_size(error: ModelError, graph: Graph) -> ModelError:
+    return ModelError(f"with a graph of {plural(len(graph), 'node')}: {error}")
+
+
+def size_warnings(hunt: OwnHunt) -> tuple[str, ...]:
+    """A function that ignores its graph would pass for having been run at every size."""
+    size = hunt.nodes[-1]
+    nodes = system_for(hunt, sample_graph(size)).network.initial_nodes()[0]
+    if len(nodes) >= size:
+        return ()
+    return (f"the network for a graph of {size} nodes has only {plural(len(nodes), 'node')}",)
+
+
+def compile_once(hunt: OwnHunt) -> dict[str, str]:
+    """Let the compiler report what is wrong with the model, and return the libraries that it uses.
+
+    The model need not work on a graph that is smaller than those of the hunt.
+    """
+    size = min(hunt.nodes[0], COMPILED_NODES)
+    with suppress(*(() if size in hunt.nodes else (ModelError, UsageError))):
+        builder = hunt.system(sample_graph(size)).builder()
+        builder.with_model(lambda _: None)
+        return builder.library_hashes()
+    return {}

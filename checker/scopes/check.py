@@ -1,0 +1,200 @@
+"""`check` with sizes and no scenario: close each scope, and give each property one verdict."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Sequence
+from dataclasses import fields, replace
+from functools import partial
+from math import factorial
+from time import monotonic
+
+from roamcheck import native
+from roamcheck.checker.core.results.out_of_time import in_time
+from roamcheck.checker.core.results.result import PropertyResult
+from roamcheck.checker.core.support.interrupts import defer_interrupts
+from roamcheck.checker.core.support.options import EngineOptions
+from roamcheck.checker.core.support.time_limit import TimeLimit
+from roamcheck.checker.core.verdicts.unreached import Caveat
+from roamcheck.checker.core.verdicts.verdict import (
+    Holds,
+    HoldsWithin,
+    NotApplicable,
+    Progress,
+    Unknown,
+    Verdict,
+)
+from roamcheck.checker.hunts.scenarios.findings import SeedFinding
+from roamcheck.checker.hunts.scenarios.hunt import Hunt
+from roamcheck.checker.hunts.scenarios.interface import best_finding
+from roamcheck.checker.hunts.scenarios.monitor import NEVER_AT_REST
+from roamcheck.checker.hunts.scenarios.system import review_mutants
+from roamcheck.checker.pubsub.coverage.substitution import assignment_problem
+from roamcheck.checker.pubsub.normal.form import Reduction
+from roamcheck.model.pubsub.own_properties import NO_SUBJECT
+from roamcheck.model.pubsub.properties import NOTHING_DUE, SUBSCRIBER_PREDICATES
+from roamcheck.nodes.errors import UsageError
+from roamcheck.spec.properties import delivered
+
+from .result import ResultOfScopes, ScopeResult, ScopesStats
+from .scopes import NAME, Scope, ScopesSystem, moves_of
+from .unreached import VariantLines, never_run
+
+SUPPORTED_OPTIONS = (
+    "max_states",
+    "max_depth",
+    "max_memory",
+    "first",
+    "reduce",
+    "strict",
+    "workers",
+)
+INTERNAL_OPTIONS = ("warn_only", "takes_all_cores")  # a command sets them; they have no flag
+NOT_WITH_SIZES = "does not apply to a check of every small network"
+
+
+def check_scopes(
+    system: ScopesSystem,
+    options: EngineOptions,
+    progress: Callable[[Scope, Progress], object] = lambda scope, progress: None,
+    on_finding: Callable[[SeedFinding], None] = lambda finding: None,
+    limit: TimeLimit | None = None,
+) -> ResultOfScopes:
+    """Search the scopes in order. After Ctrl-C, the result holds what was found so far.
+
+    `limit` is as in `check_system`. Raises TimeLimitReached.
+    """
+    if options.seconds is not None:
+        unlimited = replace(options, seconds=None)
+        search = partial(check_scopes, system, unlimited, progress, on_finding)
+        return in_time(limit or TimeLimit(options.seconds), search)
+    validate(options)
+    from .search import ScopeSearch  # which needs the extension
+
+    review_mutants([system.hunt])
+    began = monotonic()
+    findings: list[SeedFinding] = []
+
+    def keep(finding: SeedFinding) -> None:
+        findings.append(finding)
+        on_finding(finding)
+
+    closure = ScopeSearch(system.hunt, keep, options, observe=progress)
+    recorders: list[VariantLines] = []
+    is_interrupted = False
+    try:
+        with defer_interrupts():
+            for scope in system.scopes:
+                if closure.is_over:
+                    break
+                for _ in closure.close(scope):
+                    pass
+                if closure.latest is not None and (lines := closure.latest[0].lines):
+                    recorders.append(lines)
+    except KeyboardInterrupt:
+        is_interrupted = True
+    scopes = closure.results
+    stats = statistics(system, scopes, is_interrupted, monotonic() - began)
+    findings.sort(key=SeedFinding.priority)
+    properties = {}
+    for name in dict.fromkeys((*system.config.properties, *(each.name for each in findings))):
+        if (finding := best_finding(findings, name)) is not None:
+            properties[name] = finding.outcome_for(name)
+        else:
+            verdict = verdict_without_finding(system, name, scopes, stats)
+            bounds = stats.bounds if isinstance(verdict, Holds) else None
+            properties[name] = PropertyResult(verdict, bounds=bounds)
+    unfired = unfired_moves(system.hunt, scopes) if stats.complete else ()
+    result = ResultOfScopes(
+        system,
+        NAME,
+        properties,
+        stats=stats,
+        warnings=(*caveats(scopes), *unfired_caveats(system, unfired)),
+        disagreements=tuple(closure.disagreements),
+        findings=tuple(findings),
+        failing_runs={},
+        cut_short_runs=0,
+        shrunk_runs=len(findings),
+        scopes=tuple(scopes),
+        unfired=unfired,
+        unreached=never_run(recorders) if stats.complete else (),
+    )
+    strict = result.strict() if options.strict else result
+    assert isinstance(strict, ResultOfScopes)
+    return strict
+
+
+def validate(options: EngineOptions) -> None:
+    options.validate("tabled")
+    for option in fields(EngineOptions):
+        is_set = getattr(options, option.name) != getattr(EngineOptions(), option.name)
+        if is_set and option.name not in (*SUPPORTED_OPTIONS, *INTERNAL_OPTIONS):
+            raise UsageError(f"--{option.name.replace('_', '-')} {NOT_WITH_SIZES}")
+    if not native.is_built():
+        raise UsageError(f"a check of every small network is unavailable: {native.why_missing()}")
+
+
+def statistics(
+    system: ScopesSystem, scopes: Sequence[ScopeResult], is_interrupted: bool, seconds: float
+) -> ScopesStats:
+    closed = sum(scope.is_closed for scope in scopes)
+    # Two states collide if any renaming of the one has the fingerprint of the other.
+    pairs = sum(each.states**2 / 2 * factorial(each.scope.sizes.brokers) for each in scopes)
+    return ScopesStats(
+        states=sum(scope.states for scope in scopes),
+        transitions=sum(scope.transitions for scope in scopes),
+        depth=max((scope.depth for scope in scopes), default=0),
+        quiescent=sum(scope.rest_states for scope in scopes),
+        complete=closed == len(system.scopes),
+        interrupted=is_interrupted,
+        seconds=seconds,
+        reductions=tuple(r.value for r in Reduction if any(r in s.reductions for s in scopes)),
+        collision_bound=min(1.0, pairs / 2**64),
+        bounds=" and ".join(dict.fromkeys(scope.bound() for scope in system.scopes)),
+        closed_scopes=closed,
+        scopes=len(system.scopes),
+    )
+
+
+def verdict_without_finding(
+    system: ScopesSystem, name: str, scopes: Sequence[ScopeResult], stats: ScopesStats
+) -> Verdict:
+    if why := system.config.not_applicable(name):
+        return NotApplicable(why)
+    if not stats.complete:
+        return (
+            Unknown("not every scope is closed")
+            if name in NEVER_AT_REST
+            else HoldsWithin(f"not violated in {stats.states:,} states")
+        )
+    if all(name in scope.without_subject for scope in scopes):
+        return Holds(NO_SUBJECT)
+    is_due = any(scope.has_owed_event for scope in scopes)
+    return Holds(
+        NOTHING_DUE if SUBSCRIBER_PREDICATES.get(name) is delivered and not is_due else None
+    )
+
+
+def unfired_moves(hunt: Hunt, scopes: Sequence[ScopeResult]) -> tuple[str, ...]:
+    fired = {kind for scope in scopes for kind in scope.fired}
+    if "publish" in fired:
+        fired.add("publisher-move")
+    return tuple(kind for kind in moves_of(hunt) if kind not in fired)
+
+
+def caveats(scopes: Sequence[ScopeResult]) -> Iterator[Caveat]:
+    texts = [text for scope in scopes for text in scope.warnings]
+    if problem := assignment_problem():
+        texts.append(problem)
+    if memory := next((scope.remembers for scope in scopes if scope.remembers), None):
+        texts.append(f"{memory} while the network is at rest, so it may stay in play for ever")
+    return map(Caveat, dict.fromkeys(texts))
+
+
+def unfired_caveats(system: ScopesSystem, unfired: Sequence[str]) -> Iterator[Caveat]:
+    """Warn of the moves that the user has asked for. Small networks lack some default ones."""
+    for kind in unfired:
+        if kind == "lose":
+            yield Caveat("no message is ever lost; a move must send one first, so allow 2 at once")
+        elif system.has_chosen_kinds:
+            yield Caveat(f"the move {kind} never fires in these networks")

@@ -1,0 +1,457 @@
+"""The fast path against `fire`, and the ends of its runs."""
+
+from __future__ import annotations
+
+import os
+import subprocess
+import sys
+from dataclasses import dataclass, fields, replace
+from pathlib import Path
+from random import Random
+
+import pytest
+
+from roamcheck import (
+    ALL,
+    LATER,
+    Change,
+    Crash,
+    Inject,
+    LinkDown,
+    LinkUp,
+    Network,
+    Node,
+    Partition,
+    Restart,
+    Walk,
+)
+from roamcheck.checker.core.networks.system import NetworkSystem
+from roamcheck.checker.core.results.replay import build_trace, with_violation
+from roamcheck.checker.hunts.networks import driver
+from roamcheck.checker.hunts.networks.actions import key_serving
+from roamcheck.checker.hunts.networks.network import SUPPORTED, Launcher, why_not_fast
+from roamcheck.checker.hunts.networks.runs import REST, OwnStep
+from roamcheck.checker.hunts.networks.translation import executions
+from roamcheck.model.compiler.network_layout import slot_label
+from roamcheck.model.interface import Disabled, fire
+from roamcheck.nodes.errors import ModelError
+from roamcheck.nodes.interface import NodeState
+from roamcheck.nodes.snapshot import is_snapshot, unpack
+
+ROOT = Path(__file__).parents[4]
+LINE = {"n00": ["n01"], "n01": ["n00", "n02"], "n02": ["n01"]}
+BARE = [LinkUp, LinkDown, Walk, Crash, Restart]
+
+
+class Busy(Node):
+    """Uses every handler, and logs each call."""
+
+    def __init__(self, near):
+        self.near = sorted(near)
+        self.log = []
+
+    def start(self):
+        self.broadcast(self.near, 2)
+        self.set_timer("n01")
+
+    def receive(self, sender, count):
+        if count == 1 and len(self.log) == 1:
+            return LATER
+        self.log.append((sender, count, self.choose("xy")))
+        if count:
+            self.broadcast(self.near, count - 1)
+
+    def timeout(self, name):
+        self.log.append(name)
+
+    def actions(self):
+        return ["dial", "hang up"] if self.name == "n00" and len(self.log) < 4 else []
+
+    def act(self, action):
+        self.log.append(action)
+        self.open("n02") if action == "dial" else self.close("n01")
+
+    def link_up(self, other):
+        self.near = sorted({*self.near, other})
+        self.send(other, 1)
+
+    def opened(self, other, instead_of):
+        self.link_up(other)
+
+    def link_down(self, other):
+        self.near = [name for name in self.near if name != other]
+
+    def returned(self, other, message):
+        self.log.append(("returned", other, message))
+
+
+class Unsorted(Node):
+    def __init__(self, near):
+        self.near = set(near)
+        self.order = []
+
+    def start(self):
+        self.broadcast(self.near, 0)
+
+    def receive(self, sender, message):
+        for name in self.near:
+            self.order.append(name)
+
+
+@dataclass(frozen=True)
+class Frozen:
+    near: tuple[str, ...]
+    total: int = 0
+
+    def start(self):
+        return self, [(name, 2) for name in self.near]
+
+    def receive(self, sender, count):
+        after = replace(self, total=3 * self.total + count)
+        yield after
+        yield after, [(name, count - 1) for name in self.near if count]
+
+
+@dataclass(frozen=True)
+class FrozenUnsorted:
+    near: frozenset[str]
+    order: tuple[str, ...] = ()
+
+    def start(self):
+        return replace(self, order=tuple(self.near))
+
+
+@dataclass(frozen=True)
+class Tally:
+    count: int = 0
+
+    def sent(self, sender, to, message):
+        return Tally(self.count + 1)
+
+
+def flap(environment):
+    if environment:
+        return Change(cuts=[("n00", "n01")], forgets=["n02"], environment=0)
+    return Change(tells=[("n02", 1)], environment=1)
+
+
+def network(kind, graph=LINE, **options):
+    nodes = {name: kind(tuple(near)) for name, near in graph.items()}
+    return Network(nodes, graph, **options)
+
+
+def launcher(net):
+    return Launcher(NetworkSystem(net))
+
+
+def random_run(starter, seed, max_steps=40):
+    rng = Random(seed)
+    running = starter.start(starter.system.network, LINE, rng)
+    return driver.random_run(running, driver.plan_of("swarm", seed, rng), rng, max_steps)
+
+
+def plain(value):
+    if not isinstance(value, NodeState):
+        return [*map(unpack, value)] if type(value) is tuple else value
+    node = vars(value.node.restore()) if is_snapshot(value.node) else value.node
+    return node, value.links, value.up
+
+
+def served_slots(model, state):
+    """Return the queues and flags that some compiled step can serve."""
+    serving = [step for step in model.steps if step.serves is not None]
+    enabled = [step for step in serving if not isinstance(fire(model, step, state), Disabled)]
+    return {model.layout.slots[step.serves].name for step in enabled if step.action != "timeout"}
+
+
+def can_serve(running, slot):
+    layout = running.layout
+    (action,) = running.actions[key_serving(slot)]
+    return any(layout.fire(action, running.state) for _ in layout.scripts.runs())
+
+
+def compare_with_fire(starter, runs, model):
+    names = [slot.name for slot in model.layout.slots]
+    for run in runs:
+        execution, _ = next(executions(starter.system, model, run))
+        running = starter.start(starter.system.network, LINE, Random(0), run.start_choices)
+        state = model.initial_states[execution.initial]
+        steps = [step for step in run.steps if step != REST]
+        for step, index in zip(steps, execution.steps, strict=True):
+            assert running.take(step)
+            state = fire(model, model.steps[index], state)
+            mine = {slot_label(name): plain(value) for name, value in running.state.items()}
+            theirs = dict(zip(names, map(plain, state), strict=True))
+            assert {name: mine.get(name) or None for name in names} == {
+                name: value or None for name, value in theirs.items()
+            }
+            assert {*map(slot_label, running.pending())} <= {*names}
+        servable = {slot_label(slot) for slot in running.pending() if can_serve(running, slot)}
+        assert servable == served_slots(model, state)
+
+
+FAULTS = {
+    "deliver timeout act relink": {},
+    "up down walk crash restart notice return": {"may": BARE, "at_most": 12},
+    "up down": {"may": [LinkUp, LinkDown], "world": "ideal"},
+    "lose repeat": {"losses": 2, "duplicates": 1},
+    "lose repeat deliver": {"order": "any", "losses": ALL, "duplicates": 2},
+    "lose": {"losses": {"n01": 2}, "return_lost": True},
+    "fail recover cut": {"crashes": 2, "disconnects": 2},
+    "inject call": {"moves": [[Inject("n00", 0), Inject("n02", 2)], flap], "environment": 1},
+}
+
+
+@pytest.mark.integration
+@pytest.mark.parametrize("actions", FAULTS)
+def test_each_step_agrees_with_fire(actions):
+    starter = launcher(network(Busy, **FAULTS[actions]))
+    runs = [random_run(starter, seed, max_steps=24) for seed in range(12)]
+    assert {*actions.split()} <= {step.action for run in runs for step in run.steps}
+    starter.system.builder().with_model(lambda model: compare_with_fire(starter, runs, model))
+
+
+@pytest.mark.parametrize("kind", [Frozen, Unsorted])
+def test_other_kinds_of_node_agree_with_fire(kind):
+    net = network(kind, may=[LinkDown], at_most=1, losses=1)
+    starter = launcher(replace(net, nodes={**net.nodes, "tally": Tally()}))
+    runs = [random_run(starter, seed, max_steps=10) for seed in range(3)]
+    starter.system.builder().with_model(lambda model: compare_with_fire(starter, runs, model))
+
+
+@pytest.mark.parametrize("make", [Unsorted, lambda near: FrozenUnsorted(frozenset(near))])
+def test_the_seed_and_not_the_interpreter_orders_a_set(make):
+    def ascending(n01):
+        return list(n01.order[:2]) != ["n02", "n00"]
+
+    starter = launcher(network(make, always=[ascending]))
+    assert {bool(random_run(starter, seed).failures) for seed in range(8)} == {True, False}
+
+
+PRINT_RUNS = """
+from tests.checker.hunts.networks.test_fast_path import *
+
+class Spray(Echo):
+    def start(self):
+        for name in self.near:
+            self.send(name, 1)
+
+    def receive(self, sender, message):
+        pass
+
+graph = {name: [*{*"abcde"} - {name}] for name in "abcde"}
+for kind in Spray, Unsorted:
+    nodes = {name: kind(set(near)) for name, near in graph.items()}
+    print(random_run(launcher(Network(nodes, may=BARE, at_most=3)), 1).steps)
+"""
+
+
+@pytest.mark.integration
+def test_a_seed_gives_one_run_under_every_hash_seed(tmp_path):
+    script = tmp_path / "runs.py"
+    script.write_text(PRINT_RUNS)
+    outputs = {
+        subprocess.check_output(
+            [sys.executable, script],
+            env={**os.environ, "PYTHONHASHSEED": seed, "PYTHONPATH": str(ROOT)},
+            text=True,
+        )
+        for seed in "12"
+    }
+    (output,) = outputs
+    assert "deliver" in output
+
+
+# ---- properties ----------------------------------------------------------------------------------
+
+
+class Clock(Node):
+    def __init__(self, near):
+        self.near = near
+        self.hour = 0
+
+    def timers(self):
+        return ["tick"]
+
+    def timeout(self, name):
+        self.hour = (self.hour + 1) % 3
+
+
+class Stopped(Clock):
+    def timeout(self, name):
+        pass
+
+
+class Echo(Node):
+    def __init__(self, near):
+        self.near = near
+
+    def start(self):
+        self.broadcast(self.near, 0)
+
+    def receive(self, sender, message):
+        self.send(sender, 1 // (1 - message))  # raises for the first reply
+
+
+class Endless(Echo):
+    def receive(self, sender, message):
+        self.send(sender, message)
+
+
+def never(net):
+    return False
+
+
+def differ(a: Frozen, b: Frozen):
+    return not a.total or a.total != b.total
+
+
+def few_in_flight(net):
+    return len(net.in_flight) < 5
+
+
+def all_linked(net):
+    return len(net.links) == 4 and not net.down
+
+
+def is_early(n00):
+    return n00.hour < 2
+
+
+@pytest.mark.parametrize(
+    ("kind", "options", "name", "is_lasso"),
+    [
+        (Frozen, {"always": [differ]}, "differ", False),
+        (Frozen, {"always": [few_in_flight]}, "few_in_flight", False),
+        (Frozen, {"always": [all_linked], "may": [LinkDown]}, "all_linked", False),
+        (Unsorted, {"always": [all_linked], "crashes": 1}, "all_linked", False),
+        (Frozen, {"when_quiescent": [never]}, "never", False),
+        (Stopped, {"when_quiescent": [never]}, "never", False),
+        (Frozen, {"eventually_always": [never], "crashes": 1}, "never", False),
+        (Stopped, {"eventually_always": [never]}, "never", False),
+        (Clock, {"eventually_always": [is_early]}, "is_early", True),
+        (Endless, {"eventually_always": [never]}, "never", True),
+        (Echo, {}, "no_exception", False),
+    ],
+)
+def test_fire_confirms_each_kind_of_failure(kind, options, name, is_lasso):
+    starter = launcher(network(kind, **options))
+    runs = (random_run(starter, seed, max_steps=2000) for seed in range(30))
+    run = next(run for run in runs if run.failures)
+    assert (run.failure.property, run.loop is not None) == (name, is_lasso)
+
+    def confirm(model):
+        execution, loop = next(executions(starter.system, model, run))
+        trace = build_trace(starter.system, model, execution, engine="")
+        return with_violation(trace, name, loop, None).property
+
+    assert starter.system.builder().with_model(confirm) == name
+
+
+def test_a_state_that_the_constraint_holds_up_is_not_final():
+    def untouched(n01):
+        return not n01.total
+
+    net = network(Frozen, constraint=untouched, when_quiescent=[never], eventually_always=[never])
+    run = random_run(launcher(net), 0)
+    assert (run.failures, run.is_complete) == ((), False)
+
+
+def test_a_timer_that_the_constraint_holds_up_is_not_idle():
+    def before_one(node: Clock):
+        return not node.hour
+
+    net = network(Clock, constraint=before_one, when_quiescent=[never], eventually_always=[never])
+    run = random_run(launcher(net), 0)
+    assert (run.failures, run.is_complete) == ((), False)
+
+
+def test_timers_that_change_a_node_keep_it_from_quiescence():
+    assert not random_run(launcher(network(Clock, when_quiescent=[never])), 0, 200).failures
+
+
+def test_a_goal_is_recorded_and_fails_no_run():
+    run = random_run(launcher(network(Frozen, sometimes=[all_linked, never])), 0)
+    assert (run.reached, run.failures) == ({"all_linked"}, ())
+
+
+def test_a_large_run_names_the_properties_that_it_calls_less_often():
+    def small(node: Frozen):
+        return node.total < 10**9
+
+    graph = {f"n{k:02}": [] for k in range(9)}
+    options = {"always": [small, few_in_flight]}
+    assert random_run(launcher(network(Frozen, graph, **options)), 0).thinned == {"few_in_flight"}
+    assert not random_run(launcher(network(Frozen, **options)), 0).thinned
+
+
+def test_a_step_of_a_missing_node_or_a_spent_budget_is_disabled():
+    net = network(Frozen, may=[LinkDown], at_most=1)
+    running = launcher(net).start(net, LINE, Random(0))
+    links = ("n00", "n09"), ("n00", "n02"), ("n00", "n01"), ("n01", "n02")
+    assert [running.take(OwnStep("down", ends)) for ends in links] == [False, False, True, False]
+
+
+# ---- guards and obstacles ------------------------------------------------------------------------
+
+SEEN = []
+
+
+class Leaky(Echo):
+    def receive(self, sender, message):
+        SEEN.append(sender)
+
+
+def test_a_handler_that_changes_a_global_is_refused():
+    with pytest.raises(ModelError, match="SEEN"):
+        random_run(launcher(network(Leaky)), 0)
+
+
+def test_a_send_to_a_stranger_is_refused():
+    net = replace(network(Frozen), links=[("n00", "n01")])
+    with pytest.raises(ModelError, match="never linked"):
+        random_run(launcher(net), 0)
+
+
+UNSUPPORTED = {
+    "synchronous": [("n00", "n01")],
+    "early_timeouts": 1,
+    "settles": [flap],
+    "terminates": True,
+    "leads_to": [(never, never)],
+    "every_step": [never],
+    "transport": "tcp",
+    "partitions": 1,
+    "capacity": 2,
+    "latency": 1,
+    "atomic_handlers": False,
+    "concurrent_moves": 1,
+}
+
+
+@pytest.mark.parametrize("keyword", UNSUPPORTED)
+def test_an_unsupported_keyword_is_named(keyword):
+    net = network(Frozen, may=[LinkUp], **{keyword: UNSUPPORTED[keyword]})
+    assert why_not_fast(net) == f"it uses {keyword}="
+
+
+def test_only_an_assignment_to_the_class_is_an_obstacle():
+    class Reader(Echo):
+        def receive(self, sender, message):
+            self.is_equal = Tally(message) == Tally()
+
+    class Changer(Echo):
+        def receive(self, sender, message):
+            self.__class__ = Endless
+
+    assert launcher(network(Reader)).obstacle is None
+    assert launcher(network(Changer)).obstacle == "a node may change its class"
+
+
+def test_the_other_obstacles():
+    net = network(Frozen, may=BARE)
+    assert why_not_fast(net) is None
+    assert {field.name for field in fields(Network)} > SUPPORTED
+    assert "initial states" in why_not_fast(replace(net, nodes=[net.nodes, net.nodes]))
+    assert "Partition" in why_not_fast(replace(net, may=[Partition("n00", "n01")]))
+    assert "duplicates" in why_not_fast(replace(net, order="any", duplicates=ALL))

@@ -1,0 +1,215 @@
+"""A hunt runs in place and checks incrementally. It must agree with `fire` after every step."""
+
+from dataclasses import replace
+from itertools import permutations, product
+from random import Random
+
+import pytest
+
+from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
+from roamcheck.checker.hunts.scenarios.hunt import make_hunt
+from roamcheck.checker.hunts.scenarios.hunter import Hunter
+from roamcheck.checker.hunts.scenarios.runs import Placement, Run, Setup, is_move
+from roamcheck.checker.hunts.scenarios.scenarios import config_of, model_steps, run_step
+from roamcheck.checker.hunts.scenarios.universe import FILTER_NAMES, FILTERS
+from roamcheck.checker.pubsub.mutants import MUTANTS
+from roamcheck.checker.pubsub.system import ScenarioSystem
+from roamcheck.model.compiler.layout import BUDGET
+from roamcheck.model.interface import Disabled, PropertyKind, StepKind, fire
+from roamcheck.model.worlds import ASSUMPTIONS, WORLDS
+from roamcheck.nodes.errors import ModelError
+from roamcheck.spec.properties import PROPERTIES
+from roamcheck.spec.protocols import PROTOCOLS
+from roamcheck.spec.readings import HEARTBEATS, READINGS, REPAIRED
+
+SEEDS = range(2)
+OTHER_MOVES = 25
+WALK_LENGTH = 80
+MISDIRECTING = "tr19-1-l15-wrong-interface"  # it sends to publishers, which ends a whole hunt
+LAYERS = [{}, {"acknowledged-links": "on"}, {"custody": "on"}]
+
+
+class Comparison:
+    """A running network beside a model without budgets, which has the run's moves and others."""
+
+    def __init__(self, hunter, run, random):
+        hunt = hunter.hunt
+        others = possible_moves(run.setup, PROTOCOLS[hunt.config.protocol])
+        moves = [*dict.fromkeys([*run.moves, *random.choices(others, k=OTHER_MOVES)])]
+        scenario = config_of(hunt.config, replace(run, steps=moves), "run").scenario
+        scenario = replace(scenario, filters=FILTERS, free=replace(scenario.free, repeats=1))
+        system = ScenarioSystem(replace(hunt.config, scenario=scenario), hunt.mutant)
+        self.model, self.world = system.builder().compiled
+        steps = [replace(step, cost=None) for step in self.model.steps]
+        self.steps = {run_step(s): s for s in steps if s.kind is not StepKind.ENVIRONMENT}
+        self.steps |= zip(moves, (steps[i] for i in model_steps(self.model, moves)), strict=True)
+        self.protocol_steps = [key for key, step in self.steps.items() if step.kind.is_node_step]
+
+    def start(self, network):
+        self.network = network
+        self.state = self.model.initial_states[0]
+        self.compare_states(range(len(self.state)))
+
+    def successor(self, step):
+        try:
+            return fire(self.model, self.steps[step], self.state)
+        except Exception as error:
+            return error
+
+    def attempt(self, step):
+        """Offer the step to both, and return whether they took it."""
+        after = self.successor(step)
+        if isinstance(after, ModelError):  # such as a mutant's message to a publisher
+            with pytest.raises(type(after)):
+                self.network.take(step)
+            self.network.is_over = True
+            return False
+        is_enabled = not isinstance(after, Disabled)
+        assert self.network.take(step) == is_enabled, (step, after)
+        if isinstance(after, Exception):
+            assert [*self.network.failures] == [NO_EXCEPTION]
+        elif is_enabled:
+            changed = [i for i, value in enumerate(after) if value is not self.state[i]]
+            self.state = after
+            self.compare_states(changed)
+        else:
+            self.compare_slots()
+        return is_enabled
+
+    def compare_slots(self):
+        for name, value in zip(self.world.names, self.state, strict=True):
+            assert name == BUDGET or self.network.value(name) == value, (name, self.network.steps)
+
+    def compare_states(self, changed):
+        network = self.network
+        self.compare_slots()
+        enabled = [s for s in self.protocol_steps if not isinstance(self.successor(s), Disabled)]
+        assert sorted(network.enabled) == sorted(enabled), network.steps
+        is_quiescent = self.model.quiescent(self.state)
+        assert is_quiescent == (not enabled), network.steps
+        violated = {
+            (prop.name, violation.conjunct)
+            for prop in self.model.properties
+            if is_quiescent or prop.kind is PropertyKind.EVERY_STATE
+            for predicate in prop.predicates
+            if is_quiescent or not set(changed).isdisjoint(predicate.reads)
+            if (violation := predicate.check(tuple(self.state[i] for i in predicate.reads)))
+        }
+        assert network.failures.keys() == {name for name, _ in violated}, network.steps
+        assert {failure.kind() for failure in network.failures.values()} <= violated
+
+
+def possible_moves(setup, protocol):
+    brokers = setup.parents
+    clients = [*setup.publishers, *(setup.subscribers if "attach" in protocol.moves else ())]
+    moves = [*product(("subscribe", "unsubscribe"), setup.subscribers, FILTER_NAMES)]
+    moves += product(["attach"], clients, brokers)
+    moves += product(["detach"], clients, [""])
+    if "migrate" in protocol.moves:
+        moves += product(["crash"], brokers, ("durable", "volatile"))
+        for action in ("migrate", "merge", "link-down"):
+            moves += [(action, u, v) for u, v in permutations(brokers, 2)]
+    return moves
+
+
+def compare(seeds=SEEDS, brokers=range(2, 6), **options):
+    """Compare each seed's run, and a walk that also offers steps that are not enabled."""
+    hunter = Hunter(make_hunt(brokers=brokers, strategy="swarm", max_steps=150, **options))
+    for seed in seeds:
+        run = hunter.run(seed)
+        random = Random(seed)
+        both = Comparison(hunter, run, random)
+        both.start(hunter.start(run.setup))
+        assert all(map(both.attempt, run.steps))
+        assert both.network.run().failures == run.failures or run.failure.is_suspected
+
+        network = hunter.start(run.setup)
+        both.start(network)
+        moves = [*filter(is_move, both.steps)]
+        for _ in range(WALK_LENGTH):
+            pool = random.choice([moves, [*both.steps], *[network.enabled or moves] * 4])
+            both.attempt(random.choice(pool))
+            if network.is_over:
+                break
+
+
+@pytest.mark.parametrize("world", WORLDS)
+@pytest.mark.parametrize("protocol", PROTOCOLS)
+def test_every_protocol_agrees(protocol, world):
+    compare(protocol=protocol, world=world)
+
+
+@pytest.mark.parametrize("protocol", ["mft-pubsub", REPAIRED])
+def test_a_large_network_agrees(protocol):
+    compare(seeds=[0], brokers=range(12, 13), subscribers=range(11, 12), protocol=protocol)
+
+
+@pytest.mark.sample(8)
+@pytest.mark.parametrize(
+    ("protocol", "name", "value"),
+    [
+        (reading.only[0] if reading.only else "mft-pubsub", reading.name, value)
+        for reading in READINGS
+        if reading.only != HEARTBEATS
+        for value in reading.values[1:]
+    ],
+)
+def test_every_reading_agrees(protocol, name, value):
+    compare(protocol=protocol, reading={name: value})
+
+
+@pytest.mark.sample(12, fast=2)
+@pytest.mark.parametrize(
+    ("values", "protocol", "layers"),
+    [
+        (values, protocol, layers)
+        for values in product(*ASSUMPTIONS.values())
+        for protocol, layers in [("mft-pubsub", {}), *product([REPAIRED], LAYERS)]
+    ],
+    ids=lambda value: value if isinstance(value, str) else "-".join(value),
+)
+def test_all_assumptions_agree(values, protocol, layers):
+    compare(
+        seeds=Random(str(values)).sample(range(1_000), 2),
+        protocol=protocol,
+        reading=layers,
+        assumptions=dict(zip(ASSUMPTIONS, values, strict=True)),
+        repeats=2 if "acknowledged-links" in layers else None,
+    )
+
+
+@pytest.mark.sample(6)
+@pytest.mark.parametrize(
+    "name", [name for name, info in PROPERTIES.items() if not info.only and not info.reading]
+)
+def test_a_property_agrees_beyond_the_violations_of_others(name):
+    compare(protocol="mft-pubsub", properties=[name])
+
+
+@pytest.mark.sample(8, fast=2)
+@pytest.mark.parametrize(
+    "name", [name for name, mutant in MUTANTS.items() if mutant.killed_by and name != MISDIRECTING]
+)
+def test_every_mutant_agrees(name):
+    kill = MUTANTS[name].killed_by
+    readings, *overrides = kill.readings.split()
+    compare(
+        seeds=Random(name).sample(range(1_000), 3),
+        mutant=name,
+        protocol=kill.protocol,
+        readings=readings,
+        reading=dict(override.split("=") for override in overrides),
+        world=kill.world,
+    )
+
+
+def test_both_refuse_a_message_to_a_publisher():
+    hunter = Hunter(make_hunt(brokers=range(1, 2), mutant=MISDIRECTING))
+    setup = Setup({"b1": None}, {"s1": Placement("b1", ("f1",))}, {"p1": "b1"})
+    publish = "publish", "p1", "e1"
+    deliver = "deliver", "p1", "b1"
+    both = Comparison(hunter, Run(setup, [publish]), Random(0))
+    both.start(hunter.start(setup))
+    assert both.attempt(publish)
+    assert isinstance(both.successor(deliver), ModelError)
+    assert not both.attempt(deliver)

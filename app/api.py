@@ -215,14 +215,16 @@ def search(
     if (target is None or nodes is not None) and (database is not None or not targets or compare):
         raise UsageError("a hunt takes no database, targets or compare")
     if nodes is not None:
-        from roamcheck.checker.hunts.networks.search import OwnSearch
-        from roamcheck.checker.hunts.networks.system import load_own_hunt
+        from roamcheck.checker.hunts.networks.search import GraphSearch
+        from roamcheck.checker.hunts.networks.system import load_network_hunt
 
         reject_keywords("search", sorted(hunt.keys() - {*loader.LOAD_OPTIONS}))
         settings: dict[str, Any] = {"strategy": strategy, "max_steps": steps, **hunt}
         names = property_names(properties)
-        own = limit.run(partial(load_own_hunt, target, nodes=nodes, properties=names, **settings))
-        return in_time(limit, lambda: OwnSearch(own, seconds=limit.seconds_left, **limits).run())
+        own = limit.run(
+            partial(load_network_hunt, target, nodes=nodes, properties=names, **settings)
+        )
+        return in_time(limit, lambda: GraphSearch(own, seconds=limit.seconds_left, **limits).run())
     if target is None:
         from roamcheck.checker.hunts.scenarios.system import load_hunt
         from roamcheck.checker.scopes.ladder import run_hunt

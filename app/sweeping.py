@@ -108,13 +108,15 @@ def make_plan(
     # A world of None stands for each scenario's own setting.
     axes = Axes(worlds=(*worlds,) or (None,), properties=(*properties,))
     if "nodes" in bounds:
-        from roamcheck.checker.sweeps.hunts.networks import plan_own_hunts  # slow to import
+        from roamcheck.checker.sweeps.hunts.networks import plan_network_hunts  # slow to import
 
         if extra := sorted(bounds.keys() - {"nodes"}):
             raise UsageError(f"{extra[0]} is for the bundled protocols, and not for nodes")
         require_one_run_per_seed(limits, losses)
         own = {**sampling, **bounds, "properties": properties}
-        return plan_own_hunts(target, expand_values(params), worlds, own.pop("seeds", None), own)
+        return plan_network_hunts(
+            target, expand_values(params), worlds, own.pop("seeds", None), own
+        )
     if target is None and bounds.keys() & OVERLAP_BOUNDS:
         if losses or sampling or examples != JobLimits().examples:
             raise UsageError("loss, seeds, strategy, examples and steps do not apply to scopes")

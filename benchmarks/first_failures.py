@@ -14,7 +14,7 @@ from typing import Any
 from roamcheck.checker.core.support.options import STRATEGIES
 from roamcheck.checker.hunts.scenarios.hunt import make_hunt
 from roamcheck.checker.hunts.scenarios.hunter import Hunter
-from roamcheck.checker.hunts.scenarios.search import seeds_from
+from roamcheck.checker.hunts.search import seeds_from
 
 BROKERS = range(2, 9)
 # Chosen by how often `swarm` finds them: from every second run to every twentieth.

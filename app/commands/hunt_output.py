@@ -15,8 +15,8 @@ from roamcheck.app.sampling_options import SearchOptions
 from roamcheck.checker.core.storage.files import FileError
 from roamcheck.checker.core.support.time_limit import TimeLimit
 from roamcheck.checker.core.traces.stored.folder import TraceFolder
-from roamcheck.checker.hunts.scenarios.interface import F, FindingFiles
-from roamcheck.checker.hunts.scenarios.result import SeedResult
+from roamcheck.checker.hunts.interface import F, FindingFiles
+from roamcheck.checker.hunts.result import SeedResult
 
 
 def search_options(options: SearchOptions, limit: TimeLimit) -> dict[str, Any]:

@@ -227,7 +227,7 @@ def search(
         )
     reporter = Reporter(json_to, traces, tell, saves_traces=not options["cost"])
     if options["nodes"] is not None:
-        from .own_hunt import hunt_network
+        from .network_hunt import hunt_network
 
         hunt_one = partial(hunt_network, reporter, options, progress_text)
         sys.exit(reporter.for_each(targets, given, hunt_one))
@@ -274,7 +274,7 @@ def split_radio(options: SearchOptions) -> None:
 def validate_options(targets: Sequence[str], options: SearchOptions) -> None:
     """Refuse options that do not go together, and warn about those without effect."""
     if options["nodes"] is not None:
-        validate_own_options(targets)
+        validate_network_options(targets)
         return
     if not targets and options["generate"] is None:
         validate_hunt_options()
@@ -300,7 +300,7 @@ def validate_options(targets: Sequence[str], options: SearchOptions) -> None:
         warn_unused(["traces"], "with --mutant")  # a run with an injected bug saves no traces
 
 
-def validate_own_options(targets: Sequence[str]) -> None:
+def validate_network_options(targets: Sequence[str]) -> None:
     if not targets:
         raise click.UsageError(
             "--nodes needs a Python MODEL; for a bundled protocol, use --brokers"

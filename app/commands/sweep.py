@@ -311,9 +311,9 @@ def grid_plan(targets: tuple[str, ...], parameters: tuple[str, ...], options: Sw
     points = expand_grid(parse_assignments(parameters, "--set"))
     worlds = [*WORLDS] if BOTH_WORLDS in options["worlds"] else [*dict.fromkeys(options["worlds"])]
     if options["nodes"] is not None:
-        from .sweep_hunt import own_hunt_plan
+        from .sweep_hunt import network_hunt_plan
 
-        return own_hunt_plan(targets[0], points, worlds, options)
+        return network_hunt_plan(targets[0], points, worlds, options)
     with report.redirect_model_output():
         plan = plan_network(
             targets[0],

@@ -51,18 +51,18 @@ def hunt_plan(axes: Axes, options: SweepOptions) -> Plan:
         return plan_hunts(axes, options["mutants"], seeds, bounds, message_size)
 
 
-def own_hunt_plan(
+def network_hunt_plan(
     target: str, points: Sequence[Point], worlds: Sequence[str], options: SweepOptions
 ) -> Plan:
     """Return the plan for a Python model with `--nodes`. Raises RoamcheckError."""
-    from roamcheck.checker.sweeps.hunts.networks import plan_own_hunts
+    from roamcheck.checker.sweeps.hunts.networks import plan_network_hunts
 
     reject_options(["examples"], "does not apply to a hunt, which has one run per seed")
     reject_options(["loss"], "does not apply to a hunt; lose messages with Network(losses=N)")
     warn_unused(["max_states"], "on a hunt, which stores no states")
     seeds, bounds = given_bounds(options, ["nodes", "properties"])
     with report.redirect_model_output():
-        return plan_own_hunts(target, points, worlds, seeds, bounds)
+        return plan_network_hunts(target, points, worlds, seeds, bounds)
 
 
 def given_bounds(options: SweepOptions, names: Sequence[str]) -> tuple[range, dict[str, Any]]:

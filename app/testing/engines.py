@@ -156,11 +156,11 @@ def run_hunt(system: System, **sampling: Any) -> Result:
     limit = TimeLimit(sampling["seconds"], only_if_stalled=True)
     if isinstance(system, HuntSystem):
         return in_time(limit, lambda: ladder.run_hunt(system, **sampling))
-    from roamcheck.checker.hunts.networks.search import OwnSearch
-    from roamcheck.checker.hunts.networks.system import OwnSystem
+    from roamcheck.checker.hunts.networks.search import GraphSearch
+    from roamcheck.checker.hunts.networks.system import GraphSystem
 
-    assert isinstance(system, OwnSystem)
-    return in_time(limit, lambda: OwnSearch(system, **sampling).run())
+    assert isinstance(system, GraphSystem)
+    return in_time(limit, lambda: GraphSearch(system, **sampling).run())
 
 
 def state_limit(config: pytest.Config, system: System, choice: EngineChoice) -> int | None:

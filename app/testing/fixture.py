@@ -122,12 +122,12 @@ class Checker:
         return target
 
     def _load_hunt(self, options: Mapping[str, Any]) -> System:
-        from roamcheck.checker.hunts.networks.system import load_own_hunt
+        from roamcheck.checker.hunts.networks.system import load_network_hunt
 
         if others := [key for key in (*SIZE_KEYWORDS, "regressions") if options.get(key)]:
             raise UsageError(f"{others[0]} is for the bundled protocols, and not for nodes=")
         require_sampling(options)
-        return load_own_hunt(
+        return load_network_hunt(
             self._target(options),
             nodes=options["nodes"],
             properties=api.property_names(options.get("properties") or ()),

@@ -2,5 +2,4 @@
 
 `sampling/` draws executions, at random or guided by Hypothesis. `enumeration/` has Z3 list every
 scenario within given bounds, and `reach/` has it find an execution that meets a condition.
-`hunts/` and `own/` draw a network for each seed, and `closure/` checks every small network.
 """

@@ -23,9 +23,9 @@ from roamcheck.checker.core.verdicts.verdict import (
     Unknown,
     Verdict,
 )
+from roamcheck.checker.hunts.interface import best_finding
 from roamcheck.checker.hunts.scenarios.findings import SeedFinding
 from roamcheck.checker.hunts.scenarios.hunt import Hunt
-from roamcheck.checker.hunts.scenarios.interface import best_finding
 from roamcheck.checker.hunts.scenarios.monitor import NEVER_AT_REST
 from roamcheck.checker.hunts.scenarios.system import review_mutants
 from roamcheck.checker.pubsub.coverage.substitution import assignment_problem

@@ -8,9 +8,10 @@ from typing import Any, NamedTuple
 
 from roamcheck.checker.core.support.options import as_sizes, require_integer
 from roamcheck.checker.core.support.text import plural
-from roamcheck.checker.hunts.scenarios.hunt import Hunt, counted
+from roamcheck.checker.hunts.scenarios.hunt import Hunt
 from roamcheck.checker.hunts.scenarios.system import HuntSystem, load_hunt
 from roamcheck.checker.hunts.scenarios.universe import FILTER_NAMES
+from roamcheck.checker.hunts.sizes import counted
 from roamcheck.checker.pubsub.system import ScenarioSystem
 from roamcheck.nodes.errors import UsageError
 from roamcheck.spec.protocols import OVERLAY

@@ -176,7 +176,7 @@ FORMS = [
         refused=f"{SCENARIO_ONLY} brokers subscribers moves kinds cost regressions guide reach"
         " generate budget",
         warned="database no-targets compare",
-        reaches={f"{COMMAND}.own_hunt.OwnSearch": "seconds first"},
+        reaches={f"{COMMAND}.network_hunt.GraphSearch": "seconds first"},
         needs={"--set forgets=True --nodes 4 --examples 50 --first": "traces tell"},
         values="--set at_most=2 --property in_step",
         slow=True,

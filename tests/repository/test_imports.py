@@ -77,14 +77,26 @@ FEATURES = {
     "loader": {"pubsub"},
     "recordings": {"loader", "pubsub"},
     "explorer": {"loader", "pubsub"},
+    "hunts": {"explorer", "loader", "pubsub"},
+    "scopes": {"hunts", "pubsub"},
     "logs": {"explorer"},
     "proofs": {"explorer", "loader", "pubsub"},
     "spark": {"cluster", "loader"},
-    "sweeps": {"cluster", "explorer", "loader", "probability", "pubsub", "spark"},
+    "sweeps": {
+        "cluster",
+        "explorer",
+        "hunts",
+        "loader",
+        "probability",
+        "pubsub",
+        "scopes",
+        "spark",
+    },
 }
 MAY_PRINT = {"app/report.py", "app/output.py", "app/cli.py", "app/_parent/__main__.py"}
 MAY_PRINT |= {"checker/core/support/forks.py"}  # only flushes what has been printed
 MAY_PRINT |= {"checker/core/support/output.py"}  # only diverts what handlers print
+RELEASED_PATHS = {"checker/cli.py", "checker/explorer/hunts/result.py"}  # nothing imports them
 MAX_FILE_LINES = 1000
 MACHINE_PATH = re.compile(r"(?<![\w.~}-])/(?:work|root|home|Users|tmp)/[\w.-]")
 
@@ -152,7 +164,7 @@ def within(module: str, *roots: str) -> bool:
 
 
 def layer_violations(file: str, tree: ast.AST) -> Iterator[str]:
-    if file == "checker/cli.py":  # a deprecated import path; nothing imports it
+    if file in RELEASED_PATHS:
         return
     layer = Path(file).parts[0]
     forbidden = LAYERS.keys() - LAYERS[layer] - {layer}
@@ -191,8 +203,13 @@ def checker_order_violations(file: str, tree: ast.AST) -> Iterator[str]:
         case ["checker", "core", part, *_] if part != "__init__":
             above = [f"core.{name}" for name in CORE[CORE.index(part) + 1 :]]
             forbidden = [*above, *FEATURES]
-        case ["checker", part, *_] if part not in ("core", "cli", "__init__"):
+        case ["checker", part, *_] if (
+            part not in ("core", "__init__") and file not in RELEASED_PATHS
+        ):
             forbidden = [*FEATURES.keys() - FEATURES[part] - {part}]
+            if part == "hunts":  # its two kinds share only what is above their folders
+                kinds = {"networks", "scenarios"} - {Path(file).parent.name}
+                forbidden += [f"hunts.{kind}" for kind in kinds]
         case _:
             return
     for module in imports(tree, package_of(file)):
@@ -253,7 +270,7 @@ def test_the_files_and_folders_in_each_folder_import_each_other_in_no_cycle() ->
     """Imports that are only for type checking count too."""
     files = {module_of(file).removesuffix(".__init__"): Path(file) for file in sources()}
     graph = nx.DiGraph()
-    for file in sources().keys() - {"checker/cli.py", *HOOKS}:
+    for file in sources().keys() - RELEASED_PATHS - HOOKS:
         for module in imports(sources()[file], package_of(file)):
             if module in files and "_parent" not in file + str(files[module]):
                 # The edge joins the outermost folders, or else the files, in which the two differ.

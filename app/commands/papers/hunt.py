@@ -18,8 +18,8 @@ from roamcheck.checker.core.support.time_limit import TimeLimit
 from roamcheck.checker.core.traces.stored.folder import TraceFolder
 from roamcheck.checker.core.verdicts.exit_code import ExitCode
 from roamcheck.checker.explorer.sampling.sampler import SamplingProgress
+from roamcheck.checker.hunts.interface import FindingFiles
 from roamcheck.checker.hunts.scenarios.findings import SeedFinding
-from roamcheck.checker.hunts.scenarios.interface import FindingFiles
 from roamcheck.checker.hunts.scenarios.system import HuntSystem, load_hunt
 from roamcheck.checker.scopes.ladder import run_hunt
 from roamcheck.model.scenario import to_toml

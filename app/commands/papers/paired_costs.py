@@ -17,8 +17,8 @@ from roamcheck.checker.explorer.sampling.sampler import PROGRESS_INTERVAL
 from roamcheck.checker.hunts.scenarios import cost_wording
 from roamcheck.checker.hunts.scenarios.costs import UNITS, summarize_costs
 from roamcheck.checker.hunts.scenarios.pairs import Pair, Pairing
-from roamcheck.checker.hunts.scenarios.search import seeds_from
 from roamcheck.checker.hunts.scenarios.system import review_mutants
+from roamcheck.checker.hunts.search import seeds_from
 from roamcheck.nodes.errors import UsageError
 from roamcheck.simulator.radio.frames import message_size
 

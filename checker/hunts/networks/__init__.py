@@ -1,4 +1,4 @@
-"""Hunts of a user's own `Network`, on graphs that are drawn at random.
+"""Hunts of a user's `Network`, on graphs that are drawn at random.
 
 Read `runs.py` first: the other modules make, shrink and confirm its records. On the *fast path*,
 `network.py` starts a run without compiling a model, `driver.py` draws its steps, `running.py` takes

@@ -18,7 +18,7 @@ from roamcheck.model.interface import StepKind
 from roamcheck.model.network import Crash, Inject, LinkDown, LinkUp, Restart, Walk, is_bare
 from roamcheck.model.text import stable_str
 
-# An `OwnStep` without its choices. It is a plain tuple, since a network may list thousands.
+# An `GraphStep` without its choices. It is a plain tuple, since a network may list thousands.
 Key = tuple[str, tuple[str, ...], str]
 MOVE_MAKERS: dict[str, Any] = {
     "up": LinkUp,

@@ -19,23 +19,23 @@ from roamcheck.checker.core.verdicts.verdict import (
     Verdict,
     Violated,
 )
-from roamcheck.checker.hunts.scenarios.runs import Failure
+from roamcheck.checker.hunts.interface import Failure
 from roamcheck.model.interface import Model
 from roamcheck.nodes.errors import ReplayMismatch
 
-from .runs import OwnRun
+from .runs import FastRun
 from .translation import executions
 
 KEPT_CALM_STEPS = 100  # of a run that does not end
 
 
-def confirm_run(system: NetworkSystem, run: OwnRun, strategy: str) -> Result:
+def confirm_run(system: NetworkSystem, run: FastRun, strategy: str) -> Result:
     """Return a verdict for each of the run's failures. `system` is that of its graph."""
     builder = system.builder()
     return builder.with_model(partial(confirmed, builder, run, strategy))
 
 
-def trace_of_beginning(system: NetworkSystem, run: OwnRun, strategy: str) -> Trace:
+def trace_of_beginning(system: NetworkSystem, run: FastRun, strategy: str) -> Trace:
     """Return the first steps of a run that does not end. Raises ReplayMismatch."""
 
     def trace(model: Model) -> Trace:
@@ -46,7 +46,7 @@ def trace_of_beginning(system: NetworkSystem, run: OwnRun, strategy: str) -> Tra
     return system.builder().with_model(trace)
 
 
-def confirmed(builder: ModelBuilder, run: OwnRun, strategy: str, model: Model) -> Result:
+def confirmed(builder: ModelBuilder, run: FastRun, strategy: str, model: Model) -> Result:
     verdicts: dict[str, Verdict] = {}
     disagreements = []
     for failure in run.failures:
@@ -61,7 +61,7 @@ def confirmed(builder: ModelBuilder, run: OwnRun, strategy: str, model: Model) -
     return replace(result, disagreements=(*result.disagreements, *disagreements))
 
 
-def verdict_of(builder: ModelBuilder, model: Model, run: OwnRun, failure: Failure) -> Verdict:
+def verdict_of(builder: ModelBuilder, model: Model, run: FastRun, failure: Failure) -> Verdict:
     """Return the first way in which the model follows the run and fails. Raises ReplayMismatch."""
     system = builder.system
     assert isinstance(system, NetworkSystem)
@@ -81,11 +81,11 @@ def verdict_of(builder: ModelBuilder, model: Model, run: OwnRun, failure: Failur
     raise mismatch
 
 
-def suspicion(system: NetworkSystem, model: Model, run: OwnRun) -> Suspected:
+def suspicion(system: NetworkSystem, model: Model, run: FastRun) -> Suspected:
     """Return the beginning of a run that has neither come to rest nor repeated a state."""
     moves_end = max((k for k, step in enumerate(run.steps, 1) if step.is_move), default=0)
     calm_start = replace(run, steps=run.steps[:moves_end]).length
-    beginning = OwnRun(run.graph, run.steps[: moves_end + KEPT_CALM_STEPS])
+    beginning = FastRun(run.graph, run.steps[: moves_end + KEPT_CALM_STEPS])
     beginning = replace(beginning, start_choices=run.start_choices)
     execution, _ = next(executions(system, model, beginning))
     calm_steps = run.length - calm_start

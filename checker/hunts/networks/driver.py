@@ -12,13 +12,13 @@ from random import Random
 from typing import Any
 
 from roamcheck.checker.core.live.sparse import is_channel
-from roamcheck.checker.hunts.scenarios.plans import plan_digits
+from roamcheck.checker.hunts.plans import plan_digits
 from roamcheck.model.network import ALL
 from roamcheck.model.text import stable_str
 
 from .actions import Key, key_serving
 from .running import RunningNetwork
-from .runs import MAX_STEPS, MOVES, REST, OwnRun, OwnStep
+from .runs import MAX_STEPS, MOVES, REST, FastRun, GraphStep
 
 ACTIONS = sorted(MOVES - {"recover"})  # fairness brings that about
 WEIGHTS = (1, 1, 1, 1, 0.1, 0.1, 4, 4)
@@ -36,7 +36,7 @@ PATIENCE = 8  # one wait takes at most this fraction of a run's steps
 
 
 @dataclass(frozen=True, slots=True)
-class OwnPlan:
+class GraphPlan:
     """How one run is drawn. The last four fields are probabilities."""
 
     weights: Mapping[str, float]  # of each of ACTIONS
@@ -47,28 +47,30 @@ class OwnPlan:
     eagerness: float = 0.33  # that the run spends all its budgets
 
 
-UNIFORM = OwnPlan(dict.fromkeys(ACTIONS, 1))
+UNIFORM = GraphPlan(dict.fromkeys(ACTIONS, 1))
 
 
-def plan_of(strategy: str, seed: int, rng: Random) -> OwnPlan:
+def plan_of(strategy: str, seed: int, rng: Random) -> GraphPlan:
     digits = plan_digits(strategy, seed, len(TABLES) + len(ACTIONS), rng)
     if digits is None:
         return UNIFORM
     remaining = iter(digits)
     settings = {name: table[next(remaining)] for name, table in TABLES.items()}
-    return OwnPlan({action: WEIGHTS[next(remaining)] for action in ACTIONS}, **settings)
+    return GraphPlan({action: WEIGHTS[next(remaining)] for action in ACTIONS}, **settings)
 
 
 def random_run(
-    running: RunningNetwork, plan: OwnPlan, rng: Random, max_steps: int = MAX_STEPS
-) -> OwnRun:
+    running: RunningNetwork, plan: GraphPlan, rng: Random, max_steps: int = MAX_STEPS
+) -> FastRun:
     with running.guarding():
         Driver(running, plan, rng, max_steps).play()
         running.settle(max_steps)
     return running.record()
 
 
-def follow(running: RunningNetwork, steps: Iterable[OwnStep], max_steps: int = MAX_STEPS) -> OwnRun:
+def follow(
+    running: RunningNetwork, steps: Iterable[GraphStep], max_steps: int = MAX_STEPS
+) -> FastRun:
     """Take those of the steps that are enabled, and then end the run fairly."""
     with running.guarding():
         for step in steps:
@@ -81,8 +83,8 @@ def follow(running: RunningNetwork, steps: Iterable[OwnStep], max_steps: int = M
 
 
 def improvise(
-    running: RunningNetwork, steps: Iterable[OwnStep], rng: Random, max_steps: int = MAX_STEPS
-) -> OwnRun:
+    running: RunningNetwork, steps: Iterable[GraphStep], rng: Random, max_steps: int = MAX_STEPS
+) -> FastRun:
     """As `follow`, for the moves among the steps. The rest is scheduled anew."""
     driver = Driver(running, replace(UNIFORM, slow=rng.choice((0, 0.2, 0.4))), rng, max_steps)
     with running.guarding():
@@ -96,7 +98,9 @@ def improvise(
 
 
 class Driver:
-    def __init__(self, running: RunningNetwork, plan: OwnPlan, rng: Random, max_steps: int) -> None:
+    def __init__(
+        self, running: RunningNetwork, plan: GraphPlan, rng: Random, max_steps: int
+    ) -> None:
         self.running = running
         self.plan = plan
         self.rng = rng

@@ -31,7 +31,7 @@ class FairRun:
     min_steps: int  # unless it ends, or meets no more new states
     max_steps: int
     judged: frozenset[str] = frozenset()
-    unchecked: tuple[str, ...] = ()  # as in `OwnRun`
+    unchecked: tuple[str, ...] = ()  # as in `FastRun`
     is_out_of_steps: bool = False
 
     def add_to(self, sampler: Sampler) -> None:

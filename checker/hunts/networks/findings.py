@@ -13,22 +13,21 @@ from roamcheck.checker.core.storage.filenames import safe_stem
 from roamcheck.checker.core.support.text import plural
 from roamcheck.checker.core.traces.trace import Trace
 from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
-from roamcheck.checker.hunts.scenarios.interface import Cause, Finding, FindingFiles, SeedHunter
-from roamcheck.checker.hunts.scenarios.runs import Failure
+from roamcheck.checker.hunts.interface import Cause, Failure, Finding, FindingFiles, SeedHunter
 from roamcheck.model.interface import Step, StepKind
 from roamcheck.nodes.errors import ModelError, RoamcheckError
 
 from .confirmation import confirm_run, trace_of_beginning
 from .graphs import draw_graph
-from .hunt import GRAPH, OwnHunt
-from .hunter import OwnHunter
+from .hunt import GRAPH, NetworkHunt
+from .hunter import FastHunter
 from .long_runs import LONGEST_RUN_SIZES, MOST_ROUNDS, rounds_of
-from .runs import Graph, OwnRun
+from .runs import FastRun, Graph
 from .searches import SearchedRun, search_graph, shrink_by_searches
 from .shrinking import SMALL, shrink
-from .system import OwnSystem, sample_graph, with_size
+from .system import GraphSystem, sample_graph, with_size
 
-GraphRun: TypeAlias = OwnRun | SearchedRun
+GraphRun: TypeAlias = FastRun | SearchedRun
 
 SHRUNK_PER_KIND = 2  # fewer than for a scenario, since each takes seconds
 SMALLEST_NODES = range(3, 7)  # the smallest graphs: up to the hunt's least size, within these
@@ -72,10 +71,10 @@ class GraphFinding(Finding):
 
 
 class GraphHunter(SeedHunter[GraphRun, GraphFinding]):
-    def __init__(self, system: OwnSystem) -> None:
+    def __init__(self, system: GraphSystem) -> None:
         self.system = system
         self.hunt = system.hunt
-        self.fast = OwnHunter(self.hunt, self.hunt.system(sample_graph(self.hunt.nodes[0])))
+        self.fast = FastHunter(self.hunt, self.hunt.system(sample_graph(self.hunt.nodes[0])))
         self.property_names = system.property_names()
         least = min(max(self.hunt.nodes[0], SMALLEST_NODES[0]), SMALLEST_NODES[-1])
         self.smallest = range(least + 1)
@@ -124,7 +123,7 @@ class GraphHunter(SeedHunter[GraphRun, GraphFinding]):
             return shrink_by_searches(self.hunt, run, sizes)
         return shrink(self.fast.with_rounds(run.rounds), run, sizes)
 
-    def trace_unfinished(self, run: OwnRun) -> Trace | None:
+    def trace_unfinished(self, run: FastRun) -> Trace | None:
         """Return how a run that does not end begins, unless its graph is too large to compile.
 
         Moves that come when the network is already restless would only lengthen the trace.
@@ -183,7 +182,7 @@ def cause_of(failure: Failure, moves: list[str]) -> Cause:
     return Cause(key, f"{subject} after {' and '.join(kinds)}")
 
 
-def check_options(hunt: OwnHunt, graph: Graph, name: str, moves: int) -> tuple[str, ...]:
+def check_options(hunt: NetworkHunt, graph: Graph, name: str, moves: int) -> tuple[str, ...]:
     """Return the options of a `check` for this failure. Fewer moves make it end much sooner."""
     system = hunt.system(graph)
     with suppress(RoamcheckError):  # the function may have no such parameter

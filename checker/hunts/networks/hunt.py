@@ -1,4 +1,4 @@
-"""`OwnHunt`: a model's function with its settings, and the sizes of the graphs that it is given."""
+"""`NetworkHunt`: a model's function with its settings, and the sizes of its graphs."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ GRAPH = "graph"  # the parameter
 
 
 @dataclass(frozen=True, kw_only=True)
-class OwnHunt:
+class NetworkHunt:
     """Everything that a run depends on, except its seed."""
 
     factory: NetworkFactory

@@ -1,4 +1,4 @@
-"""`OwnHunter`: turns seeds and scripts into runs of a user's network, on the fast path."""
+"""`FastHunter`: turns seeds and scripts into runs of a user's network, on the fast path."""
 
 from __future__ import annotations
 
@@ -9,62 +9,62 @@ from random import Random
 
 from roamcheck.checker.core.networks.system import NetworkSystem
 from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
-from roamcheck.checker.hunts.scenarios.runs import Failure
+from roamcheck.checker.hunts.interface import Failure
 from roamcheck.nodes.errors import RoamcheckError
 from roamcheck.nodes.violation import Violation
 
 from . import driver
 from .graphs import draw_graph
-from .hunt import OwnHunt
+from .hunt import NetworkHunt
 from .long_runs import USUAL_ROUNDS
 from .network import Launcher, RunningNetwork
-from .runs import MAX_STEPS, Graph, OwnRun, OwnStep
+from .runs import MAX_STEPS, FastRun, Graph, GraphStep
 
 
-class OwnHunter:
+class FastHunter:
     """Holds what the runs of a hunt share. `sample` is its system for any one graph.
 
     Shrinking tries graphs that no seed would draw, and the model's function may refuse those. The
     run on such a graph has no steps and no failure.
     """
 
-    def __init__(self, hunt: OwnHunt, sample: NetworkSystem) -> None:
+    def __init__(self, hunt: NetworkHunt, sample: NetworkSystem) -> None:
         self.hunt = hunt
         self.max_steps = hunt.max_steps or MAX_STEPS
         self.launcher = Launcher(sample)
         self.rounds = USUAL_ROUNDS
 
-    def with_rounds(self, rounds: int) -> OwnHunter:
+    def with_rounds(self, rounds: int) -> FastHunter:
         """Return a hunter whose runs all last so long, as the shrinking of a late failure needs."""
         hunter = copy(self)
         hunter.rounds = rounds
         return hunter
 
-    def run(self, seed: int, sizes: range) -> OwnRun:
+    def run(self, seed: int, sizes: range) -> FastRun:
         """Return a random run on a graph with one of these numbers of nodes."""
         rng = Random(seed)
         graph = draw_graph(sizes, rng)
         running = self.try_start(graph, rng)
-        return OwnRun(graph, ()) if running is None else self.random_run(running, seed, rng)
+        return FastRun(graph, ()) if running is None else self.random_run(running, seed, rng)
 
-    def follow(self, graph: Graph, steps: Sequence[OwnStep], max_steps: int) -> OwnRun:
+    def follow(self, graph: Graph, steps: Sequence[GraphStep], max_steps: int) -> FastRun:
         """Take those of the steps that are enabled, and then end fairly."""
         running = self.try_start(graph, Random(0))
         if running is None:
-            return OwnRun(graph, ())
+            return FastRun(graph, ())
         return with_kinds(driver.follow(running, steps, max_steps))
 
     def improvise(
-        self, graph: Graph, steps: Sequence[OwnStep], seed: int, max_steps: int
-    ) -> OwnRun:
+        self, graph: Graph, steps: Sequence[GraphStep], seed: int, max_steps: int
+    ) -> FastRun:
         """Make the moves among the steps, under a schedule that the seed draws."""
         rng = Random(seed)
         running = self.try_start(graph, rng)
         if running is None:
-            return OwnRun(graph, ())
+            return FastRun(graph, ())
         return with_kinds(driver.improvise(running, steps, rng, max_steps))
 
-    def random_run(self, running: RunningNetwork, seed: int, rng: Random) -> OwnRun:
+    def random_run(self, running: RunningNetwork, seed: int, rng: Random) -> FastRun:
         plan = driver.plan_of(self.hunt.strategy, seed, rng)
         return with_kinds(driver.random_run(running, plan, rng, self.max_steps))
 
@@ -80,7 +80,7 @@ class OwnHunter:
         return running
 
 
-def with_kinds(run: OwnRun) -> OwnRun:
+def with_kinds(run: FastRun) -> FastRun:
     return replace(run, failures=tuple(map(generalized, run.failures)))
 
 

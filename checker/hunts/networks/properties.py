@@ -8,7 +8,7 @@ from itertools import product
 from typing import Any
 
 from roamcheck.checker.core.live.sparse import GuardedLayout, SparseLayout, SparseState
-from roamcheck.checker.hunts.scenarios.runs import Failure
+from roamcheck.checker.hunts.interface import Failure
 from roamcheck.model.compiler.predicates.lazy_net import LazyNet
 from roamcheck.model.compiler.predicates.projections import PropertyReads
 from roamcheck.model.compiler.predicates.properties import (

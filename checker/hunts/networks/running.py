@@ -9,7 +9,7 @@ from typing import Any
 from roamcheck.checker.core.live.live_nodes import LiveState
 from roamcheck.checker.core.live.sparse import SparseLayout, SparseState, is_channel
 from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION, summarize
-from roamcheck.checker.hunts.scenarios.runs import Failure
+from roamcheck.checker.hunts.interface import Failure
 from roamcheck.model.compiler.faults.crashes import recovering
 from roamcheck.model.compiler.layout import BUDGET
 from roamcheck.model.interface import PropertyKind
@@ -22,7 +22,7 @@ from roamcheck.nodes.violation import Violation
 from .actions import Actions, Key, key_serving
 from .long_runs import USUAL_ROUNDS
 from .properties import IN_FLIGHT, TOPOLOGY, Part, WatchedProperty
-from .runs import REST, Graph, OwnRun, OwnStep
+from .runs import REST, FastRun, Graph, GraphStep
 
 MAX_EXACT_NODES = 8  # in a larger network, a costly invariant is called once in as many steps
 COMPARED_ROUNDS = 8  # while all is well, a long run looks for a repeated state once in so many
@@ -59,7 +59,7 @@ class RunningNetwork:
         self.exact = [prop for prop in watched if prop not in self.thinned]
         self.unseen: set[Part] = set()  # what has changed since the thinned ones were called
         self.start_choices: tuple[int, ...] = ()
-        self.steps: list[OwnStep] = []
+        self.steps: list[GraphStep] = []
         self.failures: list[Failure] = []
         self.reached: set[str] = set()
         self.judged: set[WatchedProperty] = set()
@@ -87,13 +87,13 @@ class RunningNetwork:
             self.has_ended = True
             self.is_complete = False
 
-    def record(self) -> OwnRun:
+    def record(self) -> FastRun:
         is_judged = self.is_complete or self.failures
         unchecked = () if is_judged else (*self.at_rest, *self.lasting)
         judged = {prop.name for prop in self.judged if prop.matches_nodes}
         if not self.is_complete and all(step == REST for step in self.steps):
             judged.clear()  # the constraint has allowed no step
-        return OwnRun(
+        return FastRun(
             self.graph,
             tuple(self.steps),
             failures=tuple(self.failures),
@@ -110,7 +110,7 @@ class RunningNetwork:
 
     # ---- steps -----------------------------------------------------------------------------------
 
-    def take(self, step: OwnStep) -> bool:
+    def take(self, step: GraphStep) -> bool:
         """Take a step, and return whether it was enabled. REST waits until nothing is pending."""
         if step.action == REST.action:
             return self.drain()
@@ -135,7 +135,7 @@ class RunningNetwork:
             except HandlerError as error:
                 self.catch_up()  # a violation that was missed comes first
                 if not self.has_ended:
-                    self.steps.append(OwnStep(*key, tuple(layout.scripts.taken)))
+                    self.steps.append(GraphStep(*key, tuple(layout.scripts.taken)))
                     self.fail_with(error)
                 return True
             if after is None:
@@ -149,7 +149,7 @@ class RunningNetwork:
                 self.is_cut_off = True
                 self.last_cut_off = len(self.steps)
                 continue
-            self.steps.append(OwnStep(*key, tuple(layout.scripts.taken)))
+            self.steps.append(GraphStep(*key, tuple(layout.scripts.taken)))
             self.enter(after, changed)
             return True
         return False
@@ -171,7 +171,7 @@ class RunningNetwork:
             return sorted(self.layout.listed(QUERIES[action], self.state[name]), key=stable_str)
         except HandlerError as error:  # in the model, the step that asks for them raises it
             if not self.has_ended:
-                self.steps.append(OwnStep(action, (name,)))
+                self.steps.append(GraphStep(action, (name,)))
                 self.fail_with(error)
             return []
 

@@ -10,7 +10,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import NamedTuple
 
-from roamcheck.checker.hunts.scenarios.runs import Failure
+from roamcheck.checker.hunts.interface import Failure
 
 from .long_runs import USUAL_ROUNDS
 
@@ -37,7 +37,7 @@ MOVES = frozenset({
 #   timeout          the node; the detail is the timer
 
 
-class OwnStep(NamedTuple):
+class GraphStep(NamedTuple):
     action: str
     nodes: tuple[str, ...] = ()
     detail: str = ""
@@ -48,22 +48,22 @@ class OwnStep(NamedTuple):
         """Whether the environment takes the step, as a move or as a fault."""
         return self.action in MOVES
 
-    def renamed(self, names: Mapping[str, str]) -> OwnStep:
+    def renamed(self, names: Mapping[str, str]) -> GraphStep:
         """Return the step for other nodes. A timer or a message may name them too."""
         nodes = tuple(names.get(name, name) for name in self.nodes)
         detail = re.sub(r"\w+", lambda word: names.get(word[0], word[0]), self.detail)
         return self._replace(nodes=nodes, detail=detail)
 
 
-REST = OwnStep("rest")  # no step of the model: the run waits until nothing is pending
+REST = GraphStep("rest")  # no step of the model: the run waits until nothing is pending
 
 
 @dataclass(frozen=True, slots=True)
-class OwnRun:
+class FastRun:
     """An execution. If a handler has raised an exception, its step is the last."""
 
     graph: Graph
-    steps: Sequence[OwnStep]
+    steps: Sequence[GraphStep]
     failures: tuple[Failure, ...] = ()  # one for each property that it violates
     loop: int | None = None  # of a lasso: `steps[loop:]` repeat forever
     is_complete: bool = True  # False: its steps ran out, or it has no end that can be judged
@@ -73,20 +73,20 @@ class OwnRun:
     rounds: int = USUAL_ROUNDS  # as `rounds_of`, if its end has depended on that
     reached: frozenset[str] = frozenset()  # the properties of `sometimes` that held
     thinned: frozenset[str] = frozenset()  # the properties that were not called after every step
-    start_choices: tuple[int, ...] = ()  # as `OwnStep.choices`, for the calls of `start`
+    start_choices: tuple[int, ...] = ()  # as `GraphStep.choices`, for the calls of `start`
 
     @property
     def failure(self) -> Failure | None:
         """The leading failure, for which the run is shrunk."""
         return self.failures[0] if self.failures else None
 
-    def led_by(self, name: str) -> OwnRun:
+    def led_by(self, name: str) -> FastRun:
         """Return the run with the failure of this property first."""
         failures = sorted(self.failures, key=lambda failure: failure.property != name)
         return replace(self, failures=tuple(failures))
 
     @property
-    def moves(self) -> list[OwnStep]:
+    def moves(self) -> list[GraphStep]:
         return [step for step in self.steps if step.is_move]
 
     @property

@@ -13,16 +13,16 @@ from roamcheck.checker.core.support.text import plural
 from roamcheck.checker.core.traces.trace import Trace
 from roamcheck.checker.core.verdicts.unreached import Caveat
 from roamcheck.checker.core.verdicts.verdict import Unknown, Verdict
-from roamcheck.checker.hunts.scenarios.result import SeedResult
-from roamcheck.checker.hunts.scenarios.search import SeedSearch
+from roamcheck.checker.hunts.result import SeedResult
+from roamcheck.checker.hunts.search import SeedSearch
 from roamcheck.model.compiler.predicates.properties import declared_properties
 from roamcheck.model.interface import PropertyKind
 from roamcheck.nodes.errors import ReplayMismatch
 
 from .findings import SHRUNK_PER_KIND, GraphFinding, GraphHunter, GraphRun
-from .runs import OwnRun
+from .runs import FastRun
 from .searches import SearchedRun
-from .system import OwnSystem
+from .system import GraphSystem
 
 UNFINISHED_RUN = "unfinished_run"  # names the trace of the warning
 NEEDS = {  # what a run must do to judge a property
@@ -34,7 +34,7 @@ NEEDS = {  # what a run must do to judge a property
 
 
 @dataclass(frozen=True, repr=False, kw_only=True)
-class OwnResult(SeedResult[GraphFinding]):
+class GraphResult(SeedResult[GraphFinding]):
     """The result for a user's network. The system of each trace is that of its graph."""
 
     searched_runs: int = 0  # those on the slow path
@@ -83,7 +83,7 @@ def unjudged_note(runs: str) -> str:
     return f"{runs} ended at the constraint or in a cycle that may be unfair; no end was checked"
 
 
-def unfinished_warning(system: OwnSystem, runs: str, unchecked: Sequence[str]) -> str:
+def unfinished_warning(system: GraphSystem, runs: str, unchecked: Sequence[str]) -> str:
     names = ", ".join(map(system.label, unchecked))
     return (
         f"the protocol may never stop: {runs} reached the limit of --steps without coming to rest,"
@@ -91,7 +91,7 @@ def unfinished_warning(system: OwnSystem, runs: str, unchecked: Sequence[str]) -
     )
 
 
-def never_judged_warning(system: OwnSystem, name: str) -> Caveat:
+def never_judged_warning(system: GraphSystem, name: str) -> Caveat:
     kind, _ = dict(declared_properties(system.network))[name]
     need = NEEDS.get(kind, "takes a step")
     text = f"{system.label(name)} was never judged: it needs a run that {need}"
@@ -111,10 +111,10 @@ def rank(run: GraphRun) -> tuple[bool, int]:
     return isinstance(run, SearchedRun), len(run.graph)
 
 
-class OwnSearch(SeedSearch[GraphRun, GraphFinding, OwnResult]):
+class GraphSearch(SeedSearch[GraphRun, GraphFinding, GraphResult]):
     shrunk_per_kind = SHRUNK_PER_KIND
 
-    def __init__(self, system: OwnSystem, **options: Any) -> None:
+    def __init__(self, system: GraphSystem, **options: Any) -> None:
         self.system = system
         self.graph_hunter = hunter = GraphHunter(system)
         self.obstacle = hunter.fast.launcher.obstacle
@@ -156,7 +156,7 @@ class OwnSearch(SeedSearch[GraphRun, GraphFinding, OwnResult]):
             seed, run = self.restless
             warning = unfinished_warning(self.system, plural(self.unfinished, "run"), run.unchecked)
             size = plural(len(run.graph), "node")
-            if isinstance(run, OwnRun):
+            if isinstance(run, FastRun):
                 size += f", {plural(len(run.moves), 'move')}"
             yield Caveat(f"{warning}; the smallest is seed {seed} ({size})")
 
@@ -174,7 +174,7 @@ class OwnSearch(SeedSearch[GraphRun, GraphFinding, OwnResult]):
 
     def unfinished_traces(self) -> dict[str, Trace]:
         trace = None
-        if self.restless is not None and isinstance(run := self.restless[1], OwnRun):
+        if self.restless is not None and isinstance(run := self.restless[1], FastRun):
             # The warning stands without a trace.
             with suppress(ReplayMismatch, KeyboardInterrupt), self.hunter.guarded():
                 trace = self.graph_hunter.trace_unfinished(run)
@@ -190,8 +190,8 @@ class OwnSearch(SeedSearch[GraphRun, GraphFinding, OwnResult]):
             return Unknown(f"not reached in {runs}")
         return Unknown(f"reached in {self.reached[name]:,} of {runs}; a hunt keeps no witness")
 
-    def result(self, interrupted: bool) -> OwnResult:
-        result = self.result_as(OwnResult, self.system, self.system.property_names(), interrupted)
+    def result(self, interrupted: bool) -> GraphResult:
+        result = self.result_as(GraphResult, self.system, self.system.property_names(), interrupted)
         of_findings = result.findings[0].result.warnings if result.findings else ()
         of_searches = self.search_warnings or of_findings
         caveats = (*self.unfinished_warnings(), *self.never_judged_warnings())

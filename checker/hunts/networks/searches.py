@@ -14,12 +14,12 @@ from roamcheck.checker.core.results.result import PropertyResult, Result
 from roamcheck.checker.core.support.options import DEFAULT_RUN_LENGTH, SamplingOptions
 from roamcheck.checker.core.verdicts.verdict import Reachable, Violated
 from roamcheck.checker.explorer.sampling.search import search_system
-from roamcheck.checker.hunts.scenarios.runs import Failure
+from roamcheck.checker.hunts.interface import Failure
 from roamcheck.nodes.errors import ModelError, ReplayMismatch, UsageError
 from roamcheck.nodes.violation import Violation
 
 from .fair_run import FairRun
-from .hunt import OwnHunt
+from .hunt import NetworkHunt
 from .hunter import generalized
 from .long_runs import USUAL_ROUNDS
 from .runs import Graph
@@ -39,7 +39,7 @@ class SearchedRun:
     graph: Graph
     result: Result
     failures: tuple[Failure, ...]
-    # These are as in `OwnRun`.
+    # These are as in `FastRun`.
     judged: frozenset[str]
     unchecked: tuple[str, ...]
     is_out_of_steps: bool
@@ -59,7 +59,7 @@ class SearchedRun:
         return replace(self, failures=tuple(failures))
 
 
-def search_graph(hunt: OwnHunt, graph: Graph, seed: int, rounds: int) -> SearchedRun:
+def search_graph(hunt: NetworkHunt, graph: Graph, seed: int, rounds: int) -> SearchedRun:
     options = SamplingOptions(
         # Hypothesis begins each test with its simplest examples, and these searches are short.
         strategy="random" if hunt.strategy == "random" else "swarm",
@@ -102,7 +102,7 @@ def failure_of(name: str, found: PropertyResult) -> Failure | None:
     return Failure(name, Violation(name), is_suspected=True) if found.suspected else None
 
 
-def shrink_by_searches(hunt: OwnHunt, run: SearchedRun, sizes: range) -> SearchedRun:
+def shrink_by_searches(hunt: NetworkHunt, run: SearchedRun, sizes: range) -> SearchedRun:
     """Search smaller graphs for the leading failure."""
     wanted = run.failures[0]
     hunt = replace(hunt, selected=(wanted.property,))

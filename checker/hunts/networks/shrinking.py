@@ -20,10 +20,10 @@ from typing import NamedTuple, Protocol, TypeVar
 import networkx as nx
 
 from roamcheck.checker.core.support.interrupts import check_interrupt
-from roamcheck.checker.hunts.scenarios.shrinking import blocks
+from roamcheck.checker.hunts.sizes import blocks
 
 from .graphs import draw_graph, literal, named, node_names
-from .runs import REST, Graph, OwnRun, OwnStep
+from .runs import REST, FastRun, Graph, GraphStep
 
 EDIT_BUDGET = 100_000  # only a failure that needs a large network uses it up
 HUNT_BUDGET = 20_000  # for each hunt on fewer nodes
@@ -46,16 +46,16 @@ class Runner(Protocol):
 
     max_steps: int
 
-    def run(self, seed: int, sizes: range) -> OwnRun: ...
+    def run(self, seed: int, sizes: range) -> FastRun: ...
 
-    def follow(self, graph: Graph, steps: Sequence[OwnStep], max_steps: int) -> OwnRun: ...
+    def follow(self, graph: Graph, steps: Sequence[GraphStep], max_steps: int) -> FastRun: ...
 
     def improvise(
-        self, graph: Graph, steps: Sequence[OwnStep], seed: int, max_steps: int
-    ) -> OwnRun: ...
+        self, graph: Graph, steps: Sequence[GraphStep], seed: int, max_steps: int
+    ) -> FastRun: ...
 
 
-def shrink(runner: Runner, run: OwnRun, sizes: range) -> OwnRun:
+def shrink(runner: Runner, run: FastRun, sizes: range) -> FastRun:
     """Return a small run whose leading failure is of the same kind. `sizes` are the hunt's."""
     shrinker = Shrinker(runner, run, sizes[0])
     if len(run.graph) > SMALL:
@@ -215,10 +215,10 @@ def is_drawable(graph: Graph, fewest_nodes: int) -> bool:
 
 class Script(NamedTuple):
     graph: Graph
-    steps: Sequence[OwnStep]
+    steps: Sequence[GraphStep]
 
 
-def run_size(run: OwnRun) -> tuple[int, ...]:
+def run_size(run: FastRun) -> tuple[int, ...]:
     """Return what shrinking minimizes, the most important first."""
     return len(run.graph), len(run.moves), len(links_of(run.graph)), run.length
 
@@ -226,7 +226,7 @@ def run_size(run: OwnRun) -> tuple[int, ...]:
 class Shrinker:
     """Holds the smallest failing run so far, `best`."""
 
-    def __init__(self, runner: Runner, run: OwnRun, fewest_nodes: int) -> None:
+    def __init__(self, runner: Runner, run: FastRun, fewest_nodes: int) -> None:
         assert run.failure is not None
         self.runner = runner
         self.fewest_nodes = fewest_nodes
@@ -236,7 +236,7 @@ class Shrinker:
         self.seeds = count()
 
     @property
-    def steps(self) -> Sequence[OwnStep]:
+    def steps(self) -> Sequence[GraphStep]:
         """Those of `best` without its cycle, which the end of a run adds again."""
         return self.best.steps[: self.best.loop]
 
@@ -269,7 +269,7 @@ class Shrinker:
                     if self.adopt(run) or self.budget <= 0:
                         break
 
-    def runs_of(self, script: Script, schedules: int) -> Iterator[OwnRun]:
+    def runs_of(self, script: Script, schedules: int) -> Iterator[FastRun]:
         """Yield the script's moves under new `schedules`, or without any, the script itself."""
         # An edit can make a run endless.
         max_steps = min(2 * self.best.length + 100, self.runner.max_steps)
@@ -298,7 +298,7 @@ class Shrinker:
                 break
         return False
 
-    def adopt(self, run: OwnRun) -> bool:
+    def adopt(self, run: FastRun) -> bool:
         """Make the run the best if it fails alike, and is smaller."""
         check_interrupt()
         run = run.led_by(self.failure.property)
@@ -328,7 +328,7 @@ class Shrinker:
         return [k for k, step in enumerate(self.steps) if step.is_move]
 
 
-def cost(run: OwnRun) -> int:
+def cost(run: FastRun) -> int:
     return run.length + NODE_COST * len(run.graph)
 
 
@@ -370,7 +370,7 @@ def drop_moves(shrinker: Shrinker) -> Iterator[Script]:
                 yield script._replace(graph=graph)
 
 
-def after_moves(start: Graph, moves: Iterable[OwnStep]) -> Graph:
+def after_moves(start: Graph, moves: Iterable[GraphStep]) -> Graph:
     graph = editable(start)
     for move in moves:
         if move.action in ("down", "walk", "cut"):
@@ -380,7 +380,7 @@ def after_moves(start: Graph, moves: Iterable[OwnStep]) -> Graph:
     return literal(graph)
 
 
-def opened_link(move: OwnStep, graph: Graph) -> Link | None:
+def opened_link(move: GraphStep, graph: Graph) -> Link | None:
     """Return the link that a move adds to the graph. A model may have nodes outside it."""
     if move.action not in ("up", "walk"):
         return None

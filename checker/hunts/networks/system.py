@@ -23,7 +23,7 @@ from roamcheck.checker.core.support.options import (
 from roamcheck.checker.core.support.text import plural
 from roamcheck.checker.core.system.system import System
 from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
-from roamcheck.checker.hunts.scenarios.hunt import counted, ends, require_sizes
+from roamcheck.checker.hunts.sizes import counted, ends, require_sizes
 from roamcheck.model.compiler.predicates.properties import declared_properties
 from roamcheck.model.compiler.validation import validate_keywords
 from roamcheck.nodes.class_caches import forget_classes
@@ -31,7 +31,7 @@ from roamcheck.nodes.errors import ModelError, UsageError
 from roamcheck.nodes.records import record
 
 from .graphs import draw_graph
-from .hunt import GRAPH, OwnHunt
+from .hunt import GRAPH, NetworkHunt
 from .runs import Graph
 
 MAX_NODES = 1_000
@@ -39,10 +39,10 @@ COMPILED_NODES = 4  # a larger network may take seconds to compile
 
 
 @record(frozen=True, repr=False, kw_only=True)
-class OwnSystem(NetworkSystem):
+class GraphSystem(NetworkSystem):
     """Stands for all networks that a hunt can draw. `network` is one of the smallest."""
 
-    hunt: OwnHunt
+    hunt: NetworkHunt
     libraries: Mapping[str, str]  # as in `ModelBuilder.library_hashes`
     warnings: tuple[str, ...]
 
@@ -69,7 +69,7 @@ class OwnSystem(NetworkSystem):
         raise UsageError("a hunt has no single model; use the graph of one of its findings")
 
 
-def load_own_hunt(
+def load_network_hunt(
     target: Any,
     *,
     nodes: object,
@@ -78,7 +78,7 @@ def load_own_hunt(
     max_steps: int | None = None,
     import_context: Project | None = None,
     **options: Any,
-) -> OwnSystem:
+) -> GraphSystem:
     """Return a valid hunt. `options` are those of `load`. Raises UsageError and ModelError."""
     sizes = as_sizes("--nodes", nodes) or range(0)
     require_sizes("nodes", sizes, MAX_NODES)
@@ -88,7 +88,7 @@ def load_own_hunt(
     overrides = loader.network_overrides(params=params, **options)
     if GRAPH in params:
         raise UsageError(f"--nodes draws the {GRAPH}, so it cannot be set too; leave one out")
-    hunt = OwnHunt(
+    hunt = NetworkHunt(
         factory=factory_of(target, params),
         nodes=sizes,
         params=params,
@@ -104,7 +104,9 @@ def load_own_hunt(
     require_properties(sample)
     parts = {field.name: getattr(sample, field.name) for field in fields(sample)}
     parts["params"] = {name: text for name, text in sample.params.items() if name != GRAPH}
-    return OwnSystem(**parts, hunt=hunt, libraries=compile_once(hunt), warnings=size_warnings(hunt))
+    return GraphSystem(
+        **parts, hunt=hunt, libraries=compile_once(hunt), warnings=size_warnings(hunt)
+    )
 
 
 def require_python_model(target: object) -> None:
@@ -143,7 +145,7 @@ def sample_graph(size: int) -> Graph:
     return draw_graph(range(size, size + 1), Random(0))
 
 
-def system_for(hunt: OwnHunt, graph: Graph) -> NetworkSystem:
+def system_for(hunt: NetworkHunt, graph: Graph) -> NetworkSystem:
     """As `hunt.system`, with an error that names the size."""
     try:
         return hunt.system(graph)
@@ -155,7 +157,7 @@ def with_size(error: ModelError, graph: Graph) -> ModelError:
     return ModelError(f"with a graph of {plural(len(graph), 'node')}: {error}")
 
 
-def size_warnings(hunt: OwnHunt) -> tuple[str, ...]:
+def size_warnings(hunt: NetworkHunt) -> tuple[str, ...]:
     """A function that ignores its graph would pass for having been run at every size."""
     size = hunt.nodes[-1]
     nodes = system_for(hunt, sample_graph(size)).network.initial_nodes()[0]
@@ -164,7 +166,7 @@ def size_warnings(hunt: OwnHunt) -> tuple[str, ...]:
     return (f"the network for a graph of {size} nodes has only {plural(len(nodes), 'node')}",)
 
 
-def compile_once(hunt: OwnHunt) -> dict[str, str]:
+def compile_once(hunt: NetworkHunt) -> dict[str, str]:
     """Let the compiler report what is wrong with the model, and return the libraries that it uses.
 
     The model need not work on a graph that is smaller than those of the hunt.

@@ -25,7 +25,7 @@ from roamcheck.nodes.snapshot import is_snapshot, unpack
 
 from .actions import MOVE_MAKERS
 from .network import Launcher
-from .runs import REST, OwnRun, OwnStep
+from .runs import REST, FastRun, GraphStep
 
 Label = tuple[str, ...]  # an action, and the values of the arguments that say where it happens
 Look = dict[str, str]  # by label, the text of each slot that is not empty
@@ -35,7 +35,7 @@ CYCLES = 3  # the bits of timer resets may need a cycle to settle, and two to re
 
 
 def executions(
-    system: NetworkSystem, model: Model, run: OwnRun
+    system: NetworkSystem, model: Model, run: FastRun
 ) -> Iterator[tuple[Execution, int | None]]:
     """Yield the ways in which the model follows a run, each with the steps before its loop.
 
@@ -65,7 +65,7 @@ def executions(
         raise ReplayMismatch("the cycle does not return to its first state", len(steps))
 
 
-def looks_of(system: NetworkSystem, run: OwnRun, steps: Sequence[OwnStep]) -> list[Look]:
+def looks_of(system: NetworkSystem, run: FastRun, steps: Sequence[GraphStep]) -> list[Look]:
     """Return the first state of a run, and the one after each step."""
     running = Launcher(system).start(system.network, run.graph, Random(0), run.start_choices)
     texts = Texts()
@@ -108,7 +108,7 @@ class Follower:
     """A depth-first search for the compiled steps. With `raises`, the last one must raise."""
 
     def __init__(
-        self, model: Model, steps: Sequence[OwnStep], looks: Sequence[Look], raises: bool
+        self, model: Model, steps: Sequence[GraphStep], looks: Sequence[Look], raises: bool
     ) -> None:
         self.model = model
         self.steps = steps
@@ -175,7 +175,7 @@ class Follower:
         return sorted(options, key=likeness, reverse=True)[::-1] if len(options) > 1 else options
 
 
-def labels_of(step: OwnStep) -> list[Label]:
+def labels_of(step: GraphStep) -> list[Label]:
     """Return the labels that the compiled steps for a step of a run may have."""
     nodes = step.nodes
     if step.action in MOVE_MAKERS:

@@ -1,4 +1,4 @@
-"""Hunts: random runs of a publish/subscribe protocol, each on a network of its own.
+"""Hunts of the papers' publish/subscribe protocols, and of their variants.
 
 A compiled model has a step for every move that could ever happen, which is thousands at 32 brokers.
 A hunt compiles none. One seed draws a network (`drawing.py`) and runs it in place (`network.py`).

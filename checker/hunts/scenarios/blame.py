@@ -19,13 +19,14 @@ from collections.abc import Callable, Collection, Iterator
 from typing import Literal
 
 from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
+from roamcheck.checker.hunts.interface import Failure
 from roamcheck.model.scenario import Scenario
 
 from .confirmation import BaseOutcome, base_outcome
 from .hunter import Hunter
 from .monitor import Checks
 from .network import RunningNetwork
-from .runs import Failure, Run
+from .runs import Run
 from .shrinking import Script, ScriptStep, follow_step, message_label, script_of
 
 Blame = Literal["own", "inherited", "undecided"]

@@ -15,12 +15,12 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, cast
 
 from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
+from roamcheck.checker.hunts.interface import Cause
 from roamcheck.checker.pubsub.system import ScenarioSystem
 from roamcheck.model.interface import SCENARIO_SEMANTICS, state_after
 from roamcheck.spec.readings import AMENDED, READINGS, REPAIRED
 
 from .confirmation import may_fail
-from .interface import Cause
 from .runs import Run
 from .scenarios import model_steps
 

@@ -21,6 +21,7 @@ from roamcheck.checker.core.verdicts.verdict import (
 )
 from roamcheck.checker.explorer.sampling import sampler
 from roamcheck.checker.explorer.sampling.lazy_graph import LazyGraph
+from roamcheck.checker.hunts.interface import Failure
 from roamcheck.checker.pubsub.config import make_config
 from roamcheck.checker.pubsub.normal.cycles import with_least_numbers
 from roamcheck.model.interface import Disabled, Model, State, fire, state_after
@@ -28,7 +29,7 @@ from roamcheck.model.pubsub.world import World
 from roamcheck.model.scenario import Scenario
 from roamcheck.nodes.errors import RoamcheckError
 
-from .runs import Failure, Run
+from .runs import Run
 from .scenarios import model_steps
 from .shrinking import KEPT_CALM_STEPS, calm_start
 

@@ -6,9 +6,9 @@ from collections.abc import Iterator, Mapping
 from typing import Any, NamedTuple
 
 from roamcheck.checker.core.support.text import plural
+from roamcheck.checker.hunts.sizes import counted
 
 from .costs import UNITS
-from .hunt import counted
 
 Record = Mapping[str, Any]  # the result of `summarize_costs`, or a part of it
 COLUMNS = ("pairs", "base", "variant", "change")

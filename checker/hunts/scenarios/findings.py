@@ -15,6 +15,7 @@ from roamcheck.checker.core.system.system import ModelBuilder
 from roamcheck.checker.core.verdicts.stats import Stats
 from roamcheck.checker.core.verdicts.unreached import Caveat
 from roamcheck.checker.core.verdicts.verdict import Unknown, Violated
+from roamcheck.checker.hunts.interface import Finding, FindingFiles, SeedHunter
 from roamcheck.checker.pubsub.system import ScenarioSystem
 from roamcheck.model.interface import Model
 from roamcheck.model.scenario import Scenario, to_toml
@@ -24,7 +25,6 @@ from .blame import BLAMES, Blame, blame_keeper, judge_base, own_failures
 from .causes import cause_by_moves, cause_of
 from .confirmation import BaseOutcome, verdict_of
 from .hunter import Hunter
-from .interface import Finding, FindingFiles, SeedHunter
 from .runs import Run
 from .scenarios import config_of
 from .shrinking import shrink

@@ -8,6 +8,7 @@ from typing import Any
 
 from roamcheck.checker.core.support.options import STRATEGIES, require_choice, require_integer
 from roamcheck.checker.explorer.enumeration.space import KINDS, protocol_move
+from roamcheck.checker.hunts.sizes import counted, ends, require_sizes
 from roamcheck.checker.pubsub.config import ScenarioConfig
 from roamcheck.checker.pubsub.loading import configure_scenario
 from roamcheck.checker.pubsub.system import ScenarioSystem
@@ -75,16 +76,6 @@ class Hunt:
         return [f"each run: {', '.join(sizes)}", f"moves: {', '.join(('publish', *self.kinds))}"]
 
 
-def ends(sizes: range) -> list[int]:
-    return [sizes[0], sizes[-1]]
-
-
-def counted(sizes: range, noun: str) -> str:
-    """Return a text such as "2–32 brokers" or "1 move"."""
-    numbers = "–".join(map(str, dict.fromkeys(ends(sizes))))
-    return f"{numbers} {noun}" if numbers == "1" else f"{numbers} {noun}s"
-
-
 def make_hunt(
     *,
     brokers: range,
@@ -131,11 +122,6 @@ def make_hunt(
         limits_losses="losses" in options,
         regressions=bool(regressions),
     )
-
-
-def require_sizes(name: str, sizes: range, limit: int) -> None:
-    if not sizes or sizes.step != 1 or sizes[0] < 1 or sizes[-1] > limit:
-        raise UsageError(f"--{name}: a hunt takes a number or a range within 1-{limit}")
 
 
 def with_losses(config: ScenarioConfig, losses: int | None) -> ScenarioConfig:

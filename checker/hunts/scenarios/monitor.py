@@ -13,6 +13,7 @@ from itertools import compress
 from operator import is_not
 from typing import Any
 
+from roamcheck.checker.hunts.interface import Failure
 from roamcheck.model.compiler.layout import GROUND, Channel
 from roamcheck.model.network import Net
 from roamcheck.model.pubsub.overlay import OverlayView
@@ -27,7 +28,7 @@ from roamcheck.spec.repaired.arrow import arrow
 from roamcheck.spec.repaired.state import ArrowBroker
 from roamcheck.spec.state import Broker, Subscriber
 
-from .runs import Failure, Setup
+from .runs import Setup
 from .steps import Slots
 from .suspects import ArrowCount, RouteComparison
 

@@ -10,6 +10,7 @@ from collections.abc import Callable
 from typing import Any
 
 from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION, original
+from roamcheck.checker.hunts.interface import Failure
 from roamcheck.model.compiler.layout import GROUND, HALF_OPEN, Channel
 from roamcheck.model.interface import SCENARIO_SEMANTICS
 from roamcheck.model.pubsub.initial import initial_brokers, initial_client
@@ -18,7 +19,7 @@ from roamcheck.model.pubsub.world import World
 from roamcheck.nodes.violation import Violation
 
 from .monitor import Checks, Monitor
-from .runs import Failure, Run, RunStep, Setup
+from .runs import Run, RunStep, Setup
 from .steps import InPlace, Slots, StepRules
 
 PROTOCOL_ACTIONS = {"deliver", "return", "notice", "turn", "timeout", "acknowledge", "doubt"}

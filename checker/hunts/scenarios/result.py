@@ -5,84 +5,22 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, replace
 from pathlib import Path
-from typing import Any, Generic
+from typing import Any
 
-from roamcheck.checker.core.results.result import Result
 from roamcheck.checker.core.support.text import plural
-from roamcheck.checker.core.verdicts.stats import Stats
+from roamcheck.checker.hunts.interface import best_finding
+from roamcheck.checker.hunts.result import SeedResult
 from roamcheck.model.scenario import to_toml
 from roamcheck.spec.readings import AMENDED
 
 from .findings import SeedFinding
 from .hunt import Hunt
-from .interface import F, FindingFiles, best_finding
 from .system import HuntSystem
 
 
 def decisive(hunt: Hunt, findings: Iterable[SeedFinding]) -> list[SeedFinding]:
     """Return the findings that give their properties a verdict."""
     return [each for each in findings if not hunt.regressions or each.blame == "own"]
-
-
-@dataclass(frozen=True)
-class HuntStats(Stats):
-    """A hunt stores no states, and its runs have no default limit."""
-
-    def extent(self) -> str:
-        assert self.sampling is not None
-        runs = f"{plural(self.examples, 'run')} by {self.sampling.strategy}"
-        steps = f"{plural(self.transitions, 'step')}, the longest run {self.depth:,}"
-        return f"{runs}, seed {self.sampling.seed}: {steps}"
-
-
-@dataclass(frozen=True, repr=False, kw_only=True)
-class SeedResult(Result, Generic[F]):
-    """What either kind of hunt found. `result[name]` has the best of that property's `findings`.
-
-    Attributes:
-        findings: The shrunk failures, the best first. Each has a `seed`, a `cause` and a `trace`,
-            and the `scenario` or `graph` that it was shrunk to.
-        failing_runs: How many runs violated each property. A run counts for each that it violates.
-        cut_short_runs: The runs that a failure of any property has ended.
-        shrunk_runs: The failing runs that were shrunk.
-        inherited_runs: With `regressions`, the failing runs that the base fails too. `failing_runs`
-            leaves them out.
-    """
-
-    findings: tuple[F, ...]
-    failing_runs: Mapping[str, int]
-    cut_short_runs: int
-    shrunk_runs: int
-    inherited_runs: int = 0
-    notes: tuple[str, ...] = ()  # the last lines of the footer
-
-    @property
-    def is_applicable(self) -> bool:
-        return True
-
-    def finding(self, name: str) -> F | None:
-        """Return the finding from which a property has its verdict."""
-        return best_finding(self.findings, name)
-
-    def outcome_json(self, paths: Mapping[str, Path] | None = None) -> dict[str, Any]:
-        return super().outcome_json(paths) | {
-            "runs": self.stats.examples,
-            "failing_runs": dict(self.failing_runs),
-            "cut_short_runs": self.cut_short_runs,
-            "shrunk_runs": self.shrunk_runs,
-            "findings": [finding.to_json(FindingFiles()) for finding in self.findings],
-        }
-
-    def footer(self) -> list[str]:
-        lines = super().footer()
-        if self.failing_runs:
-            total = plural(self.cut_short_runs - self.inherited_runs, "run")
-            counts = ", ".join(f"{name} {count:,}" for name, count in self.failing_runs.items())
-            lines.append(f"{total} failed ({counts}); {self.shrunk_runs:,} shrunk")
-        return [*lines, *self.blame_lines(), *self.notes]
-
-    def blame_lines(self) -> list[str]:
-        return []
 
 
 @dataclass(frozen=True, repr=False, kw_only=True)

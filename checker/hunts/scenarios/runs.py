@@ -6,8 +6,8 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import NamedTuple
 
+from roamcheck.checker.hunts.interface import Failure
 from roamcheck.model.scenario.data import MOVES
-from roamcheck.nodes.violation import Violation
 
 # (action, subject, object), where the action is that of the model's step:
 #
@@ -41,20 +41,6 @@ class Setup:
     parents: Mapping[str, str | None]  # by broker; None for a leader
     subscribers: Mapping[str, Placement]
     publishers: Mapping[str, str | None]  # the broker of each
-
-
-@dataclass(frozen=True, slots=True)
-class Failure:
-    """The violation of one property at the end of a run."""
-
-    property: str
-    violation: Violation
-    # The network did not come to rest. Only a fair cycle shows that it never would.
-    is_suspected: bool = False
-
-    def kind(self) -> tuple[str, str]:
-        """Return what failures must share to count as alike, before they are shrunk."""
-        return self.property, self.violation.conjunct
 
 
 @dataclass(frozen=True, slots=True)

@@ -18,6 +18,7 @@ from random import Random
 from typing import NamedTuple, TypeVar
 
 from roamcheck.checker.core.support.interrupts import check_interrupt
+from roamcheck.checker.hunts.sizes import blocks
 from roamcheck.spec.messages import Frame
 
 from .hunter import Hunter
@@ -244,18 +245,6 @@ class Shrinker:
 
 # An edit yields candidates. It reads `best` anew for each, since the last may have been adopted.
 Edit = Callable[[Shrinker], Iterator[Script]]
-
-
-def blocks(current: Callable[[], Sequence[T]]) -> Iterator[Sequence[T]]:
-    """Yield the halves of a list that shrinks meanwhile, then its quarters, down to its items."""
-    size = len(current())
-    while size:
-        size = (min(size, len(current())) + 1) // 2
-        for end in range(len(current()), 0, -max(size, 1)):
-            if block := current()[max(end - size, 0) : end]:
-                yield block
-        if size == 1:
-            return
 
 
 def fewer_subscribers(shrinker: Shrinker) -> Iterator[Script]:

@@ -25,7 +25,11 @@ from roamcheck.checker.hunts.networks.search import (
     unjudged_note,
 )
 from roamcheck.checker.hunts.networks.searches import SearchedRun
-from roamcheck.checker.hunts.networks.system import OwnSystem, load_own_hunt, require_python_model
+from roamcheck.checker.hunts.networks.system import (
+    GraphSystem,
+    load_network_hunt,
+    require_python_model,
+)
 from roamcheck.checker.loader import Target
 from roamcheck.checker.spark.shipping import ShippedTarget, ship
 from roamcheck.checker.sweeps.grid import Point
@@ -44,15 +48,15 @@ SECONDS_PER_SEED = 0.03  # an estimate, until some jobs have been timed
 class GraphWorker(SeedWorker[GraphRun, GraphFinding]):
     target: ShippedTarget
     settings: Sequence[tuple[Point, str | None]]  # the parameters and world of each configuration
-    bounds: Mapping[str, Any]  # further keywords of `load_own_hunt`
+    bounds: Mapping[str, Any]  # further keywords of `load_network_hunt`
     libraries: dict[str, str] = field(default_factory=dict)
     hunters: dict[int, GraphHunter] = field(default_factory=dict)  # only the latest
 
-    def load(self, number: int) -> OwnSystem:
+    def load(self, number: int) -> GraphSystem:
         point, world = self.settings[number]
         require_libraries(self.libraries)
         target, context = self.target.unpack()
-        return load_own_hunt(
+        return load_network_hunt(
             target, params=as_params(point), world=world, import_context=context, **self.bounds
         )
 
@@ -87,7 +91,7 @@ class GraphWorker(SeedWorker[GraphRun, GraphFinding]):
         }
 
 
-def plan_own_hunts(
+def plan_network_hunts(
     target: Target,
     points: Sequence[Point],
     worlds: Sequence[str],
@@ -96,7 +100,7 @@ def plan_own_hunts(
 ) -> HuntPlan:
     """Return the plan for a snapshot of the model. Raises UsageError and ModelError.
 
-    `bounds` are keywords of `load_own_hunt`, such as `nodes` and `properties`.
+    `bounds` are keywords of `load_network_hunt`, such as `nodes` and `properties`.
     """
     require_python_model(target)
     shipped = ship(target, points)
@@ -137,7 +141,7 @@ def plan_own_hunts(
     )
 
 
-def name_columns(system: OwnSystem, names_world: bool) -> JobRow:
+def name_columns(system: GraphSystem, names_world: bool) -> JobRow:
     label = system.heading()[0]
     return {
         "place": system.file or system.name,
@@ -149,7 +153,7 @@ def name_columns(system: OwnSystem, names_world: bool) -> JobRow:
     }
 
 
-def manifest_entry(key: str, system: OwnSystem, names: JobRow) -> Row:
+def manifest_entry(key: str, system: GraphSystem, names: JobRow) -> Row:
     """A network is its own base: nothing is compared with it."""
     return {
         **{name: value for name, value in names.items() if name != "place"},

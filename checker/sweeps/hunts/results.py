@@ -13,7 +13,7 @@ import pyarrow as pa
 from roamcheck.checker.core.storage.filenames import safe_stem
 from roamcheck.checker.core.storage.files import write_text
 from roamcheck.checker.core.verdicts.exit_code import ExitCode, worst
-from roamcheck.checker.hunts.scenarios.interface import SHRUNK_PER_KIND
+from roamcheck.checker.hunts.interface import SHRUNK_PER_KIND
 from roamcheck.checker.sweeps.local_store import FINDINGS, LocalStore
 from roamcheck.checker.sweeps.parquet import table_rows
 from roamcheck.checker.sweeps.schema import JOBS, JobRow

@@ -11,13 +11,13 @@ from typing import Generic
 from roamcheck import __version__
 from roamcheck.checker.core.storage.filenames import safe_stem
 from roamcheck.checker.core.verdicts.exit_code import ExitCode
+from roamcheck.checker.hunts.interface import F, Failure, HuntRun, R, SeedHunter
 from roamcheck.checker.hunts.scenarios.blame import own_failures
 from roamcheck.checker.hunts.scenarios.findings import ScenarioHunter, SeedFinding
 from roamcheck.checker.hunts.scenarios.hunt import Hunt
 from roamcheck.checker.hunts.scenarios.hunter import Hunter
-from roamcheck.checker.hunts.scenarios.interface import F, HuntRun, R, SeedHunter
 from roamcheck.checker.hunts.scenarios.pairs import MessageSize, Pairing
-from roamcheck.checker.hunts.scenarios.runs import Failure, Run
+from roamcheck.checker.hunts.scenarios.runs import Run
 from roamcheck.checker.sweeps.jobs import Job, ReportsDeaths
 from roamcheck.checker.sweeps.rows import (
     DEFAULTS,

@@ -54,7 +54,7 @@ def test_variant(roamcheck):
 def test_hunt(roamcheck):
     roamcheck(brokers="3-5", seed=1, examples=200, first=True).holds()
 
-def test_own_hunt(roamcheck):
+def test_network_hunt(roamcheck):
     roamcheck("counter.py:on_graph", nodes="2-3", seed=1, examples=5).holds()
 """
 VARIANT = """
@@ -98,7 +98,7 @@ def pasted(tmp_path, test, *options):
         "test_file",
         *(
             pytest.param(f"test_{name}", marks=pytest.mark.slow)
-            for name in ("module", "scenario", "variant", "hunt", "own_hunt")
+            for name in ("module", "scenario", "variant", "hunt", "network_hunt")
         ),
     ],
 )

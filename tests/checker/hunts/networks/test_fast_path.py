@@ -30,7 +30,7 @@ from roamcheck.checker.core.results.replay import build_trace, with_violation
 from roamcheck.checker.hunts.networks import driver
 from roamcheck.checker.hunts.networks.actions import key_serving
 from roamcheck.checker.hunts.networks.network import SUPPORTED, Launcher, why_not_fast
-from roamcheck.checker.hunts.networks.runs import REST, OwnStep
+from roamcheck.checker.hunts.networks.runs import REST, GraphStep
 from roamcheck.checker.hunts.networks.translation import executions
 from roamcheck.model.compiler.network_layout import slot_label
 from roamcheck.model.interface import Disabled, fire
@@ -389,7 +389,7 @@ def test_a_step_of_a_missing_node_or_a_spent_budget_is_disabled():
     net = network(Frozen, may=[LinkDown], at_most=1)
     running = launcher(net).start(net, LINE, Random(0))
     links = ("n00", "n09"), ("n00", "n02"), ("n00", "n01"), ("n01", "n02")
-    assert [running.take(OwnStep("down", ends)) for ends in links] == [False, False, True, False]
+    assert [running.take(GraphStep("down", ends)) for ends in links] == [False, False, True, False]
 
 
 # ---- guards and obstacles ------------------------------------------------------------------------

@@ -10,11 +10,12 @@ import pytest
 
 import roamcheck
 from roamcheck.checker.core.verdicts.exit_code import ExitCode
+from roamcheck.checker.hunts.interface import Failure
 from roamcheck.checker.hunts.scenarios import shrinking
 from roamcheck.checker.hunts.scenarios.findings import ScenarioHunter
 from roamcheck.checker.hunts.scenarios.hunt import make_hunt
 from roamcheck.checker.hunts.scenarios.hunter import Hunter
-from roamcheck.checker.hunts.scenarios.runs import Failure, Placement, Setup
+from roamcheck.checker.hunts.scenarios.runs import Placement, Setup
 from roamcheck.model.scenario import to_toml
 from roamcheck.nodes.violation import Violation
 from roamcheck.spec.readings import REPAIRED

@@ -7,7 +7,7 @@ from statistics import mean
 
 import pytest
 
-from roamcheck.checker.hunts.scenarios.plans import ROUND_SEEDS, drawn_plans, plan_digits
+from roamcheck.checker.hunts.plans import ROUND_SEEDS, drawn_plans, plan_digits
 
 LENGTH = 24
 

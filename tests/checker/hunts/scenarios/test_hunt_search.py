@@ -11,10 +11,11 @@ from textwrap import indent
 import pytest
 
 from roamcheck import UsageError, check, load, replay, search
+from roamcheck.checker.hunts import search as hunting
 from roamcheck.checker.hunts.scenarios import findings
-from roamcheck.checker.hunts.scenarios import search as hunting
 from roamcheck.checker.hunts.scenarios.hunter import Hunter
 from roamcheck.checker.hunts.scenarios.runs import Run
+from roamcheck.checker.hunts.scenarios.search import HuntSearch
 from roamcheck.checker.hunts.scenarios.system import load_hunt
 from roamcheck.nodes.errors import ReplayMismatch
 from support.commands import press_ctrl_c
@@ -166,7 +167,7 @@ def test_an_endless_run_violates_both_liveness_properties():
     system = load_hunt(brokers=3, strategy="swarm", properties=names)
     hunter = Hunter(system.hunt)
     seed = next(n for n in count() if any(f.is_suspected for f in hunter.run(n).failures))
-    result = hunting.HuntSearch(system, seed=seed, examples=1).run()
+    result = HuntSearch(system, seed=seed, examples=1).run()
     assert result.shrunk_runs == 1
     assert all(result[name].failed and result[name].trace.loop_start is not None for name in names)
 
@@ -196,7 +197,7 @@ def test_most_failures_are_only_counted(monkeypatch):
     assert result.shrunk_runs <= 3 < result.failing_runs["no-routing-loop"]
     gc.collect()
     before = sum(type(value) is Run for value in gc.get_objects())
-    longer = hunting.HuntSearch(result.system, examples=200)
+    longer = HuntSearch(result.system, examples=200)
     longer.run()
     gc.collect()
     assert sum(type(value) is Run for value in gc.get_objects()) <= before + 3

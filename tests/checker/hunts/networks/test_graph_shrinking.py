@@ -5,11 +5,11 @@ from random import Random
 import networkx as nx
 import pytest
 
+from roamcheck.checker.hunts.interface import Failure
 from roamcheck.checker.hunts.networks import shrinking
 from roamcheck.checker.hunts.networks.graphs import draw_graph, literal, node_names
-from roamcheck.checker.hunts.networks.runs import OwnRun, OwnStep
+from roamcheck.checker.hunts.networks.runs import FastRun, GraphStep
 from roamcheck.checker.hunts.networks.shrinking import graph_size, shrink, shrink_searched
-from roamcheck.checker.hunts.scenarios.runs import Failure
 from roamcheck.nodes.violation import Violation
 
 FAILURE = Failure("safe", Violation("broken"))
@@ -31,11 +31,11 @@ class Rule:
         self.graphs = []
 
     def run(self, seed, sizes):
-        return OwnRun({"n00": []}, [OwnStep("deliver")] * 1000)
+        return FastRun({"n00": []}, [GraphStep("deliver")] * 1000)
 
     def follow(self, graph, steps, max_steps):
         self.graphs.append(graph)
-        return OwnRun(graph, steps, tuple(self.failures(nx.Graph(graph), steps)))
+        return FastRun(graph, steps, tuple(self.failures(nx.Graph(graph), steps)))
 
     def improvise(self, graph, steps, seed, max_steps):
         return self.follow(graph, steps, max_steps)
@@ -86,10 +86,10 @@ def test_needed_move_follows_its_nodes_and_the_other_steps_go():
     def cuts_a_link(graph, steps):
         return any(step.action == "down" and graph.has_edge(*step.nodes) for step in steps)
 
-    steps = [OwnStep("crash", (name,)) for name in GRID]
-    steps += [OwnStep("down", ("n20", "n21")), OwnStep("deliver", ("n21", "n20"))]
+    steps = [GraphStep("crash", (name,)) for name in GRID]
+    steps += [GraphStep("down", ("n20", "n21")), GraphStep("deliver", ("n21", "n20"))]
     run = shrunk(failing_if(cuts_a_link), steps)
-    assert (len(run.graph), run.steps) == (2, [OwnStep("down", ("n00", "n01"))])
+    assert (len(run.graph), run.steps) == (2, [GraphStep("down", ("n00", "n01"))])
 
 
 @pytest.mark.parametrize(
@@ -113,7 +113,7 @@ def test_new_hunt_leaves_a_local_minimum():
 def test_budget_counts_steps(monkeypatch):
     monkeypatch.setattr(shrinking, "EDIT_BUDGET", 1000)
     runner = failing_if(lambda graph, steps: len(graph) == 32)
-    assert len(shrunk(runner, [OwnStep("call")] * 500).graph) == 32
+    assert len(shrunk(runner, [GraphStep("call")] * 500).graph) == 32
     assert len(runner.graphs) < 30
 
 

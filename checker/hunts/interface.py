@@ -15,11 +15,24 @@ from typing import Any, Generic, NamedTuple, Protocol, Self, TypeVar
 
 from roamcheck.checker.core.results.result import Discovery, PropertyResult, Result
 from roamcheck.checker.core.traces.trace import Trace
-
-from .runs import Failure
+from roamcheck.nodes.violation import Violation
 
 # How many seeds of each `Failure.kind()` a hunt examines, from the lowest. It counts the rest.
 SHRUNK_PER_KIND = 8
+
+
+@dataclass(frozen=True, slots=True)
+class Failure:
+    """The violation of one property at the end of a run."""
+
+    property: str
+    violation: Violation
+    # The network did not come to rest. Only a fair cycle shows that it never would.
+    is_suspected: bool = False
+
+    def kind(self) -> tuple[str, str]:
+        """Return what failures must share to count as alike, before they are shrunk."""
+        return self.property, self.violation.conjunct
 
 
 class HuntRun(Protocol):

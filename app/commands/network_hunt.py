@@ -14,11 +14,11 @@ from roamcheck.checker.core.support.time_limit import TimeLimit
 from roamcheck.checker.core.traces.stored.folder import TraceFolder
 from roamcheck.checker.core.verdicts.exit_code import ExitCode
 from roamcheck.checker.explorer.sampling.sampler import SamplingProgress
+from roamcheck.checker.hunts.interface import FindingFiles
 from roamcheck.checker.hunts.networks.findings import GraphFinding
 from roamcheck.checker.hunts.networks.hunt import link_list
-from roamcheck.checker.hunts.networks.search import OwnSearch
-from roamcheck.checker.hunts.networks.system import load_own_hunt
-from roamcheck.checker.hunts.scenarios.interface import FindingFiles
+from roamcheck.checker.hunts.networks.search import GraphSearch
+from roamcheck.checker.hunts.networks.system import load_network_hunt
 
 from .hunt_output import FindingOutput, search_options
 
@@ -34,7 +34,7 @@ def hunt_network(
     limit = TimeLimit(options["seconds"], only_if_stalled=True)
     with report.redirect_model_output():
         load = partial(
-            load_own_hunt,
+            load_network_hunt,
             target,
             nodes=options["nodes"],
             properties=options["properties"],
@@ -46,7 +46,7 @@ def hunt_network(
     output = GraphOutput(reporter, stops_at_first=options["first"])
     with reporter.model_output(), report.status() as show:
         search = partial(
-            OwnSearch,
+            GraphSearch,
             system,
             **search_options(options, limit),
             progress=lambda progress: show(progress_text(system.name, progress)),

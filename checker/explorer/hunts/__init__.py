@@ -1,0 +1,1 @@
+"""Keeps a released import path of `roamcheck.checker.hunts` working."""

@@ -1,0 +1,51 @@
+"""The digits from which each kind of hunt decodes the plan of a seed's run."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from functools import lru_cache
+from operator import ne
+from random import Random
+
+from roamcheck.checker.explorer.sampling.plans import DIGIT_BITS
+from roamcheck.checker.explorer.sampling.search import import_hypothesis_guide
+
+ROUND_EXAMPLES = 32  # of one Hypothesis test
+ROUND_SEEDS = 128 * ROUND_EXAMPLES  # an example takes Hypothesis as long as a few runs
+
+
+def plan_digits(strategy: str, seed: int, length: int, rng: Random) -> Sequence[int] | None:
+    """Return the `length` digits of a seed's plan, or None if the strategy has no plans.
+
+    They depend on no other run, so any process can take any seed. `rng` is the seed's generator.
+
+    The seeds of a round take Hypothesis's plans in turn: first as they are, and then varied. If
+    consecutive seeds shared a plan, one that misses a bug would waste them all.
+    """
+    if strategy == "random":
+        return None
+    random_digits = [rng.getrandbits(DIGIT_BITS) for _ in range(length)]
+    if strategy == "swarm":
+        return random_digits
+    round_number, position = divmod(seed, ROUND_SEEDS)
+    plans = drawn_plans(round_number, length)
+    turn, index = divmod(position, len(plans))
+    if not turn:
+        return plans[index]
+    # `rng` is left as `swarm` leaves it, so that the two strategies differ in the plan alone.
+    chooser = Random(f"digits of {seed}")
+    return [chooser.choice(pair) for pair in zip(plans[index], random_digits, strict=True)]
+
+
+@lru_cache(64)
+def drawn_plans(round_number: int, length: int) -> list[Sequence[int]]:
+    """Return the plans of a round. Examples that only mutate another are left out."""
+    plans: list[Sequence[int]] = []
+
+    def keep_if_new(plan: Sequence[int]) -> None:
+        if all(sum(map(ne, plan, earlier)) > length // 2 for earlier in plans):
+            plans.append(plan)
+
+    guide = import_hypothesis_guide()
+    guide.draw_plans(keep_if_new, Random(round_number), length, ROUND_EXAMPLES)
+    return plans

@@ -1,0 +1,248 @@
+"""Hunt in this process: run one seed after another, and examine the first failures of each kind.
+
+A faulty protocol may fail in every second run, and shrinking a run costs as much as a hundred new
+ones. So most failures are only counted, and nothing else of them is kept.
+"""
+
+from __future__ import annotations
+
+from abc import ABC, abstractmethod
+from collections import Counter
+from collections.abc import Callable, Hashable, Iterable, Iterator, Sequence
+from contextlib import suppress
+from itertools import count
+from random import Random
+from time import monotonic
+from typing import Any, Generic, NamedTuple, TypeVar
+
+from roamcheck.checker.core.results.result import PropertyResult
+from roamcheck.checker.core.support.interrupts import check_interrupt, defer_interrupts
+from roamcheck.checker.core.support.options import DEFAULT_RUNS, SamplingOptions, require_integer
+from roamcheck.checker.core.support.text import plural
+from roamcheck.checker.core.system.system import System
+from roamcheck.checker.core.verdicts.verdict import HoldsWithin, Unknown, Verdict
+from roamcheck.checker.explorer.sampling.sampler import PROGRESS_INTERVAL, SamplingProgress
+
+from .interface import SHRUNK_PER_KIND, F, Failure, R, SeedHunter, best_finding
+from .result import HuntStats, SeedResult
+
+T = TypeVar("T", bound=SeedResult[Any])
+OFFSET_BITS = 48  # far apart, and still exact for a reader that parses JSON numbers as floats
+
+
+def seeds_from(seed: int) -> Iterator[int]:
+    """Yield the seeds of the runs of `search --seed`.
+
+    The first is `seed` itself, so that one run repeats a row of a sweep. To go on from there would
+    make `--seed 1` and `--seed 2` the same hunt, but for one run.
+    """
+    yield seed
+    offset = Random(seed).getrandbits(OFFSET_BITS) if seed else 0
+    yield from count(offset + 1)
+
+
+class FailingRun(NamedTuple, Generic[R]):
+    seed: int
+    run: R
+    due: list[Failure]  # those that may still need a finding
+
+
+class SeedSearch(ABC, Generic[R, F, T]):
+    """One hunt of either kind, with its counts so far."""
+
+    shrunk_per_kind = SHRUNK_PER_KIND
+
+    def __init__(
+        self,
+        hunter: SeedHunter[R, F],
+        strategy: str,
+        *,
+        seed: int = 0,
+        examples: int | None = None,
+        seconds: float | None = None,
+        first: bool = False,
+        progress: Callable[[SamplingProgress], None] | None = None,
+        on_finding: Callable[[F], None] | None = None,
+    ) -> None:
+        """`seconds` without `examples` allows any number of runs. Raises UsageError."""
+        require_integer("seed", seed, 0)
+        self.options = SamplingOptions(
+            strategy=strategy,
+            examples=DEFAULT_RUNS if examples is None else examples,
+            seed=seed,
+            seconds=seconds,
+            first=first,
+        )
+        self.options.validate()
+        self.max_runs = self.options.examples if seconds is None else examples
+        self.progress = progress
+        self.on_finding = on_finding
+        self.hunter = hunter
+        self.seeds = seeds_from(seed)
+        self.runs = self.steps = self.longest = self.cut_short = self.shrunk = 0
+        self.failing_runs = Counter[str]()  # by property
+        self.leading = Counter[tuple[str, str]]()  # by the `Failure.kind` of the leading failure
+        self.shown: set[tuple[str, bool]] = set()  # the findings' properties, and if only suspected
+        self.unexamined: FailingRun[R] | None = None  # the latest run, if it is to be shrunk
+        self.findings: dict[Hashable, F] = {}  # the first of each `Finding.key`
+        self.disagreements: list[str] = []
+        self.start_time = monotonic()
+
+    def run(self, between_batches: Callable[[], None] = lambda: None) -> T:
+        """Hunt until a limit is reached. After Ctrl-C, the result holds what was found so far."""
+        try:
+            with defer_interrupts():
+                while not self.is_over():
+                    self.run_batch()
+                    self.examine_latest()
+                    between_batches()
+                    self.show_progress()
+                    check_interrupt()
+        except KeyboardInterrupt:
+            # This may be the only failure of a long hunt. Another Ctrl-C leaves just its seed.
+            with suppress(KeyboardInterrupt):
+                self.examine_latest()
+            return self.result(interrupted=True)
+        return self.result(interrupted=False)
+
+    @property
+    def elapsed(self) -> float:
+        return monotonic() - self.start_time
+
+    def is_over(self) -> bool:
+        if self.options.first and any(found.outcome.failed for found in self.decisive()):
+            return True
+        if self.options.seconds is not None and self.elapsed >= self.options.seconds:
+            return True
+        return self.runs == self.max_runs
+
+    def run_batch(self) -> None:
+        """Run seeds until one is to be examined, or the progress is to be shown.
+
+        Both happen between batches: the guards have then verified that no impure code caused the
+        failure, and they do not take the caller's files and output for the model's.
+        """
+        deadline = monotonic() + PROGRESS_INTERVAL
+        with self.hunter.guarded():
+            for seed in self.seeds:
+                self.count(seed, self.hunter.run(seed))
+                if self.unexamined is not None or self.is_over() or monotonic() >= deadline:
+                    break
+
+    def count(self, seed: int, run: R) -> None:
+        self.runs += 1
+        self.steps += run.length
+        self.longest = max(self.longest, run.length)
+        if run.failures:
+            self.cut_short += 1
+            self.count_failures(seed, run)
+
+    def count_failures(self, seed: int, run: R) -> None:
+        leading, *others = run.failures
+        self.failing_runs.update(failure.property for failure in run.failures)
+        self.leading[leading.kind()] += 1
+        due = self.not_shown(others)
+        if self.leading[leading.kind()] <= self.shrunk_per_kind:
+            due.insert(0, leading)
+        if due:
+            self.unexamined = FailingRun(seed, run, due)
+
+    def not_shown(self, failures: Iterable[Failure]) -> list[Failure]:
+        return [each for each in failures if (each.property, each.is_suspected) not in self.shown]
+
+    def examine_latest(self) -> None:
+        """Examine the latest run if it is due.
+
+        One shrunk run usually shows all of its failures. It is shrunk again only for a property
+        that would otherwise have no trace.
+        """
+        while self.unexamined is not None:
+            seed, run, (failure, *others) = self.unexamined
+            self.add_finding(seed, run.led_by(failure.property))
+            due = self.not_shown(others)
+            self.unexamined = FailingRun(seed, run, due) if due else None
+
+    def add_finding(self, seed: int, run: R) -> None:
+        """Shrink and confirm a run, and pass it on if its cause is new."""
+        self.show_progress(f"shrinking {plural(run.length, 'step')}")
+        with self.hunter.guarded():
+            finding = self.hunter.examine(run, seed, self.runs)
+        self.shrunk += 1
+        self.disagreements += [f"seed {seed}: {why}" for why in finding.result.disagreements]
+        self.keep(finding)
+
+    def keep(self, finding: F) -> None:
+        if finding.key() not in self.findings:
+            self.findings[finding.key()] = finding
+            self.shown.update((each.property, each.is_suspected) for each in finding.failures)
+            if self.on_finding is not None:
+                self.on_finding(finding)
+
+    def show_progress(self, activity: str = "") -> None:
+        if self.progress is not None:
+            self.progress(
+                SamplingProgress(
+                    examples=self.runs,
+                    max_examples=self.max_runs,
+                    steps=self.steps,
+                    states=0,
+                    traces=len(self.findings),
+                    seconds=self.elapsed,
+                    activity=activity,
+                )
+            )
+
+    def decisive(self) -> list[F]:
+        """Return the findings that give their properties a verdict, the best first."""
+        return self.best_first()
+
+    def best_first(self) -> list[F]:
+        return sorted(self.findings.values(), key=lambda finding: finding.priority())
+
+    @abstractmethod
+    def result(self, interrupted: bool) -> T: ...
+
+    def result_as(
+        self, kind: type[T], system: System, names: Sequence[str], interrupted: bool
+    ) -> T:
+        """Return the result for the properties `names`, and for any other that has failed."""
+        findings = self.best_first()
+        properties = {}
+        for name in (*names, *self.failing_runs, *(finding.name for finding in findings)):
+            if (finding := best_finding(self.decisive(), name)) is not None:
+                properties[name] = finding.outcome_for(name)
+            else:
+                properties[name] = PropertyResult(self.verdict_without_finding(name))
+        return kind(
+            system,
+            self.options.strategy,
+            properties,
+            stats=HuntStats(
+                transitions=self.steps,
+                depth=self.longest,
+                complete=False,
+                interrupted=interrupted,
+                seconds=self.elapsed,
+                examples=self.runs,
+                sampling=self.options,
+            ),
+            warnings=tuple(self.hunter.warnings()),
+            disagreements=tuple(self.disagreements),
+            findings=tuple(findings),
+            failing_runs=dict(self.failing_runs.most_common()),
+            cut_short_runs=self.cut_short,
+            shrunk_runs=self.shrunk,
+        )
+
+    def verdict_without_finding(self, name: str, claim: str = "not violated") -> Verdict:
+        if self.unexamined is not None and name in self.failing_runs:
+            seed = self.unexamined.seed
+            return Unknown(f"seed {seed} fails, but was interrupted before it was confirmed")
+        if (finding := best_finding(self.findings.values(), name)) is not None:
+            return Unknown(f"violated, but perhaps not as a regression: {finding.origin()}")
+        if not self.runs:
+            return Unknown("the hunt was stopped before its first run had ended")
+        bound = f"{claim} in {plural(self.runs, 'run')}"
+        if self.cut_short:
+            bound += f", {self.cut_short:,} cut short by a failure"
+        return HoldsWithin(bound)

@@ -13,21 +13,26 @@ from roamcheck.app import report
 from roamcheck.app.options import (
     common_options,
     model_option,
+    parse_assignments,
     reject_options,
     warn_unused,
 )
 from roamcheck.app.restart import restart_for_trace
 from roamcheck.checker import recordings
 from roamcheck.checker.core.loading.breakpoints import SkippedBreakpoints, skipping_breakpoints
+from roamcheck.checker.core.networks.recordings import system_for_network_trace
 from roamcheck.checker.core.presenter import export
 from roamcheck.checker.core.results.schedule import replay_schedule
-from roamcheck.checker.core.storage.files import FileError
+from roamcheck.checker.core.storage.files import FileError, read_text
 from roamcheck.checker.core.support.output import HandlerOutput
 from roamcheck.checker.core.system.system import System
+from roamcheck.checker.core.traces.stored import network_reader
+from roamcheck.checker.core.traces.stored.folder import read_header
 from roamcheck.checker.core.traces.stored.recording import Recording
 from roamcheck.checker.core.traces.trace import Trace
 from roamcheck.checker.core.verdicts.verdict import ExitCode
 from roamcheck.checker.core.wording.display import display_violation
+from roamcheck.checker.loader import is_python
 from roamcheck.nodes.errors import ReplayMismatch, UsageError
 from roamcheck.nodes.quoting import printable
 
@@ -64,6 +69,13 @@ PAGE_FORMATS = ("html", "svg", "shiviz")
     is_flag=True,
     help="Run the same schedule against changed code, and say whether the violation remains.",
 )
+@click.option(
+    "--set",
+    "given",
+    multiple=True,
+    metavar="NAME=VALUE",
+    help="With --steps-only: change a parameter of the model (repeatable).",
+)
 @model_option
 @click.option(
     "--protocol", metavar="FILE.py", help="The variant to replay a scenario's trace with."
@@ -76,6 +88,7 @@ def replay_command(
     form: str,
     opens: bool,
     steps_only: bool,
+    given: tuple[str, ...],
     model: str | None,
     protocol: str | None,
     json_to: str | None,
@@ -96,7 +109,8 @@ def replay_command(
             ["step", "interactive", "form", "opens"],
             "cannot be combined with --steps-only; remove one of them",
         )
-        sys.exit(run_schedule(path, model, protocol, lines))
+        sys.exit(run_schedule(path, model, protocol, parse_assignments(given, "--set"), lines))
+    reject_options(["given"], "changes the model, so it needs --steps-only")
     validate_options(step, interactive, form, is_json=lines.quiet)
     breakpoints = SkippedBreakpoints()
     click.get_current_context().with_resource(breakpoints.expected())
@@ -145,12 +159,17 @@ def stop_at_breakpoints(trace: Trace, step: int | None) -> None:
 
 
 def run_schedule(
-    path: str, model: str | None, protocol: str | None, lines: report.JsonLines
+    path: str,
+    model: str | None,
+    protocol: str | None,
+    params: dict[str, str],
+    lines: report.JsonLines,
 ) -> ExitCode:
     """Do what `--steps-only` asks for: print the answer, then the execution that shows it."""
     # Handlers run for every outcome here, so their output would say little about the result.
     with report.redirect_model_output(), HandlerOutput().diverted():
-        result = replay_schedule(*recordings.load_recording(path, model, protocol, any_name=True))
+        target = load_changed(path, model, params) if params else model
+        result = replay_schedule(*recordings.load_recording(path, target, protocol, any_name=True))
         steps = export.step_records(result.trace) if lines.target else []
         text = str(result.trace)
     lines.add({**result.to_json(), "steps": steps})
@@ -160,6 +179,18 @@ def run_schedule(
         if text:
             report.prose(f"\n{text}")
     return result.exit_code
+
+
+def load_changed(path: str, model: str | None, params: dict[str, str]) -> System:
+    """Load `model` as the trace at `path` has recorded it, except for `params`."""
+    text = read_text(path)
+    if not is_python(model) or "network" not in read_header(text):
+        raise UsageError("--set needs the trace of a Python network, and --model FILE.py")
+    inputs = network_reader.loads(text, path).inputs
+    # What the trace records under these names would override the parameter.
+    unset = dict.fromkeys(params.keys() & {"world", "losses"})
+    changed = {**inputs, **unset, "set": inputs["set"] | params}
+    return system_for_network_trace(path, changed, model, any_name=True)
 
 
 def validate_options(step: int | None, interactive: bool, form: str, is_json: bool) -> None:

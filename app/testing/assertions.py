@@ -10,7 +10,7 @@ from contextlib import contextmanager, suppress
 from dataclasses import replace
 from functools import cached_property, partial
 from hashlib import sha256
-from itertools import count
+from itertools import count, product
 from pathlib import Path
 from types import FrameType
 from typing import TYPE_CHECKING, NoReturn, Self, TypeVar, cast
@@ -20,7 +20,13 @@ import pytest
 
 from roamcheck.app import api
 from roamcheck.checker.core.loading.breakpoints import SkippedBreakpoints
-from roamcheck.checker.core.results.replay import enabled_steps
+from roamcheck.checker.core.results.replay import (
+    Execution,
+    build_trace,
+    enabled_steps,
+    execute_step,
+    why_disabled,
+)
 from roamcheck.checker.core.results.result import PropertyName, Result, property_name
 from roamcheck.checker.core.storage.filenames import safe_stem
 from roamcheck.checker.core.storage.files import FileError, read_text, write_text
@@ -29,10 +35,11 @@ from roamcheck.checker.core.support.output import HandlerOutput, output_shown
 from roamcheck.checker.core.support.text import escape_controls
 from roamcheck.checker.core.support.time_limit import TimeLimit
 from roamcheck.checker.core.system.system import System
+from roamcheck.checker.core.traces.spaces import ReferenceSpace
 from roamcheck.checker.core.traces.stored.folder import read_header
 from roamcheck.checker.core.traces.trace import Trace
 from roamcheck.checker.core.verdicts.exit_code import ExitCode
-from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
+from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION, summarize
 from roamcheck.checker.core.verdicts.unreached import Caveat, DroppedDial
 from roamcheck.checker.core.verdicts.verdict import (
     Counterexample,
@@ -41,7 +48,7 @@ from roamcheck.checker.core.verdicts.verdict import (
     is_outcome_decided,
 )
 from roamcheck.checker.loader import Target
-from roamcheck.model.interface import Disabled, Model, PropertyKind, fire
+from roamcheck.model.interface import Disabled, Model, PropertyKind
 from roamcheck.nodes.errors import ReplayMismatch, RoamcheckError, RoamcheckWarning, UsageError
 
 from .engines import EngineChoice, cached_result, note_once, state_limit
@@ -168,11 +175,20 @@ class ModelAssertions:
             )
         return self
 
-    def runs(self, steps: Sequence[str]) -> Self:
-        """Assert that these steps, such as "deliver(b1, s)", can happen in this order."""
-        system = self.system
+    def runs(self, steps: Sequence[str], holds: PropertyName | Sequence[PropertyName] = ()) -> Self:
+        """Assert that these steps, such as "deliver(b1, s)", can happen in this order.
+
+        No property is judged, except that those in `holds` must hold all along these steps.
+        """
+        keys = [holds] if isinstance(holds, str) or callable(holds) else holds
+        names = [self.system.stored_name(property_name(key)) for key in keys]
+        builder = call_or_fail(self._item, lambda: self.system.select(names).builder())
         with self._muted():
-            why = call_or_fail(self._item, system.with_model, partial(why_not_executable, steps))
+            why = call_or_fail(
+                self._item,
+                builder.with_model,
+                lambda model: why_run_fails(builder.system, model, steps, names),
+            )
         if why:
             fail(self._item, why)
         return self
@@ -442,19 +458,51 @@ class LogAssertions:
         return self
 
 
-def why_not_executable(steps: Sequence[str], model: Model) -> str | None:
-    """Return why the model has no execution with these steps, or None if it has one."""
-    # Every state in which the steps so far can end. A label may match several steps.
-    states = list(model.initial_states)
+def why_run_fails(
+    system: System, model: Model, steps: Sequence[str], names: Sequence[str]
+) -> str | None:
+    """Return why no execution has these steps, or how one fails a property in `names`."""
+    # A label may match several steps, and in several initial states.
+    paths = [(Execution(initial=i), state) for i, state in enumerate(model.initial_states)]
     for number, label in enumerate(steps, 1):
-        choices = [(state, step) for state in states for step in enabled_steps(model, state)]
-        results = [fire(model, step, state) for state, step in choices if str(step) == label]
-        states = [state for state in results if not isinstance(state, Disabled)]
-        if not states:
-            exists = label in map(str, model.steps)
-            problem = f"{label} is not enabled" if exists else f"unknown step {label}"
-            possible = ", ".join(sorted({str(step) for _, step in choices}))
-            return f"step {number}: {problem}; enabled steps: {possible}"
+        matching = [index for index, step in enumerate(model.steps) if str(step) == label]
+        longer = []
+        for (path, state), index in product(paths, matching):
+            step = execute_step(system.presenter, model, number, index, state)
+            if isinstance(step, Disabled):
+                continue
+            if names and step.error is not None:
+                return f"step {number}: {label} raises {summarize(step.error)}"
+            if why_disabled(model, step.step, state) is None:
+                longer.append((Execution((*path.steps, index), path.initial), step.after))
+        if not longer:
+            problem = f"{label} is not enabled" if matching else f"unknown step {label}"
+            possible = {str(step) for _, state in paths for step in enabled_steps(model, state)}
+            return f"step {number}: {problem}; enabled steps: {', '.join(sorted(possible))}"
+        paths = longer
+    problems = (why_unsafe(system, model, path, name) for name in names for path, _ in paths)
+    return next(filter(None, problems), None)
+
+
+def why_unsafe(system: System, model: Model, path: Execution, name: str) -> str | None:
+    """Return where `path` violates a property, or why it says nothing about that property."""
+    if name == NO_EXCEPTION:
+        return None  # all of its steps have run
+    prop = next((prop for prop in model.properties if prop.name == name), None)
+    if prop is None or prop.kind not in (PropertyKind.EVERY_STATE, PropertyKind.QUIESCENT):
+        return f"one run cannot decide {name}; assert it with .holds({name!r})"
+    space = ReferenceSpace(model)
+    states = build_trace(system, model, path, engine="replay").unfolded.vectors
+    judged = [*enumerate(states)]
+    if prop.kind is PropertyKind.QUIESCENT:
+        if not space.is_quiescent(states[-1]):
+            return f"{name} is judged at rest; add the steps that bring the run to rest"
+        judged = [(number, state) for number, state in judged if space.is_quiescent(state)]
+    for number, state in judged:
+        if space.failing(prop, state):
+            prefix = Execution(path.steps[:number], path.initial)
+            trace = build_trace(system, model, prefix, name, engine="replay")
+            return f"{name} is violated after step {number}\n{trace}"
     return None
 
 

@@ -6,7 +6,17 @@ from pathlib import Path
 
 import pytest
 
-from roamcheck import Inject, Network, Node, ReplayMismatch, UsageError, check, replay, variant
+from roamcheck import (
+    Inject,
+    Network,
+    Node,
+    ReplayMismatch,
+    UsageError,
+    check,
+    load,
+    replay,
+    variant,
+)
 from roamcheck.checker.core.results import schedule
 from roamcheck.spec.algorithms import alg6_bmig
 from support.commands import roamcheck
@@ -288,6 +298,19 @@ def test_command_reports_by_text_json_and_exit_code(tmp_path):
     done = run("fixed.py", "--steps-only", "--json", "-")
     assert (done.returncode, json.loads(done.stdout)["status"]) == (0, "gone")
     assert run("new.py", "--steps-only", "--to", "html").returncode == 2
+
+
+def test_set_changes_one_parameter_and_keeps_the_recorded_others(tmp_path):
+    source = MODEL.format(init="", amount=1, name="net").replace("net()", "net(name, fixed=False)")
+    model = tmp_path / "model.py"
+    source = source.replace("server=Server()", "server=Fixed() if fixed else Server()")
+    model.write_text(f"{source}\nclass Fixed(Server):\n    def timeout(self, name): pass\n")
+    trace = tmp_path / "trace.jsonl"
+    check(load(model, params={"name": "a"}))["zero"].trace.save(trace)
+    command = ("replay", trace, "--set", "fixed=True")
+    assert roamcheck(*command, "--model", model, "--steps-only").stdout.startswith("GONE")
+    assert "needs --steps-only" in roamcheck(*command, "--model", model).stderr
+    assert "--model FILE.py" in roamcheck(*command, "--steps-only").stderr
 
 
 def test_schedule_of_a_scenario_replays():

@@ -61,11 +61,14 @@ class SeedSearch(ABC, Generic[R, F, T]):
         examples: int | None = None,
         seconds: float | None = None,
         first: bool = False,
+        workers: int = 1,
         progress: Callable[[SamplingProgress], None] | None = None,
         on_finding: Callable[[F], None] | None = None,
     ) -> None:
         """`seconds` without `examples` allows any number of runs. Raises UsageError."""
         require_integer("seed", seed, 0)
+        require_integer("workers", workers, 1)
+        self.workers = workers
         self.options = SamplingOptions(
             strategy=strategy,
             examples=DEFAULT_RUNS if examples is None else examples,

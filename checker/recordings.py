@@ -165,7 +165,8 @@ def replay_loaded(system: System, recording: Recording) -> Trace:
 def replay_unconfirmed(system: System, recording: NetworkRecording) -> Trace:
     if not isinstance(system, NetworkSystem):
         raise ReplayMismatch(OTHER_NODES)
-    return CheckerHooks.of(system.runtime).confirmed_trace(system, recording)
+    trace: Trace = CheckerHooks.of(system.runtime).confirmed_trace(system, recording)
+    return trace
 
 
 def protocol_change(system: System, recording: Recording) -> str | None:

@@ -447,7 +447,7 @@ class NormalArrays:
         self,
         marks: _U64,
         load: _U32,
-        is_marked: _U8,
+        is_marked: _Bytes,
         limit: int,
         needs: _U64,
         unless: _U64,

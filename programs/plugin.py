@@ -52,17 +52,11 @@ if TYPE_CHECKING:
     from roamcheck.model.interface import State, Step
     from roamcheck.model.network import Network
 
-    from .audit.lockstep import ProgramLockstep
-    from .diagnosis.growth import ProgramDiagnosis
-    from .model.facts import ProgramFacts
     from .model.nodes import ProgramNodes
     from .model.patience import PatientTimeouts
     from .model.streams import Sockets
     from .searches.deviations.cluster import SweepWorkers
-    from .searches.deviations.gate import DeviationProcedure
-    from .searches.exhaustive import ProgramProcedure
     from .searches.sampling import ProgramSampling
-    from .wording.presenter import ProgramPresenter, ProgramWording
 
 watches.STAND_IN_MODULES.add(ConstantHashes.__module__)  # its patches are no change of state
 
@@ -115,7 +109,7 @@ class ProgramRuntime(Runtime, FreezerHooks, ModelHooks, CheckerHooks, ExplorerHo
         return confirmed_trace(system, recording)
 
     @override
-    def lockstep(self) -> type[ProgramLockstep]:
+    def lockstep(self, plain: object) -> Any:
         """Return the class with which the audit compares real programs with the search's states."""
         from .audit.lockstep import ProgramLockstep
 
@@ -262,14 +256,14 @@ class ProgramRuntime(Runtime, FreezerHooks, ModelHooks, CheckerHooks, ExplorerHo
         )
 
     @override
-    def check(self) -> type[ProgramProcedure]:
+    def check(self, plain: object) -> Any:
         """Return the class that runs an exhaustive search, and says early if it may not end."""
         from .searches.exhaustive import ProgramProcedure
 
         return ProgramProcedure
 
     @override
-    def check_by_deviations(self) -> type[DeviationProcedure]:
+    def check_by_deviations(self, plain: object) -> Any:
         """Return the class that runs `check --deviations`."""
         from .searches.deviations.gate import DeviationProcedure
 
@@ -282,14 +276,14 @@ class ProgramRuntime(Runtime, FreezerHooks, ModelHooks, CheckerHooks, ExplorerHo
         return SweepWorkers
 
     @override
-    def diagnosis(self) -> ProgramDiagnosis:
+    def diagnosis(self, plain: object) -> Any:
         """Return what tells why a search does not end, such as a counter that grows in a task."""
         from .diagnosis.growth import ProgramDiagnosis
 
         return ProgramDiagnosis()
 
     @override
-    def facts(self, system: NetworkSystem) -> ProgramFacts:
+    def facts(self, plain: object, system: NetworkSystem) -> Any:
         """Return the settings and assumptions that head the verdicts. This may build programs."""
         from .model.facts import ProgramFacts
 
@@ -297,14 +291,14 @@ class ProgramRuntime(Runtime, FreezerHooks, ModelHooks, CheckerHooks, ExplorerHo
             return ProgramFacts(system.network, system.learned.has_common_clock)
 
     @override
-    def presenter(self) -> type[ProgramPresenter]:
+    def presenter(self, plain: object) -> Any:
         """Return the class that words the steps of traces in terms of sockets and tasks."""
         from .wording.presenter import ProgramPresenter
 
         return ProgramPresenter
 
     @override
-    def wording(self) -> ProgramWording:
+    def wording(self, plain: object) -> Any:
         """Return what words the difference between two states of one program."""
         from .wording.presenter import ProgramWording
 

@@ -408,4 +408,6 @@ class Check:
 def procedure_class(runtime: Runtime, options: EngineOptions) -> type[Procedure]:
     """Return how to check a network on this `Runtime`."""
     hooks = CheckerHooks.of(runtime)
-    return hooks.check() if options.deviations is None else hooks.check_by_deviations()
+    if options.deviations is None:
+        return hooks.check(Procedure)
+    return hooks.check_by_deviations(Procedure)

@@ -59,12 +59,12 @@ IMPORTED_IN = {  # the only places that may import each library
     ),
 }
 LOADER = "checker/loader.py"
-# A layer's hooks name the types of all its parts, which in turn call the hooks. So they are outside
+# These hooks name the types of their layer's parts, which in turn call the hooks. So they are outside
 # the layer's order. That is no cycle at run time: they import those parts only inside methods.
-HOOKS = {"model/hooks.py", "checker/core/hooks.py", "checker/explorer/hooks.py"}
-HOOKS |= {"checker/sweeps/hooks.py"}
+HOOKS = {"model/hooks.py", "checker/explorer/hooks.py", "checker/sweeps/hooks.py"}
 # The parts of checker/core/, from the bottom up. Each may import only those before it.
 CORE = [
+    "hooks",
     *("support", "storage", "verdicts", "liveness", "search", "wording", "traces", "presenter"),
     *("system", "results", "engines", "live", "loading", "networks", "audit", "diagnosis"),
     *("checkpoints", "dispatch", "refinement", "check"),
@@ -198,8 +198,6 @@ def print_violations(file: str, tree: ast.AST) -> Iterator[str]:
 def checker_order_violations(file: str, tree: ast.AST) -> Iterator[str]:
     """The core imports no feature, and its own parts only downwards."""
     match file.removesuffix(".py").split("/"):
-        case ["checker", "core", "hooks"]:
-            forbidden = [*FEATURES]
         case ["checker", "core", part, *_] if part != "__init__":
             above = [f"core.{name}" for name in CORE[CORE.index(part) + 1 :]]
             forbidden = [*above, *FEATURES]

@@ -152,7 +152,7 @@ class NetworkLockstep(Lockstep):
 
 def lockstep_of(runtime: Runtime) -> type[NetworkLockstep]:
     """Return the class that compares the live nodes of a `Runtime` with those of a search."""
-    return CheckerHooks.of(runtime).lockstep()
+    return CheckerHooks.of(runtime).lockstep(NetworkLockstep)
 
 
 def is_same_channel(live: Any, searched: Any) -> bool:

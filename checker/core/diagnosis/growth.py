@@ -85,4 +85,4 @@ def per_round(amounts: Sequence[int], rounds: int) -> int | None:
 @cache
 def diagnosis_of(runtime: Runtime) -> RuntimeDiagnosis:
     """Return what a `Runtime` adds to the diagnosis of a search that does not end."""
-    return CheckerHooks.of(runtime).diagnosis()
+    return CheckerHooks.of(runtime).diagnosis(RuntimeDiagnosis())

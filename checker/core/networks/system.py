@@ -136,7 +136,7 @@ class NetworkSystem(BuildableNetwork):
         return super().describe() | facts
 
     def runtime_facts(self) -> RuntimeFacts:
-        return CheckerHooks.of(self.runtime).facts(self)
+        return CheckerHooks.of(self.runtime).facts(RuntimeFacts(), self)
 
     def symmetry_notes(self) -> list[str]:
         if not self.network.symmetric or not self.symmetry_obstacle:

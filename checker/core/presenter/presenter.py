@@ -448,4 +448,4 @@ class NodePresenter(Presenter):
 @cache
 def presenter_class(runtime: Runtime) -> type[NodePresenter]:
     """Return the class that words the traces of a network on this `Runtime`."""
-    return CheckerHooks.of(runtime).presenter()
+    return CheckerHooks.of(runtime).presenter(NodePresenter)

@@ -175,4 +175,4 @@ class NodeWording:
 @cache
 def wording_of(runtime: Runtime) -> NodeWording:
     """Return the wording for the nodes of a `Runtime`."""
-    return CheckerHooks.of(runtime).wording()
+    return CheckerHooks.of(runtime).wording(NodeWording())

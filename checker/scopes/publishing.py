@@ -14,7 +14,6 @@ from functools import partial
 from itertools import count
 from typing import Any
 
-from roamcheck.checker.hunts.scenarios.runs import RunStep
 from roamcheck.checker.hunts.scenarios.steps import define_move
 from roamcheck.model.compiler.layout import HALF_OPEN, SlotName
 from roamcheck.model.interface import (
@@ -38,12 +37,6 @@ from .events import PUBLISHER, EventNames
 VISITOR = "visitor"
 
 
-def publisher_moves(b: str, event: str, visits: bool) -> list[RunStep]:
-    """Return the moves of a publication. After each, all that is pending on its link happens."""
-    publish = "publish", PUBLISHER, event
-    return [("attach", PUBLISHER, b), publish, ("detach", PUBLISHER, "")] if visits else [publish]
-
-
 def publication_steps(
     world: World, base: Model, events: EventNames, visits: bool, stays: bool
 ) -> Iterator[Step]:
@@ -53,10 +46,10 @@ def publication_steps(
         link = PublisherLink(world, base, b, visits, stays)
         for alike in events.alike:
             for k, event in enumerate(alike):
-                moves = [define_move(world, move) for move in publisher_moves(b, event, visits)]
-                parts = [next(action_steps(world, move, cost=None)) for move in moves]
+                move = define_move(world, ("publish", PUBLISHER, event))
+                request = next(action_steps(world, move, cost=None))
                 footprint = partial(link.footprint_for, alike[:k], events.in_play)
-                act = partial(link.publish, parts, footprint)
+                act = partial(link.publish, request, footprint)
                 arguments = ("broker", b), ("event", event), ("as", VISITOR if visits else "client")
                 world.factory.dynamic_footprints["publish", arguments] = link.publisher, footprint
                 yield Step("publish", arguments, StepKind.ENVIRONMENT, act, link.footprint, cost)
@@ -66,6 +59,7 @@ class PublisherLink:
     """Fires the steps between the publisher and one broker, on a state that has little else."""
 
     def __init__(self, world: World, base: Model, b: str, visits: bool, stays: bool) -> None:
+        self.world = world
         self.b = b
         self.visits = visits
         self.publisher = world.slot[PUBLISHER]
@@ -96,30 +90,42 @@ class PublisherLink:
         """`earlier` are the names with the same filters, which are used first."""
         if len(publisher.published) >= in_play or not set(earlier) <= set(publisher.published):
             return Disabled("few events are in play")
+        if self.visits and publisher.attached:
+            return Disabled(f"{PUBLISHER} is detached")
         if not self.visits and publisher.broker != self.b:
             return Disabled(f"{PUBLISHER} is attached to {self.b}")
         return self.footprint
 
     def publish(
-        self, moves: Sequence[Step], guard: Callable[[Any], object], context: StepContext
+        self, request: Step, guard: Callable[[Any], object], context: StepContext
     ) -> Disabled | None:
         if isinstance(disabled := guard(context[self.publisher]), Disabled):
             return disabled
         if any(context[flag] for flag in self.flags):
             return Disabled(f"{PUBLISHER} and {self.b} have detected that their link is down")
+        if self.visits:
+            self.tell(context, self.b, "link_up", PUBLISHER)
+            self.tell(context, PUBLISHER, "opened", self.b, None)
         state: State = tuple(map(context.get, count(), self.blank))
-        for move in moves:
-            after = fire(self.model, move, state)
-            if isinstance(after, Disabled):
-                return after
-            state = self.drained(after)
+        after = fire(self.model, request, state)
+        if isinstance(after, Disabled):
+            return after
+        state = self.drained(after)
         for slot in self.footprint.reads:
             context[slot] = state[slot]
         for slot in self.footprint.appends:
             items: Any = state[slot]
             if items:
                 context.send(slot, *items)
+        if self.visits:
+            self.tell(context, PUBLISHER, "link_down", self.b)
+            self.tell(context, self.b, "link_down", PUBLISHER)
         return None
+
+    def tell(self, context: StepContext, node: str, *call: object) -> None:
+        """The link is empty before and after a visit, so its ends only call their handlers."""
+        slot = self.world.slot[node]
+        context[slot] = self.world.append_to_node(node, context[slot], (call,))
 
     def drained(self, state: State) -> State:
         for step in self.protocol_steps:

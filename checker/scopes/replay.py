@@ -17,7 +17,7 @@ from roamcheck.model.interface import Step
 
 from .events import PUBLISHER
 from .model import ScopeModel
-from .publishing import VISITOR, publisher_moves
+from .publishing import VISITOR
 
 
 class RealRun:
@@ -58,8 +58,14 @@ class RealRun:
         arguments = dict(step.arguments)
         if step.action == "publish":
             event = self.names[arguments["event"]].pop(0)
-            visits = arguments["as"] == VISITOR
-            for move in publisher_moves(arguments["broker"], event, visits):
+            moves = [("publish", PUBLISHER, event)]
+            if arguments["as"] == VISITOR:
+                moves = [
+                    ("attach", PUBLISHER, arguments["broker"]),
+                    *moves,
+                    ("detach", PUBLISHER, ""),
+                ]
+            for move in moves:
                 yield move
                 yield from pending(network, PUBLISHER, arguments["broker"])
         elif step.action == "link-down":

@@ -3,7 +3,7 @@
 A search with all reductions comes first, even if an earlier scope has refuted a premise: it is the
 quickest way to a failure, and a failure is confirmed with real numbers. The premises matter only
 for a pass. If one fails, the scope is searched again without its reduction. If that cannot close
-it, a premise that was merely in `Doubt` leaves the earlier pass, with a warning.
+it, a premise that was merely in `DoubtedPremise` leaves the earlier pass, with a warning.
 """
 
 from __future__ import annotations
@@ -29,7 +29,7 @@ from roamcheck.checker.core.verdicts.verdict import Progress
 from roamcheck.checker.hunts.scenarios.findings import SeedFinding, finding_of
 from roamcheck.checker.hunts.scenarios.hunt import Hunt
 from roamcheck.checker.hunts.scenarios.monitor import NEVER_AT_REST
-from roamcheck.checker.pubsub.normal.calls import Doubt
+from roamcheck.checker.pubsub.normal.calls import DoubtedPremise
 from roamcheck.checker.pubsub.normal.form import READS_RECORDS, Reduction
 from roamcheck.checker.pubsub.normal.number_premise import early_number
 from roamcheck.model.interface import SCENARIO_SEMANTICS, StepKind
@@ -115,7 +115,9 @@ class ScopeSearch:
             if self.is_over or not (attempt.is_complete or attempt.unconfirmed):
                 return
             refuted = attempt.refuted_premises()
-            certain = {each: why for each, why in refuted.items() if not isinstance(why, Doubt)}
+            certain = {
+                each: why for each, why in refuted.items() if not isinstance(why, DoubtedPremise)
+            }
             if certain:
                 refuted = certain  # the doubts will come up again
             elif refuted and Reduction.EVENTS in reductions and not attempt.unconfirmed:

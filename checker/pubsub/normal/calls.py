@@ -30,7 +30,7 @@ class Reaction(NamedTuple):
     sends: tuple[tuple[str, Any], ...] = ()
 
 
-class Doubt(str):
+class DoubtedPremise(str):
     """A problem with a premise that leaves a pass standing, with a warning.
 
     Release 0.6.0 passed such handlers, and may have been right.

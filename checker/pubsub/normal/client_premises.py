@@ -7,7 +7,7 @@ from roamcheck.spec.copying import replace
 from roamcheck.spec.repaired.state import ArrowBroker
 from roamcheck.spec.state import Broker
 
-from .calls import Call, Doubt, Reaction, RecordingWorld
+from .calls import Call, DoubtedPremise, Reaction, RecordingWorld
 from .form import SOME_BROKER
 from .names import Renaming
 
@@ -63,9 +63,9 @@ class VisitTest:
         if not own.publishers and call.event != "restart" and not self.is_about_publisher(call):
             present = Reaction(self.with_publisher(expected.own), expected.sends)
             if not reacts_so(self.world, call._replace(own=self.with_publisher(own)), present):
-                return Doubt("depends on whether the publisher is attached")
+                return DoubtedPremise("depends on whether the publisher is attached")
         if not all(map(self.ignores_visit, (own, expected.own))):
-            return Doubt("has a state that the publisher's arrival or departure changes")
+            return DoubtedPremise("has a state that the publisher's arrival or departure changes")
         return None
 
     def is_about_publisher(self, call: Call) -> bool:

@@ -14,8 +14,8 @@ from roamcheck.nodes.values.identity import SET, identity
 from roamcheck.spec.copying import replace
 from roamcheck.spec.state import Broker, Publisher, Subscriber
 
-from .calls import Call, Doubt, React, Reaction
-from .form import event_records, events_in
+from .calls import Call, DoubtedPremise, React, Reaction
+from .form import event_records
 from .lookups import listed, values_at_hand
 from .names import Renaming
 from .numbers import declarations
@@ -33,10 +33,16 @@ class EventTest:
     """
 
     def __init__(
-        self, world: World, react: React, aliases: Mapping[str, str], finished: Sequence[str]
+        self,
+        world: World,
+        react: React,
+        aliases: Mapping[str, str],
+        finished: Sequence[str],
+        text_of: Callable[[Call], str],
     ) -> None:
         self.world = world
         self.react = react
+        self.text_of = text_of
         self.usage = Usage()
         self.events = [*aliases]
         opaque: dict[str, Any] = {e: EventName(self.usage, e) for e in world.rules.matching}
@@ -48,7 +54,7 @@ class EventTest:
 
     def __call__(self, call: Call, expected: Reaction) -> str | None:
         own = call.own
-        has_events = events_in(own, self.events) or events_in(call.arguments, self.events)
+        has_events = any(map(self.text_of(call).__contains__, self.events))
         if isinstance(own, Broker) and not has_events:
             return None
         problem = self.problem(
@@ -57,7 +63,7 @@ class EventTest:
             inputs=(own, call.arguments),
         )
         if problem is not None:
-            return problem if self.has_witness(call, expected) else Doubt(problem)
+            return problem if self.has_witness(call, expected) else DoubtedPremise(problem)
         if isinstance(own, Publisher) and not own.attached and expected.own is not None:
             for b in self.world.broker:
                 if self.react(call._replace(own=replace(own, broker=b))) != expected:

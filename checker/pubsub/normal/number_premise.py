@@ -15,7 +15,7 @@ from roamcheck.spec.pubsub import party
 from roamcheck.spec.repaired.state import ArrowBroker
 from roamcheck.spec.state import Subscriber
 
-from .calls import Call, Doubt, React, Reaction
+from .calls import Call, DoubtedPremise, React, Reaction
 from .form import subscriber_at, with_all_lines
 from .lookups import colliding_hashes, values_at_hand
 from .numbers import NOWHERE, End, Owner, declarations, renumbered
@@ -60,7 +60,7 @@ class NumberTest:
             self.known[key] = renumbered(self.completed(value), self.hide, subscriber, end)
         return self.known[key]
 
-    def try_lookups(self, run: Callable[[], object]) -> Doubt | None:
+    def try_lookups(self, run: Callable[[], object]) -> DoubtedPremise | None:
         """Repeat a call with the hash of each constant, so that a table that has it compares it."""
         usage = self.usage
         if not usage.has_hashed:
@@ -75,7 +75,7 @@ class NumberTest:
                     run()
         finally:
             usage.hashes = None
-        return None if usage.misuse is None else Doubt(usage.misuse)
+        return None if usage.misuse is None else DoubtedPremise(usage.misuse)
 
     def __call__(self, call: Call, expected: Reaction) -> str | None:
         own, event, arguments = call

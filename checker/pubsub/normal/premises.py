@@ -20,7 +20,7 @@ from roamcheck.spec.messages import kind
 from roamcheck.spec.pubsub import party
 from roamcheck.spec.state import Broker
 
-from .calls import Call, CallKey, Doubt, Reaction, RecordingWorld, plain
+from .calls import Call, CallKey, DoubtedPremise, Reaction, RecordingWorld, plain
 from .client_premises import READS_FORMER, FormerBrokerTest, VisitTest
 from .event_premise import EventTest
 from .form import SOME_BROKER, Reduction
@@ -53,7 +53,7 @@ class Premises:
         self.recorded = recorded
         self.world = world
         self.orbits = Orbits(renamings, recorded.shared.share)
-        events = EventTest(world, self.react, aliases or {}, finished)
+        events = EventTest(world, self.react, aliases or {}, finished, recorded.shared.text_of)
         ranks, frames = RankTest(world, self.react), FrameTest(world, self.react)
         self.observers = ObserverTests(recorded, world, renamings, events, ranks, frames)
         self.tests: dict[Reduction, Test] = {
@@ -66,7 +66,7 @@ class Premises:
             Reduction.LEADERS: self.test_leaders,
         }
         self.passed = dict.fromkeys(Reduction, 0)  # how many of the calls
-        self.doubts: dict[Reduction, Doubt] = {}  # their calls count as passed
+        self.doubts: dict[Reduction, DoubtedPremise] = {}  # their calls count as passed
         self.renamed_calls: set[CallKey] = set()  # those whose orbit has passed
 
     def failures(
@@ -100,8 +100,8 @@ class Premises:
             if index >= end or (problem := test(*calls[index])) is None:
                 continue
             text = f"{describe(calls[index][0])}, it {problem}"
-            if isinstance(problem, Doubt):
-                self.doubts.setdefault(reduction, Doubt(text))
+            if isinstance(problem, DoubtedPremise):
+                self.doubts.setdefault(reduction, DoubtedPremise(text))
             else:
                 end, failure = index, text
         self.passed[reduction] = end

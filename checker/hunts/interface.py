@@ -15,6 +15,7 @@ from typing import Any, Generic, NamedTuple, Protocol, Self, TypeVar
 
 from roamcheck.checker.core.results.result import Discovery, PropertyResult, Result
 from roamcheck.checker.core.traces.trace import Trace
+from roamcheck.nodes.guards.purity import Guards
 from roamcheck.nodes.violation import Violation
 
 # How many seeds of each `Failure.kind()` a hunt examines, from the lowest. It counts the rest.
@@ -36,7 +37,7 @@ class Failure:
 
 
 class HuntRun(Protocol):
-    """What a seed has done."""
+    """What a seed has done. It can be pickled, unlike a finding."""
 
     @property
     def failures(self) -> tuple[Failure, ...]:
@@ -129,8 +130,15 @@ R = TypeVar("R", bound=HuntRun)
 F = TypeVar("F", bound=Finding)
 
 
+class SiftedRun(NamedTuple, Generic[R]):
+    run: R  # without the failures that `--regressions` sets aside
+    is_cut_short: bool  # by any failure
+
+
 class SeedHunter(ABC, Generic[R, F]):
     """The same seed gives the same run and the same finding, in any process and in any order."""
+
+    shrunk_per_kind = SHRUNK_PER_KIND
 
     @abstractmethod
     def guarded(self) -> AbstractContextManager[None]:
@@ -159,9 +167,19 @@ class SeedHunter(ABC, Generic[R, F]):
     def warnings(self) -> Sequence[str]:
         """Return what the guards have had to let pass so far."""
 
-    def examine(self, run: R, seed: int | None = None, run_number: int = 0) -> F:
-        """Return the finding of a run's leading failure."""
-        finding = self.confirm(self.shrink(run))
+    @abstractmethod
+    def guards(self) -> Iterable[Guards]:
+        """Return those that outlast a run."""
+
+    def sifted_run(self, seed: int) -> SiftedRun[R]:
+        run = self.run(seed)
+        return SiftedRun(run, is_cut_short=bool(run.failures))
+
+    def examine(
+        self, run: R, seed: int | None = None, run_number: int = 0, shrunk: R | None = None
+    ) -> F:
+        """Return the finding of a run's leading failure. A worker may have `shrunk` it already."""
+        finding = self.confirm(self.shrink(run) if shrunk is None else shrunk)
         # Shrinking keeps a run endless, but may lose the schedule that made it a cycle.
         if finding.outcome.suspected and (whole := self.confirm(run)).outcome.failed:
             finding = whole

@@ -1,4 +1,4 @@
-"""Hunt in this process: run one seed after another, and examine the first failures of each kind.
+"""Run one seed after another, and examine the first failures of each kind.
 
 A faulty protocol may fail in every second run, and shrinking a run costs as much as a hundred new
 ones. So most failures are only counted, and nothing else of them is kept.
@@ -9,22 +9,27 @@ from __future__ import annotations
 from abc import ABC, abstractmethod
 from collections import Counter
 from collections.abc import Callable, Hashable, Iterable, Iterator, Sequence
-from contextlib import suppress
-from itertools import count
+from contextlib import nullcontext, suppress
+from dataclasses import replace
+from itertools import count, islice
 from random import Random
 from time import monotonic
 from typing import Any, Generic, NamedTuple, TypeVar
 
 from roamcheck.checker.core.results.result import PropertyResult
+from roamcheck.checker.core.support.forks import WorkerDied
 from roamcheck.checker.core.support.interrupts import check_interrupt, defer_interrupts
 from roamcheck.checker.core.support.options import DEFAULT_RUNS, SamplingOptions, require_integer
 from roamcheck.checker.core.support.text import plural
 from roamcheck.checker.core.system.system import System
+from roamcheck.checker.core.verdicts.exit_code import ExitCode
+from roamcheck.checker.core.verdicts.unreached import Caveat
 from roamcheck.checker.core.verdicts.verdict import HoldsWithin, Unknown, Verdict
 from roamcheck.checker.explorer.sampling.sampler import PROGRESS_INTERVAL, SamplingProgress
 
-from .interface import SHRUNK_PER_KIND, F, Failure, R, SeedHunter, best_finding
+from .interface import F, Failure, R, SeedHunter, best_finding
 from .result import HuntStats, SeedResult
+from .workers import HuntWorkers
 
 T = TypeVar("T", bound=SeedResult[Any])
 OFFSET_BITS = 48  # far apart, and still exact for a reader that parses JSON numbers as floats
@@ -50,8 +55,6 @@ class FailingRun(NamedTuple, Generic[R]):
 class SeedSearch(ABC, Generic[R, F, T]):
     """One hunt of either kind, with its counts so far."""
 
-    shrunk_per_kind = SHRUNK_PER_KIND
-
     def __init__(
         self,
         hunter: SeedHunter[R, F],
@@ -68,7 +71,7 @@ class SeedSearch(ABC, Generic[R, F, T]):
         """`seconds` without `examples` allows any number of runs. Raises UsageError."""
         require_integer("seed", seed, 0)
         require_integer("workers", workers, 1)
-        self.workers = workers
+        self.worker_count = workers
         self.options = SamplingOptions(
             strategy=strategy,
             examples=DEFAULT_RUNS if examples is None else examples,
@@ -82,6 +85,10 @@ class SeedSearch(ABC, Generic[R, F, T]):
         self.on_finding = on_finding
         self.hunter = hunter
         self.seeds = seeds_from(seed)
+        self.workers: HuntWorkers[R] | None = None
+        if workers > 1:
+            self.workers = HuntWorkers(hunter, islice(seeds_from(seed), self.max_runs), workers)
+        self.inherited = 0  # the runs that `regressions` has set aside
         self.runs = self.steps = self.longest = self.cut_short = self.shrunk = 0
         self.failing_runs = Counter[str]()  # by property
         self.leading = Counter[tuple[str, str]]()  # by the `Failure.kind` of the leading failure
@@ -94,6 +101,21 @@ class SeedSearch(ABC, Generic[R, F, T]):
     def run(self, between_batches: Callable[[], None] = lambda: None) -> T:
         """Hunt until a limit is reached. After Ctrl-C, the result holds what was found so far."""
         try:
+            self.run_to_limit(between_batches)
+        except KeyboardInterrupt:
+            # This may be the only failure of a long hunt. Another Ctrl-C leaves just its seed.
+            with suppress(KeyboardInterrupt):
+                self.examine_latest()
+            return self.result(interrupted=True)
+        except WorkerDied as error:
+            result = self.result(interrupted=False)
+            if result.exit_code is not ExitCode.VIOLATED:  # only a violation needs no further runs
+                raise
+            return replace(result, warnings=(*result.warnings, Caveat(error)))
+        return self.result(interrupted=False)
+
+    def run_to_limit(self, between_batches: Callable[[], None]) -> None:
+        try:
             with defer_interrupts():
                 while not self.is_over():
                     self.run_batch()
@@ -101,12 +123,10 @@ class SeedSearch(ABC, Generic[R, F, T]):
                     between_batches()
                     self.show_progress()
                     check_interrupt()
-        except KeyboardInterrupt:
-            # This may be the only failure of a long hunt. Another Ctrl-C leaves just its seed.
-            with suppress(KeyboardInterrupt):
-                self.examine_latest()
-            return self.result(interrupted=True)
-        return self.result(interrupted=False)
+        finally:
+            if self.workers is not None:
+                self.workers.close()
+                self.workers = None
 
     @property
     def elapsed(self) -> float:
@@ -126,26 +146,28 @@ class SeedSearch(ABC, Generic[R, F, T]):
         failure, and they do not take the caller's files and output for the model's.
         """
         deadline = monotonic() + PROGRESS_INTERVAL
-        with self.hunter.guarded():
+        with nullcontext() if self.workers else self.hunter.guarded():
             for seed in self.seeds:
-                self.count(seed, self.hunter.run(seed))
+                self.count(seed, *(self.workers or self.hunter).sifted_run(seed))
                 if self.unexamined is not None or self.is_over() or monotonic() >= deadline:
                     break
 
-    def count(self, seed: int, run: R) -> None:
+    def count(self, seed: int, run: R, is_cut_short: bool) -> None:
         self.runs += 1
         self.steps += run.length
         self.longest = max(self.longest, run.length)
+        self.cut_short += is_cut_short
         if run.failures:
-            self.cut_short += 1
             self.count_failures(seed, run)
+        elif is_cut_short:
+            self.inherited += 1
 
     def count_failures(self, seed: int, run: R) -> None:
         leading, *others = run.failures
         self.failing_runs.update(failure.property for failure in run.failures)
         self.leading[leading.kind()] += 1
         due = self.not_shown(others)
-        if self.leading[leading.kind()] <= self.shrunk_per_kind:
+        if self.leading[leading.kind()] <= self.hunter.shrunk_per_kind:
             due.insert(0, leading)
         if due:
             self.unexamined = FailingRun(seed, run, due)
@@ -168,8 +190,9 @@ class SeedSearch(ABC, Generic[R, F, T]):
     def add_finding(self, seed: int, run: R) -> None:
         """Shrink and confirm a run, and pass it on if its cause is new."""
         self.show_progress(f"shrinking {plural(run.length, 'step')}")
+        shrunk = self.workers.shrink(seed, run) if self.workers else None
         with self.hunter.guarded():
-            finding = self.hunter.examine(run, seed, self.runs)
+            finding = self.hunter.examine(run, seed, self.runs, shrunk)
         self.shrunk += 1
         self.disagreements += [f"seed {seed}: {why}" for why in finding.result.disagreements]
         self.keep(finding)
@@ -235,6 +258,7 @@ class SeedSearch(ABC, Generic[R, F, T]):
             failing_runs=dict(self.failing_runs.most_common()),
             cut_short_runs=self.cut_short,
             shrunk_runs=self.shrunk,
+            inherited_runs=self.inherited,
         )
 
     def verdict_without_finding(self, name: str, claim: str = "not violated") -> Verdict:

@@ -102,9 +102,8 @@ class Ladder:
             scenario = hunt.config.scenario
             scenario = replace(scenario, free=replace(scenario.free, losses=0))
             hunt = replace(hunt, config=replace(hunt.config, scenario=scenario))
-        self.closure = ScopeSearch(
-            hunt, self.keep, EngineOptions(first=True), doubtful_states=DOUBTFUL_STATES
-        )
+        options = EngineOptions(first=True, workers=search.worker_count)
+        self.closure = ScopeSearch(hunt, self.keep, options, doubtful_states=DOUBTFUL_STATES)
         self.steps = self.climb()
 
     def keep(self, finding: SeedFinding) -> None:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+from collections.abc import Iterator
 from contextlib import AbstractContextManager, suppress
 from dataclasses import dataclass, replace
 from random import Random
@@ -16,6 +17,7 @@ from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
 from roamcheck.checker.hunts.interface import Cause, Failure, Finding, FindingFiles, SeedHunter
 from roamcheck.model.interface import Step, StepKind
 from roamcheck.nodes.errors import ModelError, RoamcheckError
+from roamcheck.nodes.guards.purity import Guards
 
 from .confirmation import confirm_run, trace_of_beginning
 from .graphs import draw_graph
@@ -23,7 +25,7 @@ from .hunt import GRAPH, NetworkHunt
 from .hunter import FastHunter
 from .long_runs import LONGEST_RUN_SIZES, MOST_ROUNDS, rounds_of
 from .runs import FastRun, Graph
-from .searches import SearchedRun, search_graph, shrink_by_searches
+from .searches import SearchedRun, result_of_failures, search_graph, shrink_by_searches
 from .shrinking import SMALL, shrink
 from .system import GraphSystem, sample_graph, with_size
 
@@ -71,6 +73,8 @@ class GraphFinding(Finding):
 
 
 class GraphHunter(SeedHunter[GraphRun, GraphFinding]):
+    shrunk_per_kind = SHRUNK_PER_KIND
+
     def __init__(self, system: GraphSystem) -> None:
         self.system = system
         self.hunt = system.hunt
@@ -82,6 +86,12 @@ class GraphHunter(SeedHunter[GraphRun, GraphFinding]):
     def guarded(self) -> AbstractContextManager[None]:
         """Each run and each search verifies the guards by itself."""
         return self.system.imports()
+
+    def guards(self) -> Iterator[Guards]:
+        for code in self.fast.launcher.known.values():
+            yield from code.builder.guards.in_use()
+            if code.classes is not None:
+                yield code.classes.guards
 
     def size(self, run: GraphRun) -> int:
         return len(run.graph)
@@ -140,8 +150,7 @@ class GraphHunter(SeedHunter[GraphRun, GraphFinding]):
     def confirm(self, run: GraphRun) -> GraphFinding:
         hunt = self.hunt
         if isinstance(run, SearchedRun):
-            failed = {each.property: run.result[each.property] for each in run.failures}
-            result = replace(run.result, properties=failed)
+            result = result_of_failures(hunt, run)
         else:
             result = confirm_run(hunt.system(run.graph), run, hunt.strategy)
         leading = run.failures[0]

@@ -1,4 +1,4 @@
-"""`search --nodes` in this process, and its result."""
+"""The hunt of a user's network, which also counts what its runs have judged, and its result."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ from roamcheck.model.compiler.predicates.properties import declared_properties
 from roamcheck.model.interface import PropertyKind
 from roamcheck.nodes.errors import ReplayMismatch
 
-from .findings import SHRUNK_PER_KIND, GraphFinding, GraphHunter, GraphRun
+from .findings import GraphFinding, GraphHunter, GraphRun
 from .runs import FastRun
 from .searches import SearchedRun
 from .system import GraphSystem
@@ -112,8 +112,6 @@ def rank(run: GraphRun) -> tuple[bool, int]:
 
 
 class GraphSearch(SeedSearch[GraphRun, GraphFinding, GraphResult]):
-    shrunk_per_kind = SHRUNK_PER_KIND
-
     def __init__(self, system: GraphSystem, **options: Any) -> None:
         self.system = system
         self.graph_hunter = hunter = GraphHunter(system)
@@ -129,14 +127,14 @@ class GraphSearch(SeedSearch[GraphRun, GraphFinding, GraphResult]):
         self.not_judging = Counter[str]()  # runs, by property
         self.search_warnings: tuple[str, ...] = ()
 
-    def count(self, seed: int, run: GraphRun) -> None:
-        super().count(seed, run)
+    def count(self, seed: int, run: GraphRun, is_cut_short: bool) -> None:
+        super().count(seed, run, is_cut_short)
         self.reached.update(run.reached)
         self.not_judging.update(self.graph_hunter.unjudged(run))
         if isinstance(run, SearchedRun):
             self.searched += 1
             # Other graphs would repeat them, with other names.
-            self.search_warnings = self.search_warnings or run.result.warnings
+            self.search_warnings = self.search_warnings or run.warnings
         else:
             self.thinned |= run.thinned
         if run.is_out_of_steps:

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass, replace
 from itertools import count
+from typing import NamedTuple
 
 from roamcheck.checker.core.results.result import PropertyResult, Result
 from roamcheck.checker.core.support.options import DEFAULT_RUN_LENGTH, SamplingOptions
@@ -32,27 +33,33 @@ LONGER = 10  # how many times longer than the others the fair run may be
 STEPS_PER_ROUND = 4  # for each node: a timeout, and a message to each of a few neighbours
 
 
-@dataclass(frozen=True, slots=True)
+class SearchOrigin(NamedTuple):
+    """What it takes to repeat the search of a graph."""
+
+    seed: int
+    rounds: int
+    selected: tuple[str, ...]
+
+
+@dataclass(frozen=True, kw_only=True)
 class SearchedRun:
     """The runs of one search, which count as one of the hunt. Its traces are already confirmed."""
 
     graph: Graph
-    result: Result
+    result: Result | None  # None once it has been pickled
+    origin: SearchOrigin
+    warnings: tuple[str, ...]
     failures: tuple[Failure, ...]
     # These are as in `FastRun`.
     judged: frozenset[str]
     unchecked: tuple[str, ...]
     is_out_of_steps: bool
     rounds: int
+    length: int
+    reached: frozenset[str]
 
-    @property
-    def length(self) -> int:
-        return self.result.stats.transitions
-
-    @property
-    def reached(self) -> frozenset[str]:
-        verdicts = self.result.verdicts
-        return frozenset(name for name in verdicts if isinstance(verdicts[name], Reachable))
+    def __getstate__(self) -> dict[str, object]:
+        return vars(self) | {"result": None}  # which holds the user's code
 
     def led_by(self, name: str) -> SearchedRun:
         failures = sorted(self.failures, key=lambda failure: failure.property != name)
@@ -86,14 +93,31 @@ def search_graph(hunt: NetworkHunt, graph: Graph, seed: int, rounds: int) -> Sea
     failures = (failure_of(name, result[name]) for name in result)
     ordered = sorted(filter(None, failures), key=lambda failure: failure.is_suspected)
     return SearchedRun(
-        graph,
-        result,
-        tuple(ordered),
+        graph=graph,
+        result=result,
+        origin=SearchOrigin(seed, rounds, hunt.selected),
+        warnings=result.warnings,
+        failures=tuple(ordered),
+        length=result.stats.transitions,
+        reached=frozenset(name for name in result if isinstance(result[name].verdict, Reachable)),
         judged=fair.judged,
         unchecked=fair.unchecked,
         is_out_of_steps=fair.is_out_of_steps,
         rounds=rounds if result.stats.depth > options.max_steps else USUAL_ROUNDS,
     )
+
+
+def result_of_failures(hunt: NetworkHunt, run: SearchedRun) -> Result:
+    """Return the verdicts and traces of a run's failures. A worker's search is repeated."""
+    result = run.result
+    if result is None:
+        seed, rounds, selected = run.origin
+        again = search_graph(replace(hunt, selected=selected), run.graph, seed, rounds)
+        if again.result is None or {*again.failures} != {*run.failures}:
+            raise ReplayMismatch("a run failed in a worker, but not when it was repeated")
+        result = again.result
+    failed = {each.property: result[each.property] for each in run.failures}
+    return replace(result, properties=failed)
 
 
 def failure_of(name: str, found: PropertyResult) -> Failure | None:

@@ -15,11 +15,12 @@ from roamcheck.checker.core.system.system import ModelBuilder
 from roamcheck.checker.core.verdicts.stats import Stats
 from roamcheck.checker.core.verdicts.unreached import Caveat
 from roamcheck.checker.core.verdicts.verdict import Unknown, Violated
-from roamcheck.checker.hunts.interface import Finding, FindingFiles, SeedHunter
+from roamcheck.checker.hunts.interface import Finding, FindingFiles, SeedHunter, SiftedRun
 from roamcheck.checker.pubsub.system import ScenarioSystem
 from roamcheck.model.interface import Model
 from roamcheck.model.scenario import Scenario, to_toml
 from roamcheck.nodes.errors import ReplayMismatch
+from roamcheck.nodes.guards.purity import Guards
 
 from .blame import BLAMES, Blame, blame_keeper, judge_base, own_failures
 from .causes import cause_by_moves, cause_of
@@ -100,6 +101,15 @@ class ScenarioHunter(SeedHunter[Run, SeedFinding]):
 
     def run(self, seed: int) -> Run:
         return self.hunter.run(seed)
+
+    def sifted_run(self, seed: int) -> SiftedRun[Run]:
+        run, is_cut_short = super().sifted_run(seed)
+        if self.hunter.hunt.regressions:
+            run = replace(run, failures=own_failures(self.hunter, run))
+        return SiftedRun(run, is_cut_short)
+
+    def guards(self) -> list[Guards]:
+        return [] if self.hunter.guards is None else [self.hunter.guards]
 
     def size(self, run: Run) -> int:
         return len(run.setup.parents)

@@ -2,13 +2,11 @@
 
 from __future__ import annotations
 
-from dataclasses import replace
 from typing import Any
 
 from roamcheck.checker.core.verdicts.verdict import NotApplicable, Verdict
 from roamcheck.checker.hunts.search import SeedSearch
 
-from .blame import own_failures
 from .findings import ScenarioHunter, SeedFinding
 from .hunter import Hunter
 from .result import HuntResult, decisive
@@ -22,24 +20,13 @@ class HuntSearch(SeedSearch[Run, SeedFinding, HuntResult]):
         review_mutants([system.hunt])
         self.system = system
         self.regressions = system.hunt.regressions
-        self.inherited = 0  # the runs that `regressions` has set aside
-        self.protocol = Hunter(system.hunt)
-        super().__init__(ScenarioHunter(self.protocol), system.hunt.strategy, **options)
-
-    def count_failures(self, seed: int, run: Run) -> None:
-        if self.regressions:
-            run = replace(run, failures=own_failures(self.protocol, run))
-        if run.failures:
-            super().count_failures(seed, run)
-        else:
-            self.inherited += 1
+        super().__init__(ScenarioHunter(Hunter(system.hunt)), system.hunt.strategy, **options)
 
     def decisive(self) -> list[SeedFinding]:
         return decisive(self.system.hunt, self.best_first())
 
     def result(self, interrupted: bool) -> HuntResult:
-        result = self.result_as(HuntResult, self.system, self.system.config.properties, interrupted)
-        return replace(result, inherited_runs=self.inherited)
+        return self.result_as(HuntResult, self.system, self.system.config.properties, interrupted)
 
     def verdict_without_finding(self, name: str, claim: str = "not violated") -> Verdict:
         config = self.system.config

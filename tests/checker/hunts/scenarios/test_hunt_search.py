@@ -192,7 +192,7 @@ def test_a_hunt_overwrites_no_edited_scenario():
 
 
 def test_most_failures_are_only_counted(monkeypatch):
-    monkeypatch.setattr(hunting.SeedSearch, "shrunk_per_kind", 1)
+    monkeypatch.setattr(findings.ScenarioHunter, "shrunk_per_kind", 1)
     result = search(brokers=3, examples=100, properties="no-routing-loop")
     assert result.shrunk_runs <= 3 < result.failing_runs["no-routing-loop"]
     gc.collect()

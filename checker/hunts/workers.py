@@ -1,0 +1,222 @@
+"""Let other processes run and shrink seeds, so that no result depends on how many there are.
+
+Workers only run *ahead*. The hunt still counts one seed after another, decides what to shrink, and
+confirms it. What it never asks for is dropped, such as a refusal beyond the failure of `--first`.
+
+In a faulty protocol, shrinking takes most of the time. If it began only when the hunt asked for it,
+one run would be shrunk at a time. So the workers predict which runs are due. A wrong prediction
+costs only time.
+
+Warnings and errors are not merged. If a task raises, or makes the guards warn of something new, the
+main process repeats it. So they come in the order, and with the tracebacks, of a single process.
+"""
+
+from __future__ import annotations
+
+import gc
+import pickle
+from collections import Counter, deque
+from collections.abc import Callable, Iterator
+from itertools import islice
+from multiprocessing.connection import wait
+from time import monotonic
+from typing import Any, Generic, NamedTuple
+
+from roamcheck.checker.core.support import output
+from roamcheck.checker.core.support.forks import (
+    CAN_FORK,
+    POLL_SECONDS,
+    ForkedFunction,
+    ProcessDiedError,
+    WorkerDied,
+)
+from roamcheck.checker.core.support.interrupts import check_time_limit, defer_interrupts
+from roamcheck.nodes.errors import ModelError, UsageError
+
+from .interface import R, SeedHunter, SiftedRun
+
+MAX_WORKERS = 256  # each is a process and an open file
+BATCH_SECONDS = 0.2  # the guards are verified after each batch, which may cost more than a run
+SEEDS_AHEAD = 256  # for each worker: enough to keep it busy while another shrinks
+
+
+class SeedTask(NamedTuple):
+    seed: int
+    shrink_for: str | None = None  # a property; None is to run the seed
+
+
+class TaskReply(NamedTuple):
+    # Pickled, since hundreds of runs may be waiting. None: the main process must do the task.
+    value: bytes | None = None
+    leading: tuple[str, str] | None = None  # the `Failure.kind` of a run that has failed
+    news: frozenset[str] = frozenset()  # the warnings that its batch has added
+    has_output: bool = False  # whether a handler's output has been hidden
+    refusal: str | None = None
+    death: str | None = None
+
+
+TaskBatch = dict[SeedTask, bytes | None]  # with the pickled run that is to be shrunk
+
+
+class HuntProcess(Generic[R]):
+    """A copy of the main process, as that was when this got its first batch."""
+
+    def __init__(self, hunter: SeedHunter[R, Any]) -> None:
+        self.hunter = hunter
+        self.fork = ForkedFunction(self.answer)
+        self.batch: TaskBatch = {}  # empty while it is idle
+        self.known: frozenset[str] | None = None  # the warnings at the fork
+
+    def answer(self, batch: TaskBatch) -> tuple[list[TaskReply], float]:
+        """Return a reply for each task, and the seconds that they took."""
+        if self.known is None:
+            gc.freeze()  # or else the first collection copies the whole heap
+            for guards in self.hunter.guards():
+                guards.rebase()  # a fork reseeds `random`, and renews the standard library's locks
+            self.known = frozenset(self.hunter.warnings())
+        began = monotonic()
+        try:
+            with self.hunter.guarded():
+                replies = [self.reply(task, run) for task, run in batch.items()]
+        except MemoryError:
+            raise
+        except Exception as error:
+            # Any task may be to blame, so only a hunt that gets to the last is surely refused.
+            refusal = str(error) if isinstance(error, ModelError) else None
+            replies = [*[TaskReply()] * (len(batch) - 1), TaskReply(refusal=refusal)]
+        else:
+            news = frozenset(self.hunter.warnings()) - self.known
+            has_output = any(each.has_output for each in filter(None, output.ACTIVE))
+            replies = [each._replace(news=news, has_output=has_output) for each in replies]
+        return replies, monotonic() - began
+
+    def reply(self, task: SeedTask, run: bytes | None) -> TaskReply:
+        if run is not None:
+            return TaskReply(pickle.dumps(self.hunter.shrink(pickle.loads(run))))
+        sifted = self.hunter.sifted_run(task.seed)
+        failures = sifted.run.failures
+        return TaskReply(pickle.dumps(sifted), leading=failures[0].kind() if failures else None)
+
+
+class HuntWorkers(Generic[R]):
+    """Up to `count` processes, for a hunt that will ask for `seeds` in this order.
+
+    Call no method within `hunter.guarded()`: the guards would take a wait for a handler that hangs.
+    """
+
+    def __init__(self, hunter: SeedHunter[R, Any], seeds: Iterator[int], count: int) -> None:
+        if not CAN_FORK:
+            raise UsageError("--workers needs os.fork, which this platform lacks")
+        if count > MAX_WORKERS:
+            raise UsageError(f"workers must be at most {MAX_WORKERS}, got {count}")
+        self.hunter = hunter
+        self.seeds = seeds
+        self.processes = [HuntProcess(hunter) for _ in range(count)]
+        self.batch_size = 1
+        self.room = SEEDS_AHEAD * count  # how many more seeds may be handed out
+        self.replies: dict[SeedTask, TaskReply] = {}  # that the hunt has yet to ask for
+        self.unpredicted = deque[int]()  # seeds that are handed out, but not counted in `leading`
+        self.leading = Counter[tuple[str, str]]()  # as the hunt will have it
+        self.to_shrink = deque[TaskBatch]()
+        self.predicted: set[SeedTask] = set()
+
+    def sifted_run(self, seed: int) -> SiftedRun[R]:
+        """As the hunter's. Also raises WorkerDied."""
+        sifted: SiftedRun[R] = self.value_of(SeedTask(seed), lambda: self.hunter.sifted_run(seed))
+        self.room += 1
+        return sifted
+
+    def shrink(self, seed: int, run: R) -> R:
+        """As the hunter's. Also raises WorkerDied."""
+        task = SeedTask(seed, run.failures[0].property)
+        if task in self.predicted:
+            self.predicted.remove(task)
+        else:
+            self.to_shrink.appendleft({task: pickle.dumps(run)})
+        shrunk: R = self.value_of(task, lambda: self.hunter.shrink(run))
+        return shrunk
+
+    def value_of(self, task: SeedTask, repeat: Callable[[], object]) -> Any:
+        reply = self.wait_for(task)
+        if reply.death is not None:
+            raise WorkerDied(f"a worker process {reply.death}; try fewer --workers")
+        has_news = reply.news and not reply.news.issubset(self.hunter.warnings())
+        if reply.value is not None and not has_news:
+            for each in filter(None, output.ACTIVE):
+                each.has_output |= reply.has_output
+            return pickle.loads(reply.value)
+        with self.hunter.guarded():
+            value = repeat()
+        if reply.refusal is not None:  # impure code need not misbehave twice
+            raise ModelError(reply.refusal)
+        return value
+
+    def wait_for(self, task: SeedTask) -> TaskReply:
+        timeout = 0.0
+        while True:
+            with defer_interrupts():  # whose end raises a pending Ctrl-C
+                self.collect(timeout)
+            self.predict()
+            self.hand_out()
+            if task in self.replies:
+                return self.replies.pop(task)
+            if task.shrink_for is not None:
+                check_time_limit()  # `--seconds` then lets it finish, unlike a run that stalls
+            timeout = POLL_SECONDS
+
+    def collect(self, timeout: float) -> None:
+        busy = {each.fork.connection: each for each in self.processes if each.batch}
+        ready = wait([*busy], timeout)
+        for connection, process in busy.items():
+            if connection in ready or process.fork.has_ended():
+                self.replies.update(zip(process.batch, self.receive(process), strict=True))
+                process.batch = {}
+
+    def receive(self, process: HuntProcess[R]) -> list[TaskReply]:
+        try:
+            replies, seconds = process.fork.receive()
+        except ProcessDiedError as error:
+            return [TaskReply(death=str(error))] * len(process.batch)
+        if replies[-1].value is None or replies[-1].news:
+            process.fork.close()  # its guards would say the same of every later batch
+        elif not any(process.batch.values()):
+            size = len(replies) * BATCH_SECONDS / max(seconds, BATCH_SECONDS / 2)  # at most double
+            self.batch_size = max(1, min(round(size), SEEDS_AHEAD // 2))
+        return replies
+
+    def predict(self) -> None:
+        """Queue the first failures of each kind, as far as all earlier seeds have been run."""
+        while self.unpredicted and SeedTask(self.unpredicted[0]) in self.replies:
+            seed = self.unpredicted.popleft()
+            reply = self.replies[SeedTask(seed)]
+            if reply.value is None or reply.leading is None:
+                continue
+            self.leading[reply.leading] += 1
+            if self.leading[reply.leading] <= self.hunter.shrunk_per_kind:
+                name, _ = reply.leading
+                task = SeedTask(seed, name)
+                self.predicted.add(task)
+                self.to_shrink.append({task: pickle.dumps(pickle.loads(reply.value).run)})
+
+    def hand_out(self) -> None:
+        for process in self.processes:
+            if not process.batch and (batch := self.next_batch()):
+                process.batch = batch
+                try:
+                    process.fork.send(batch)
+                except OSError as error:
+                    why = f"cannot start ({error.strerror})"
+                    raise WorkerDied(f"a worker process {why}; try fewer --workers") from None
+
+    def next_batch(self) -> TaskBatch:
+        """Shrinking goes first, since the hunt will wait for it before it needs further seeds."""
+        if self.to_shrink:
+            return self.to_shrink.popleft()
+        seeds = [*islice(self.seeds, min(self.batch_size, self.room))]
+        self.room -= len(seeds)
+        self.unpredicted += seeds
+        return dict.fromkeys(map(SeedTask, seeds))
+
+    def close(self) -> None:
+        for process in self.processes:
+            process.fork.close()

@@ -1,7 +1,7 @@
 """The public functions of `roamcheck`. They never print or exit, and write files only on request.
 
-Each takes a target as `load` does. To set a model's parameters or assumptions, pass the result of
-`load(target, ...)`.
+Each takes a target as `load` does. `check`, `search` and `hunt` also take its keywords. To the
+others, pass the result of `load(target, ...)`.
 """
 
 from __future__ import annotations
@@ -9,34 +9,36 @@ from __future__ import annotations
 import logging
 import os
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from functools import partial
 from importlib.util import find_spec
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Literal, Never, TypedDict, Unpack, overload
+from typing import TYPE_CHECKING, Any, Literal, Never, TypedDict, Unpack, cast, overload
 
 from roamcheck.checker import loader, recordings
-from roamcheck.checker.core.check import check_system
-from roamcheck.checker.core.results.out_of_time import in_time, result_in_time
-from roamcheck.checker.core.results.result import PropertyName, Result, property_name
+from roamcheck.checker.core.results.result import PropertyName, Result
 from roamcheck.checker.core.support.extras import install_hint
 from roamcheck.checker.core.support.options import (
-    DEFAULT_RUN_LENGTH,
-    DEFAULT_RUNS,
-    HUNT_BOUNDS,
-    SCOPE_BOUNDS,
-    EngineKeywords,
     EngineOptions,
-    SamplingOptions,
 )
-from roamcheck.checker.core.support.time_limit import TimeLimit
 from roamcheck.checker.core.system.system import System
 from roamcheck.checker.core.traces.trace import Trace
 from roamcheck.checker.core.verdicts.verdict import Progress
 from roamcheck.checker.loader import Target
 from roamcheck.checker.loader import load as load
+from roamcheck.checker.questions.asking import question_from
+from roamcheck.checker.questions.entries import Entry
+from roamcheck.checker.questions.question import (
+    PYTHON,
+    Listener,
+    LocalQuestion,
+    Question,
+    property_names,
+)
+from roamcheck.checker.questions.question import Sizes as Sizes
+from roamcheck.checker.questions.samples import Costs
+from roamcheck.checker.questions.sweeps import DeviationSweep, Sweep
 from roamcheck.nodes.errors import EngineSetupError, UsageError
 
-from .engines import engine_named
+from .keywords import CheckCall, HuntCall, SearchCall, SweepCall, takes_options
 
 if TYPE_CHECKING:
     from roamcheck.checker.core.results.schedule import ScheduleResult
@@ -45,39 +47,23 @@ if TYPE_CHECKING:
     from roamcheck.checker.probability.rates import Loss
     from roamcheck.checker.probability.result import ProbabilityResult
     from roamcheck.checker.pubsub.variants.variant import ProtocolChoice
+    from roamcheck.checker.questions.hunt_verdict import HuntVerdict
     from roamcheck.checker.sweeps.frames import DataFrame, SparkSession
     from roamcheck.simulator.timing import Timing
 
     from .probabilities import Probabilities
     from .simulation import SimulationResult
 
-logging.getLogger("roamcheck").addHandler(logging.NullHandler())
+LOG = logging.getLogger("roamcheck")
+LOG.addHandler(logging.NullHandler())
 
 
-Sizes = int | str | range | tuple[int, int]
-"""A number or a range of numbers: `4`, `"2-4"`, `(2, 4)` or `range(2, 5)`."""
-
-
-class CheckKeywords(EngineKeywords, loader.ScenarioOptions, total=False):
-    """The options of `check`; in place of a target, also sizes, bounds and keywords of `load`."""
-
-    brokers: Sizes
-    subscribers: Sizes | None
-    filters: Sizes | None
-    events: Sizes | None
-    kinds: Sequence[str] | None
-    concurrent_moves: int | None
-    pending: int | None
-    world: str | None
-
-
+@takes_options(CheckCall)
 def check(
     target: Target | None = None,
     *,
-    properties: PropertyName | Sequence[PropertyName] = (),
-    engine: str = "tabled",
     progress: Callable[[Progress], None] | None = None,
-    **options: Unpack[CheckKeywords],
+    **options: Any,
 ) -> Result:
     """Explore every reachable state, and return a verdict for each property.
 
@@ -85,175 +71,79 @@ def check(
     After `seconds`, `result.stats.time_limit` is set instead.
 
     With `brokers` and no target, this checks a bundled protocol or a variant on every network of
-    those sizes, under any number of moves. It then also takes the keywords of `load`, and the
-    result also has `scopes` and `findings`.
+    those sizes, under any number of moves. The result then also has `scopes` and `findings`.
 
     Args:
         target: The model, as `load` takes or returns it.
-        properties: The properties to check, by name or function. By default, all.
-        engine: "tabled" is memoized and compiled, "reference" is simple and slow, and "spark" is
-            distributed.
         progress: Is called now and then with the current counts.
-        **options: The limits and resources that `EngineOptions` lists, such as `max_states`,
-            `seconds`, `deviations` and `strict`. Without a target, also the keywords below.
-
-    Keyword Args:
-        brokers (Sizes): How many brokers the networks have.
-        subscribers (Sizes): How many subscribers they have.
-        filters (Sizes): How many filters there are. Each subscriber may take any of them.
-        events (Sizes): How many events are in play at a time.
-        kinds (Sequence[str]): The kinds of move, such as "migrate" and "client-move".
-        concurrent_moves (int): How many moves may happen between two moments of rest. The default
-            is 2.
-        pending (int): Instead, allow a move while fewer than this many messages or detections are
-            pending.
+        **options: The command's options, such as `properties`, `max_states` and `strict`.
 
     Raises:
         TimeoutError: `seconds` ran out before the model was loaded, so there is no result. The
             error is a `RoamcheckError` too.
     """
-    keywords: dict[str, Any] = {**options}
-    limits = EngineOptions(
-        **{key: keywords.pop(key) for key in options if key in EngineKeywords.__annotations__}
-    )
-    limit = TimeLimit(limits.seconds)
-    if target is None:
-        from roamcheck.checker.scopes.check import NOT_WITH_SIZES, check_scopes
-        from roamcheck.checker.scopes.scopes import load_scopes
-
-        known = {*SCOPE_BOUNDS, *HUNT_BOUNDS, *loader.LOAD_OPTIONS}
-        reject_keywords("check", sorted(keywords.keys() - known))
-        if engine != "tabled":
-            raise UsageError(f"{engine=} {NOT_WITH_SIZES}")
-        scopes = limit.run(partial(load_scopes, properties=property_names(properties), **keywords))
-        return check_scopes(
-            scopes, limits, lambda _, snapshot: progress and progress(snapshot), limit=limit
-        )
-    reject_keywords("check", [*keywords])
-    system = limit.run(partial(load_selected, target, properties))
-    return check_system(system, engine_named(engine, limits), limits, progress, limit=limit)
+    return answer("check", target, options, progress)
 
 
-class HuntKeywords(loader.ScenarioOptions, total=False):
-    """What `search` takes for a hunt: its bounds, and keywords of `load`."""
+@takes_options(HuntCall)
+def hunt(
+    target: Target | None = None,
+    *,
+    progress: Callable[[SamplingProgress], None] | None = None,
+    **options: Any,
+) -> HuntVerdict:
+    """Run a protocol on many random networks, and shrink each failure.
 
-    nodes: Sizes | None
-    params: Mapping[str, object] | None
-    brokers: Sizes
-    subscribers: Sizes | None
-    moves: Sizes | None
-    kinds: Sequence[str] | None
-    regressions: bool
-    world: str | None
-    losses: int | None
+    The result is `ok` if no run has failed. That is a sample, and proves no property. Each of its
+    `findings` has the small `graph` or `scenario` that a failure was shrunk to.
+
+    Args:
+        target: A model's function or file. Each run passes it a `graph`, as `{name: [neighbours]}`.
+            Without a target, this hunts the bundled `protocol` or variant.
+        progress: Is called now and then with the current counts.
+        **options: The command's options, such as `nodes`, `brokers`, `seconds` and `workers`.
+    """
+    return cast("HuntVerdict", answer("hunt", target, options, progress))
 
 
+@takes_options(SearchCall)
 def search(
     target: Target | None = None,
     *,
-    properties: PropertyName | Sequence[PropertyName] = (),
-    strategy: str = "hypothesis",
-    examples: int | None = None,
-    steps: int | None = None,
-    seed: int = 0,
-    seconds: float | None = None,
-    first: bool = False,
-    database: str | os.PathLike[str] | None = None,
-    targets: bool = True,
-    compare: int = 0,
     progress: Callable[[SamplingProgress], None] | None = None,
-    **hunt: Unpack[HuntKeywords],
+    **options: Any,
 ) -> Result:
     """Sample executions of a model that is too large to exhaust, and shrink any that fail.
 
     Sampling can refute a property, but never proves one. So the result's `ok` is false even without
     a violation. Test a property's `failed` instead.
 
-    With `brokers` and no target, this hunts a bundled protocol or a variant: each run draws a
-    network of its own, and goes on until that is at rest. `seconds` alone then allows any number of
-    runs, and gives up to half of the time to small networks under any number of moves. The result
-    also has `findings`.
-
-    With `nodes`, this hunts a model's function or file: each run passes it a `graph`, as `{name:
-    [neighbours]}`. Each of the result's `findings` has the small `graph` that its failure was
-    shrunk to.
+    With `cost=True`, `brokers` and no target, this compares the traffic of a variant with that of
+    its base, and returns a `CostResult`.
 
     Args:
         target: The model, as `load` takes or returns it.
-        properties: The properties to check, by name or function. By default, all.
-        strategy: What chooses the steps: "hypothesis", "random" or "swarm".
-        examples: How many runs to sample. The default is 2,000.
-        steps: The most steps of one run. Outside a hunt, the default is 200.
-        seed: The seed of the random choices.
-        seconds: Stop after this much time.
-        first: Stop at the first violation.
-        database: A folder in which Hypothesis stores failing runs, to try them first next time. Not
-            for a hunt.
-        targets: Let Hypothesis steer the runs by the model's measures. A hunt cannot turn it off.
-        compare: Search this many states breadth first, to learn the length of the shortest
-            counterexample. Not for a hunt.
         progress: Is called now and then with the current counts.
-        **hunt: For a hunt, the keywords below and those of `load`.
-
-    Keyword Args:
-        nodes (Sizes): How many nodes the graphs of your own model have.
-        brokers (Sizes): How many brokers the networks have.
-        subscribers (Sizes): How many subscribers they have.
-        moves (Sizes): How many moves happen in a run.
-        kinds (Sequence[str]): The kinds of move. By default, those that the protocol promises to
-            survive.
-        regressions (bool): Count only those failures of a variant or mutant that its base survives.
+        **options: The command's options, such as `examples`, `steps`, `seed` and `strategy`.
     """
-    nodes = hunt.pop("nodes", None)
-    limit = TimeLimit(seconds, only_if_stalled=True)
-    limits: dict[str, Any] = {
-        "seed": seed,
-        "examples": examples,
-        "first": first,
-        "progress": progress,
-    }
-    if (target is None or nodes is not None) and (database is not None or not targets or compare):
-        raise UsageError("a hunt takes no database, targets or compare")
-    if nodes is not None:
-        from roamcheck.checker.hunts.networks.search import GraphSearch
-        from roamcheck.checker.hunts.networks.system import load_network_hunt
+    return answer("search", target, options, progress)
 
-        reject_keywords("search", sorted(hunt.keys() - {*loader.LOAD_OPTIONS}))
-        settings: dict[str, Any] = {"strategy": strategy, "max_steps": steps, **hunt}
-        names = property_names(properties)
-        own = limit.run(
-            partial(load_network_hunt, target, nodes=nodes, properties=names, **settings)
-        )
-        return in_time(limit, lambda: GraphSearch(own, seconds=limit.seconds_left, **limits).run())
-    if target is None:
-        from roamcheck.checker.hunts.scenarios.system import load_hunt
-        from roamcheck.checker.scopes.ladder import run_hunt
 
-        known = {*HUNT_BOUNDS, "regressions", *loader.LOAD_OPTIONS}
-        reject_keywords("search", sorted(hunt.keys() - known))
-        names = property_names(properties)
-        hunted = limit.run(
-            lambda: load_hunt(properties=names, strategy=strategy, max_steps=steps, **hunt)
-        )
-        return in_time(limit, partial(run_hunt, hunted, seconds=limit.seconds_left, **limits))
-    from roamcheck.checker.explorer.sampling.search import search_system
+def ask(verb: str, targets: Sequence[object], options: Mapping[str, Any]) -> Question:
+    question = question_from(Entry(verb, PYTHON), targets, options)
+    for text in question.asked.warnings:
+        LOG.warning("warning: %s", text)
+    return question
 
-    reject_keywords("search", [*hunt])
-    folder = None if database is None else Path(database)
-    system = limit.run(partial(load_selected, target, properties))
-    options = SamplingOptions(
-        strategy=strategy,
-        targets=targets,
-        examples=DEFAULT_RUNS if examples is None else examples,
-        max_steps=DEFAULT_RUN_LENGTH if steps is None else steps,
-        seed=seed,
-        seconds=limit.seconds_left,
-        database=folder,
-        compare=compare,
-        first=first,
-    )
-    sample = partial(search_system, system, options, progress)
-    return result_in_time(limit, system, strategy, sample)
+
+def answer(verb: str, target: object, options: Mapping[str, Any], progress: Listener) -> Result:
+    question = ask(verb, [] if target is None else [target], options)
+    assert isinstance(question, LocalQuestion)
+    if isinstance(question, Costs):
+        from .costs import compare_costs
+
+        return compare_costs(question, question.load(), progress)
+    return question.answer(progress)
 
 
 def simulate(
@@ -368,33 +258,13 @@ def probability(
     return Probabilities(results) if is_list else results[0]
 
 
+@takes_options(SweepCall)
 def sweep(
     target: Target | Sequence[Target] | None = None,
     *,
-    params: Mapping[str, object] | None = None,
-    world: str | Sequence[str] | None = None,
-    loss: Loss | Iterable[Loss] | None = None,
-    properties: PropertyName | Sequence[PropertyName] = (),
-    nodes: Sizes | None = None,
-    brokers: Sizes | None = None,
-    subscribers: Sizes | None = None,
-    moves: Sizes | None = None,
-    kinds: Sequence[str] | None = None,
-    regressions: bool = False,
-    filters: Sizes | None = None,
-    events: Sizes | None = None,
-    concurrent_moves: int | None = None,
-    pending: int | None = None,
-    max_states: int | None = None,
-    seeds: int | Iterable[int] | None = None,
-    strategy: str | None = None,
-    examples: int = 200,
-    steps: int | None = None,
     spark: SparkSession | None = None,
-    out: str | os.PathLike[str] | None = None,
-    resume: bool = False,
     progress: Callable[[str], None] | None = None,
-    **unknown: Never,
+    **options: Any,
 ) -> DataFrame:
     """Check every combination of `params` on Spark, and return a DataFrame with a row per job.
 
@@ -402,72 +272,37 @@ def sweep(
     random search for each seed. Other keywords select other kinds of job:
 
     * With `loss`, a job computes what `probability` does, for one combination and one rate.
-    * With `brokers` and no target, the sweep is a hunt, as in `search`. Each seed is one run on a
+    * With `brokers` and no target, the sweep is a hunt, as in `hunt`. Each seed is one run on a
     network of its own, and each shrunk failure adds a row without a seed.
     * With `nodes`, a model's function or file is hunted in the same way, once per combination.
     * With `brokers` and either `concurrent_moves` or `pending`, a job is one scope of `check`.
+    * With `deviations`, the jobs are the executions of one model, and one row has their verdict.
+
+    `seeds` is a count, a `range` or a list; a hunt's must be consecutive. An option such as `world`
+    or `protocol` takes a list of values too.
+
+    Without `out`, the rows stay in Spark's cache, and an interrupted sweep keeps nothing. Use a URI
+    for a large sweep: a folder that the cluster cannot see passes through the driver's memory.
 
     Args:
         target: The model, as `load` takes it. It may also be a folder or a list of scenarios.
-        params: A list of values for each parameter. Scenarios take "protocol", "readings", "radio",
-            "in_flight", "bounce" and "client_links" here. A hunt with `brokers` also takes
-            "mutant".
-        world: "real", "ideal", or a list of them.
-        loss: A loss rate, as in `probability`, or a list of them.
-        properties: The properties to check, by name or function. By default, all.
-        nodes: How many nodes the graphs of a hunt of your own model have.
-        brokers: How many brokers the networks of a hunt or of the scopes have.
-        subscribers: How many subscribers they have.
-        moves: How many moves happen in a run of a hunt.
-        kinds: The kinds of move, such as "migrate" and "client-move".
-        regressions: Shrink only those failures of a variant or mutant that its base survives.
-        filters: How many filters the scopes have.
-        events: How many events are in play at a time in a scope.
-        concurrent_moves: In a scope, how many moves may happen between two moments of rest.
-        pending: In a scope, allow a move while fewer than this many messages or detections are
-            pending.
-        max_states: The limit of each exploration. The default is 100,000. Scopes have none by
-            default.
-        seeds: A count, a `range` or a list. The default is 3, or 10,000 for a hunt, whose seeds
-            must be consecutive.
-        strategy: That of the random searches, as in `search`. The default is "swarm".
-        examples: How many runs each random search samples.
-        steps: The most steps of one run. Outside a hunt, the default is 200.
         spark: The session, by default the active one. It is neither stopped nor reconfigured.
-        out: A folder or URI for the rows. Without it, they stay in Spark's cache, and an
-            interrupted sweep keeps nothing. Use a URI for a large sweep, because a folder that the
-            cluster cannot see passes through the driver's memory.
-        resume: Continue the sweep that is stored in `out`.
         progress: Is called with a line of text on how far the sweep has come.
+        **options: The command's options, such as `params`, `max_states`, `seeds` and `out`.
     """
-    reject_keywords("sweep", [*unknown])
     for package in ("pyspark", "pyarrow"):
         if find_spec(package) is None:
             raise EngineSetupError(f"{package} is not installed: {install_hint('spark')}")
-    from .sweeping import as_seeds, make_plan, sweep_to_frame
+    from roamcheck.checker.sweeps.grid import as_axis
 
-    sampling = {
-        "seeds": None if seeds is None else as_seeds(seeds),
-        "strategy": strategy,
-        "max_steps": steps,
-    }
-    bounds = {"brokers": brokers, "subscribers": subscribers, "moves": moves, "kinds": kinds}
-    bounds |= {"filters": filters, "events": events, "regressions": regressions or None}
-    bounds |= {"concurrent_moves": concurrent_moves, "pending": pending, "nodes": nodes}
-    plan = make_plan(
-        target,
-        params={} if params is None else params,
-        world=world,
-        properties=property_names(properties),
-        max_states=max_states,
-        examples=examples,
-        sampling={name: value for name, value in sampling.items() if value is not None},
-        bounds={name: value for name, value in bounds.items() if value is not None},
-        loss=loss,
-    )
-    return sweep_to_frame(
-        plan, spark=spark, out=out, resume=resume, on_progress=progress or (lambda _: None)
-    )
+    from .sweeping import DeviationJobs, plan_of, sweep_to_frame
+
+    targets = [] if target is None else as_axis("target", target)
+    targets = [os.fspath(each) if isinstance(each, os.PathLike) else each for each in targets]
+    question = ask("sweep", targets, options)
+    assert isinstance(question, Sweep)
+    plan = DeviationJobs(question) if isinstance(question, DeviationSweep) else plan_of(question)
+    return sweep_to_frame(plan, question, spark, progress or (lambda _: None))
 
 
 def validate(
@@ -543,11 +378,6 @@ def load_selected(target: Target, properties: PropertyName | Sequence[PropertyNa
     return load(target).select(property_names(properties))
 
 
-def property_names(properties: PropertyName | Sequence[PropertyName]) -> list[str]:
-    names = [properties] if isinstance(properties, str) or callable(properties) else properties
-    return [property_name(name) for name in names or ()]
-
-
 def reject_keywords(function: str, names: Sequence[str]) -> None:
     """Raise UsageError for the first of the unknown keywords `names`, if there is one."""
     if not names:
@@ -556,12 +386,6 @@ def reject_keywords(function: str, names: Sequence[str]) -> None:
     # Parameters and assumptions are keywords of `load`, so point the caller there.
     if name in loader.LOAD_OPTIONS:
         hint = f"write {function}(load(target, {name}=...))"
-    elif name in SCOPE_BOUNDS and (function == "check" or name not in HUNT_BOUNDS):
-        hint = f"to check every small network, write check({name}=...) without a target"
-    elif name == "nodes":
-        hint = "to hunt a model on many graphs, write search(model, nodes=...)"
-    elif name in (*HUNT_BOUNDS, "regressions"):
-        hint = f"to hunt, write search({name}=...) without a target"
     else:
         hint = f"see help(roamcheck.{function})"
     raise UsageError(f"{function}() takes no {name}; {hint}")

@@ -27,6 +27,7 @@ SECTIONS = {  # heading in --help -> command name -> (module, attribute, summary
     "Check your protocol": {
         "init": ("init", "init", "Write a commented starter model, or an example."),
         "check": ("check", "check", "Explore every state and give a verdict for each property."),
+        "hunt": ("hunt", "hunt", "Run it on many random networks, and shrink each failure."),
         "replay": (
             "replay",
             "replay_command",
@@ -211,8 +212,19 @@ class LazyGroup(click.Group):
 def commands() -> None:
     """A model checker for distributed protocols whose nodes and links move and fail.
 
+    \b
+    Ways to check a protocol, and when to use each:
+      check MODEL                 a few nodes: try every execution, for a proof
+      check MODEL --deviations 1  asyncio programs: try each single delay or fault
+      hunt MODEL                  any topology: sample networks of 2-32 nodes
+      search MODEL                one network with too many states: sample runs
+      sweep MODEL                 many parameters or seeds, on a cluster
+
     A MODEL is your own protocol in Python (FILE.py, FILE.py:NAME or package.module:NAME), or a
     scenario for one of the published protocols (FILE.toml, or the name of a bundled one).
+
+    A variant is a published protocol with some of its functions replaced by yours. Give check or
+    hunt --protocol FILE.py --brokers 2-3 instead of a MODEL.
 
     A model can also run your asyncio services and clients, unmodified. For an example, run
     `roamcheck init --example payment`.

@@ -5,9 +5,10 @@ from __future__ import annotations
 import shlex
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
+from dataclasses import replace
 from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import TYPE_CHECKING, Any, NamedTuple, TypeVar
 
 from roamcheck.checker.core.results.early import EarlyViolation
 from roamcheck.checker.core.results.result import COLUMNS, PropertyResult, Result
@@ -21,6 +22,7 @@ from roamcheck.checker.core.traces.stored.folder import TraceFolder
 from roamcheck.checker.core.verdicts.exit_code import ExitCode, worst
 from roamcheck.checker.core.verdicts.verdict import Unconfirmed
 from roamcheck.checker.loader import takes_params
+from roamcheck.checker.questions.question import Question
 from roamcheck.nodes.errors import RoamcheckError
 
 from . import report
@@ -30,6 +32,7 @@ from .output import print_message
 if TYPE_CHECKING:
     from roamcheck.checker.core.traces.trace import Trace
 
+Q = TypeVar("Q", bound=Question)
 DEFAULT_FOLDER = "roamcheck-traces"
 
 
@@ -114,6 +117,20 @@ class Reporter:
             report.warn("note: the handlers' output is hidden; check --debug shows it")
         self.lines.close()
         return worst(self.codes)
+
+    def answer_each(
+        self, question: Q, run: Callable[[Q], ExitCode], name: str = "hunt"
+    ) -> ExitCode:
+        """Put the question about each of its targets. Without any, errors go by `name`."""
+        if not question.asked.targets:
+            return self.for_each([name], (), lambda *_: run(question))
+
+        def run_one(target: str, params: Sequence[str]) -> ExitCode:
+            skipped: dict[str, Any] = {} if params else {"params": None}
+            return run(replace(question, target=target, **skipped))
+
+        names = [*question.values("params").get("params", ())]
+        return self.for_each(question.asked.targets, names, run_one)
 
     def report_no_result(self, target: str, reached: TimeLimitReached) -> ExitCode:
         """Report a target that was still being loaded when the time was up."""

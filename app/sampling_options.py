@@ -1,4 +1,4 @@
-"""The options of the commands that sample, simulate or run a model, and that `check` lacks."""
+"""The options of the commands that simulate or run a model."""
 
 from __future__ import annotations
 
@@ -7,36 +7,8 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
-from .options import CONFIG_OPTIONS, RADIO, ConfigOptions, add_options
-
 if TYPE_CHECKING:
     from roamcheck.simulator.timing import Span
-
-
-class SearchOptions(ConfigOptions):
-    """The options of `search`."""
-
-    strategy: str
-    guide: str | None
-    reach: str | None
-    no_targets: bool
-    examples: int
-    steps: int
-    seed: int
-    seconds: float | None
-    first: bool
-    database: str | None
-    compare: int | None
-    mutant: str | None
-    generate: int | None
-    nodes: str | None
-    brokers: range | None
-    subscribers: range | None
-    budget: int
-    moves: range | None
-    kinds: str | None
-    cost: bool
-    regressions: bool
 
 
 class Seconds(click.ParamType["Span"]):
@@ -63,24 +35,6 @@ def format_span(span: Span) -> str:
     return f"{span[0] * factor:g}-{span[1] * factor:g}{unit}"
 
 
-RADIO_WITH_LOSSES = click.option(
-    "--radio",
-    metavar="LOSS",
-    help="Message loss: reliable, detected[:N] or silent[:N], where N is --losses.",
-)
-search_config_options = add_options(
-    tuple(RADIO_WITH_LOSSES if option is RADIO else option for option in CONFIG_OPTIONS)
-)
-NODES = click.option(
-    "--nodes",
-    metavar="N|A-B",
-    help="Hunt a Python model: each run passes its function a `graph` with this many nodes.",
-)
-REGRESSIONS = click.option(
-    "--regressions",
-    is_flag=True,
-    help="In a hunt of a variant or mutant, report only the failures that its base survives.",
-)
 SEED = click.option(
     "--seed",
     type=click.IntRange(0, 2**63 - 1),

@@ -1,4 +1,4 @@
-"""The options of the commands that run or read a sweep: its configurations, limits and session."""
+"""The options of the commands that run or read a sweep: its folder and session."""
 
 from importlib.util import find_spec
 from pathlib import Path
@@ -7,148 +7,14 @@ import click
 
 from roamcheck.checker.core.storage.files import require_writable_folder
 from roamcheck.checker.core.support.extras import install_hint
-from roamcheck.checker.core.support.options import MAX_RUN_LENGTH, STRATEGIES
+from roamcheck.checker.questions.sweeps import NO_SPARK as NO_SPARK
 from roamcheck.checker.sweeps.locations import parse_location
-from roamcheck.model.scenario import ASSUMPTIONS, WORLDS
 from roamcheck.nodes.errors import EngineSetupError, UsageError
-from roamcheck.spec.readings import NAMED_SETS
 
-from .options import BOTH_WORLDS, EnumerationOptions, OverlapOptions, parse_assignments, warn_unused
+from .options import parse_assignments, warn_unused
 
-ALL = "all"
-DEFAULT_SEEDS = 3
 RESUME_HINT = "finished jobs are kept; pass --resume to continue"
 
-AXIS_OPTIONS = (
-    click.option(
-        "--protocol",
-        "protocols",
-        multiple=True,
-        metavar="NAME",
-        help="A protocol, a variant's FILE.py, or all (repeatable; default: the scenario's).",
-    ),
-    click.option(
-        "--readings",
-        multiple=True,
-        type=click.Choice([*NAMED_SETS, ALL]),
-        help="Named set of readings (repeatable; default: the scenario's).",
-    ),
-    click.option(
-        "--reading",
-        multiple=True,
-        metavar="NAME=VALUE",
-        help="Override one reading in all jobs (repeatable).",
-    ),
-    click.option(
-        "--mutant",
-        "mutants",
-        multiple=True,
-        metavar="NAME",
-        help="In a hunt or a scope, inject a bug (repeatable; see `roamcheck list mutants`).",
-    ),
-    click.option(
-        "--world",
-        "worlds",
-        multiple=True,
-        type=click.Choice([*WORLDS, BOTH_WORLDS]),
-        help="Network assumptions, as in `check` (repeatable).",
-    ),
-    click.option(
-        "--in-flight",
-        multiple=True,
-        type=click.Choice(ASSUMPTIONS["in-flight"]),
-        help="What happens to messages in flight when their link goes down (repeatable).",
-    ),
-    click.option(
-        "--bounce",
-        multiple=True,
-        type=click.Choice(ASSUMPTIONS["bounce"]),
-        help="When an undelivered message returns to its sender (repeatable).",
-    ),
-    click.option(
-        "--client-links",
-        multiple=True,
-        type=click.Choice(ASSUMPTIONS["client-links"]),
-        help="Whether client messages are queued or delivered instantly (repeatable).",
-    ),
-    click.option(
-        "--radio",
-        "radios",
-        multiple=True,
-        metavar="LOSS",
-        help=(
-            "Message loss: reliable, detected[:N] or silent[:N], for at most N losses (repeatable);"
-            " no N with --loss or in a scope. A scenario that sets its own losses keeps them."
-        ),
-    ),
-    click.option(
-        "--loss",
-        multiple=True,
-        metavar="[KEY=]P,…",
-        help="Compute probabilities at these rates of loss, as in `probability` (repeatable).",
-    ),
-    click.option(
-        "--property",
-        "properties",
-        multiple=True,
-        metavar="NAME",
-        help="Check only this property (repeatable).",
-    ),
-)
-LIMIT_OPTIONS = (
-    click.option(
-        "--max-states",
-        type=click.IntRange(min=1),
-        default=100_000,
-        show_default=True,
-        metavar="N",
-        help="State limit for each configuration. A scope has none by default.",
-    ),
-    click.option(
-        "--seeds",
-        type=click.IntRange(min=0),
-        default=DEFAULT_SEEDS,
-        show_default=True,
-        metavar="N",
-        help=(
-            "Number of random searches for each configuration that exceeds --max-states, or of"
-            " runs for each configuration of a hunt."
-        ),
-    ),
-    click.option(
-        "--seed",
-        type=click.IntRange(0, 2**62),
-        default=0,
-        show_default=True,
-        metavar="N",
-        help="Seed of the first random search, and of --generate.",
-    ),
-    click.option(
-        "--strategy",
-        type=click.Choice(STRATEGIES),
-        default="swarm",
-        show_default=True,
-        help="How a random search chooses steps.",
-    ),
-    click.option(
-        "--examples",
-        type=click.IntRange(1, 10_000_000),
-        default=200,
-        show_default=True,
-        metavar="N",
-        help="Runs per random search.",
-    ),
-    click.option(
-        "--steps",
-        type=click.IntRange(1, MAX_RUN_LENGTH),
-        default=200,
-        show_default=True,
-        metavar="N",
-        help="Maximum steps per run.",
-    ),
-)
-
-NO_SPARK = "none"  # as --master
 SPARK_OPTIONS = (
     click.option(
         "--master",
@@ -195,31 +61,3 @@ def spark_properties(master: str | None, conf: tuple[str, ...]) -> dict[str, str
     if master == NO_SPARK:
         warn_unused(["conf"], "with --master none")
     return parse_assignments(conf, "--conf")
-
-
-class SweepOptions(EnumerationOptions, OverlapOptions):
-    """The options of `sweep`, which checks every combination of the repeatable ones."""
-
-    protocols: tuple[str, ...]
-    readings: tuple[str, ...]
-    reading: tuple[str, ...]
-    mutants: tuple[str, ...]
-    worlds: tuple[str, ...]
-    in_flight: tuple[str, ...]
-    bounce: tuple[str, ...]
-    client_links: tuple[str, ...]
-    radios: tuple[str, ...]
-    loss: tuple[str, ...]
-    properties: tuple[str, ...]
-    max_states: int
-    seeds: int
-    seed: int
-    strategy: str
-    examples: int
-    steps: int
-    master: str | None
-    conf: tuple[str, ...]
-    generate: int | None
-    regressions: bool
-    nodes: str | None
-    deviations: int | None

@@ -1,66 +1,96 @@
-"""The implementation of `roamcheck.sweep`, which needs the `spark` extra."""
+"""Turn the question of a sweep into its jobs, and run them on a caller's Spark session."""
 
 from __future__ import annotations
 
-import os
-from collections.abc import Callable, Iterable, Mapping, Sequence
+import json
+import logging
+from collections.abc import Iterable, Sequence
 from contextlib import suppress
 from dataclasses import asdict, replace
-from functools import partial
 from itertools import islice
+from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from roamcheck.checker import loader
-from roamcheck.checker.cluster.actions import spark_errors
-from roamcheck.checker.cluster.session import active_session, spark_session
+import pyarrow as pa
+
+from roamcheck.checker.cluster.failures import SparkJobError
+from roamcheck.checker.core.check import check_system
+from roamcheck.checker.core.results.result import Result
 from roamcheck.checker.core.storage.files import FileError
 from roamcheck.checker.core.support.options import (
     HUNT_BOUNDS,
-    OVERLAP_BOUNDS,
+    SCOPE_BOUNDS,
+    EngineOptions,
     require_choice,
     require_integer,
 )
-from roamcheck.checker.core.system.system import System
-from roamcheck.checker.pubsub.radio import Radio, parse_radio
+from roamcheck.checker.probability.rates import Loss, parse_losses
+from roamcheck.checker.pubsub.radio import Radio, budgeted_radio, parse_radio
 from roamcheck.checker.pubsub.variants.variant import Variant, resolve
-from roamcheck.checker.sweeps.cluster_stores import CachedStore
-from roamcheck.checker.sweeps.grid import as_axis, expand_values, from_numpy
+from roamcheck.checker.questions.asking import ONE_MODEL
+from roamcheck.checker.questions.question import BOTH_WORLDS, COMMAND, Listener
+from roamcheck.checker.questions.sweeps import (
+    ALL,
+    DeviationSweep,
+    GraphHuntSweep,
+    GridSweep,
+    HuntSweep,
+    ProtocolAxes,
+    ScenarioSweep,
+    ScopeSweep,
+    SeededSweep,
+    Sweep,
+)
+from roamcheck.checker.sweeps.answers import ANSWERS, CONCLUSION, SweptSearch, store_conclusion
+from roamcheck.checker.sweeps.grid import Point, as_axis, expand_grid, expand_values, from_numpy
+from roamcheck.checker.sweeps.hooks import SweepHooks
 from roamcheck.checker.sweeps.jobs import signature
-from roamcheck.checker.sweeps.networks import plan_network
+from roamcheck.checker.sweeps.networks import plan_network, ship_point
+from roamcheck.checker.sweeps.parquet import to_table
 from roamcheck.checker.sweeps.pipeline import ProgressCallback
-from roamcheck.checker.sweeps.rows import JobLimits
+from roamcheck.checker.sweeps.rows import JobLimits, result_columns
 from roamcheck.checker.sweeps.scenarios.jobs import Axes, Source, plan_scenarios
 from roamcheck.checker.sweeps.scenarios.sources import load_sources
+from roamcheck.checker.sweeps.schema import JOBS
 from roamcheck.checker.sweeps.seeds import MAX_LISTED_SEEDS, Seeds, seed_ranges, validate_seeds
 from roamcheck.checker.sweeps.storage import open_store
+from roamcheck.checker.sweeps.store import DEVIATIONS, Store
 from roamcheck.checker.sweeps.sweep import Plan, run_sweep
 from roamcheck.model.scenario import ASSUMPTIONS, WORLDS, Scenario
 from roamcheck.nodes.errors import UsageError
+from roamcheck.spec.protocols import PROTOCOLS
 from roamcheck.spec.readings import NAMED_SETS
 
 if TYPE_CHECKING:
     from roamcheck.checker.sweeps.frames import DataFrame, SparkSession
 
-DEFAULT_SEEDS = range(3)  # of `roamcheck.sweep`
+LOG = logging.getLogger("roamcheck")
 MAX_RECORDED_SEEDS = 1_000
-# By parameter of a scenario: its field of Axes, and its values.
-SCENARIO_AXES: dict[str, tuple[str, Iterable[str]]] = {
-    "readings": ("readings", NAMED_SETS),
-    "in_flight": ("in_flight", ASSUMPTIONS["in-flight"]),
-    "bounce": ("bounce", ASSUMPTIONS["bounce"]),
-    "client_links": ("client_links", ASSUMPTIONS["client-links"]),
+CHOICES: dict[str, Iterable[str]] = {  # of the axes whose values are plain names
+    "world": WORLDS,
+    "readings": NAMED_SETS,
+    "in_flight": ASSUMPTIONS["in-flight"],
+    "bounce": ASSUMPTIONS["bounce"],
+    "client_links": ASSUMPTIONS["client-links"],
 }
+EVERY_VALUE: dict[str, tuple[str, Iterable[str]]] = {
+    "world": (BOTH_WORLDS, WORLDS),
+    "protocol": (ALL, PROTOCOLS),
+    "readings": (ALL, NAMED_SETS),
+}
+AXES_IN_PARAMS = ("protocol", "readings", "in_flight", "bounce", "client_links", "radio")
 
 
-def as_seeds(seeds: int | Iterable[int]) -> Seeds:
-    """Return the seeds that a collection lists, or the first `seeds` if it is a number."""
+def seeds_of(question: SeededSweep) -> Seeds:
+    seeds = question.seeds
     if isinstance(seeds, range):
         return seeds
     if isinstance(seeds, Iterable):
         # One too many is enough to be refused.
         return tuple(map(from_numpy, islice(seeds, MAX_LISTED_SEEDS + 1)))
     require_integer("seeds", seeds, 0)
-    return range(seeds or 0)
+    require_integer("seed", question.seed, 0)
+    return range(question.seed, question.seed + (seeds or 0))
 
 
 def describe_seeds(seeds: Seeds) -> dict[str, object]:
@@ -75,130 +105,173 @@ def describe_seeds(seeds: Seeds) -> dict[str, object]:
     return entries
 
 
-def make_plan(
-    target: Any,
-    *,
-    params: object,
-    world: object,
-    properties: Sequence[str],
-    max_states: int | None,
-    examples: int,
-    sampling: Mapping[str, Any],
-    bounds: Mapping[str, Any],
-    loss: object,
-) -> Plan:
-    """Return the plan for one Python model, for any number of scenarios, for a hunt or for scopes.
+def plan_of(question: Sweep) -> Plan:
+    """Return a job for each combination of values. Raises RoamcheckError.
 
-    A plan lists the jobs of a sweep: one for each combination of the values in `params`. `world`
-    names one or more sets of network assumptions. `sampling` has the other fields of `JobLimits`,
-    and `bounds` the sizes and bounds, as far as the user has passed them. The arguments are
-    validated here. With `loss`, the jobs compute probabilities.
+    The plans of hunts and scopes are slow to import.
     """
-    limits = replace(JobLimits(seeds=DEFAULT_SEEDS, examples=examples), **sampling)
-    if max_states is not None:
-        limits = replace(limits, max_states=max_states)
-    losses = [] if loss is None else as_axis("loss", loss)
-    if losses and limits != JobLimits(limits.max_states, seeds=DEFAULT_SEEDS):
-        raise UsageError("seeds, strategy, examples and steps do not apply with loss")
-    if not isinstance(params, Mapping):
-        raise UsageError(f"params must map names to lists of values, got {params!r}")
-    worlds = [] if world is None else as_axis("world", world)
-    for name in worlds:
-        require_choice("world", name, tuple(WORLDS))
-    # A world of None stands for each scenario's own setting.
-    axes = Axes(worlds=(*worlds,) or (None,), properties=(*properties,))
-    if "nodes" in bounds:
-        from roamcheck.checker.sweeps.hunts.networks import plan_network_hunts  # slow to import
+    target: Any = question.target
+    if isinstance(question, ScopeSweep):
+        from roamcheck.checker.sweeps.scopes import plan_scopes
 
-        if extra := sorted(bounds.keys() - {"nodes"}):
-            raise UsageError(f"{extra[0]} is for the bundled protocols, and not for nodes")
-        require_one_run_per_seed(limits, losses)
-        own = {**sampling, **bounds, "properties": properties}
-        return plan_network_hunts(
-            target, expand_values(params), worlds, own.pop("seeds", None), own
-        )
-    if target is None and bounds.keys() & OVERLAP_BOUNDS:
-        if losses or sampling or examples != JobLimits().examples:
-            raise UsageError("loss, seeds, strategy, examples and steps do not apply to scopes")
-        if "regressions" in bounds:
-            raise UsageError("regressions applies only to a hunt, not to scopes")
-        return scope_plan(axes, params, max_states, bounds)
-    if extra := sorted(bounds.keys() - {*HUNT_BOUNDS, "regressions"}):
-        raise UsageError(f"{extra[0]} applies only with concurrent_moves or pending, and no target")
-    if target is None:
-        require_one_run_per_seed(limits, losses)
-        return hunt_plan(axes, params, **sampling, **bounds)
-    if bounds:
-        raise UsageError(f"{min(bounds)} applies only to a hunt, which has no target")
-    targets = [os.fspath(t) if isinstance(t, os.PathLike) else t for t in as_axis("target", target)]
-    # A loaded model or a Python one is swept over its own parameters. For scenarios, `params`
-    # instead selects protocols and network assumptions.
-    if any(isinstance(item, System) or loader.takes_params(item) for item in targets):
-        if len(targets) > 1:
-            raise UsageError("a Python or loaded model must be the only target of a sweep")
-        plan = plan_network(
-            targets[0], expand_values(params), limits=limits, worlds=worlds, properties=properties
-        )
-        return plan.at_losses(losses)
-    axes = replace(axes, **scenario_axes(params, partial(parse_radio, has_rates=bool(losses))))
-    sources = (source for item in targets for source in scenario_sources(item))
-    # Recorded with the results.
-    names = tuple(p.name if isinstance(p, Variant) else p for p in axes.protocols)
+        sizes = question.values(*SCOPE_BOUNDS)
+        return plan_scopes(axes_of(question), axis(question, "mutant"), question.max_states, sizes)
+    assert isinstance(question, SeededSweep)
+    runs = {"strategy": question.strategy, "max_steps": question.steps}
+    if isinstance(question, HuntSweep):
+        from roamcheck.checker.sweeps.hunts.plan import plan_hunts
+        from roamcheck.simulator.radio.frames import message_size
+
+        bounds = question.values(*HUNT_BOUNDS, "regressions") | runs
+        mutants = axis(question, "mutant")
+        return plan_hunts(axes_of(question), mutants, seeds_of(question), bounds, message_size)
+    if isinstance(question, ScenarioSweep):
+        return scenario_plan(question).at_losses(losses_of(question))
+    points = points_of(question)
+    worlds = axis(question, "world")
+    if isinstance(question, GraphHuntSweep):
+        from roamcheck.checker.sweeps.hunts.networks import plan_network_hunts
+
+        bounds = {"nodes": question.nodes, "properties": question.selected, **runs}
+        return plan_network_hunts(target, points, worlds, seeds_of(question), bounds)
+    assert isinstance(question, GridSweep)
+    plan = plan_network(target, points, limits_of(question), worlds, question.selected)
+    return plan.at_losses(losses_of(question))
+
+
+def scenario_plan(question: ScenarioSweep) -> Plan:
+    """The command has a plan of its own, with generated scenarios and another manifest."""
+    axes = axes_of(question)
+    limits = limits_of(question)
+    protocols = tuple(each and resolve(each) for each in axes.protocols)
+    names = tuple(each.name if isinstance(each, Variant) else each for each in protocols)
     asked = asdict(replace(axes, protocols=names)) | asdict(replace(limits, seeds=()))
     asked |= describe_seeds(limits.seeds)
-    return plan_scenarios(sources, axes, limits, asked).at_losses(losses)
+    sources = (source for item in question.asked.targets for source in scenario_sources(item))
+    return plan_scenarios(sources, replace(axes, protocols=protocols), limits, asked)
 
 
-def require_one_run_per_seed(limits: JobLimits, losses: Sequence[object]) -> None:
-    if losses or JobLimits(limits.max_states, examples=limits.examples) != JobLimits():
-        raise UsageError("loss, max_states and examples do not apply to a hunt")
+def limits_of(question: GridSweep) -> JobLimits:
+    limits = question.values("max_states", "strategy", "examples", "steps")
+    return JobLimits(seeds=seeds_of(question), max_steps=limits.pop("steps"), **limits)
 
 
-def hunt_plan(
-    axes: Axes, params: Mapping[str, object], seeds: Seeds | None = None, **bounds: object
-) -> Plan:
-    from roamcheck.checker.sweeps.hunts.plan import plan_hunts  # slow to import
-    from roamcheck.simulator.radio.frames import message_size
-
-    return plan_hunts(*axes_and_mutants(axes, params, parse_radio), seeds, bounds, message_size)
+def points_of(question: Sweep) -> list[Point]:
+    params: Any = question.params or {}
+    return expand_grid(params) if question.asked.door == COMMAND else expand_values(params)
 
 
-def scope_plan(
-    axes: Axes, params: Mapping[str, object], max_states: int | None, bounds: Mapping[str, Any]
-) -> Plan:
-    from roamcheck.checker.sweeps.scopes import parse_scope_radio, plan_scopes  # slow to import
-
-    return plan_scopes(*axes_and_mutants(axes, params, parse_scope_radio), max_states, bounds)
+def losses_of(question: Sweep) -> Sequence[Loss]:
+    losses = axis(question, "loss")
+    return parse_losses(losses) if question.asked.door == COMMAND else losses
 
 
-def axes_and_mutants(
-    axes: Axes, params: Mapping[str, object], read_radio: Callable[[str], Radio]
-) -> tuple[Axes, list[str | None]]:
-    params = dict(params)
-    mutants = as_axis("mutant", params.pop("mutant", None))
-    return replace(axes, **scenario_axes(params, read_radio)), mutants
+def axis(question: Sweep, name: str) -> tuple[Any, ...]:
+    """Return the distinct values that the user has given for an option. Raises UsageError."""
+    if isinstance(question, ProtocolAxes) and question.params and name in question.params:
+        given = as_axis(name, question.params[name])
+    else:
+        given = as_axis(name, getattr(question, name)) if name in question.asked.given else []
+    values: list[Any] = []
+    for value in given:
+        is_every = name in EVERY_VALUE and value == EVERY_VALUE[name][0]
+        values += EVERY_VALUE[name][1] if is_every else [value]
+    if name not in CHOICES:
+        return tuple(values)  # the plans drop equal configurations
+    for value in values:
+        require_choice(name, value, tuple(CHOICES[name]))
+    return tuple(dict.fromkeys(values))
 
 
-def scenario_axes(
-    params: Mapping[str, object], read_radio: Callable[[str], Radio]
-) -> dict[str, Any]:
-    """Return the fields of `Axes` that `params` sets. Raises UsageError for an unknown value."""
-    axes: dict[str, Any] = {}
-    for name, values in params.items():
-        require_choice("a parameter of a scenario", name, ("protocol", *SCENARIO_AXES, "radio"))
-        axis = tuple(as_axis(name, values))
-        # Its values, such as "silent:2", include a count, so they are parsed and not looked up.
-        if name == "radio":
-            axes["radios"] = tuple(read_radio(str(value)) for value in axis)
-            continue
-        if name == "protocol":
-            axes["protocols"] = tuple(map(resolve, axis))
-            continue
-        field, choices = SCENARIO_AXES[name]
-        for value in axis:
-            require_choice(name, value, tuple(choices))
-        axes[field] = axis
-    return axes
+def axes_of(question: ProtocolAxes) -> Axes:
+    """An axis without values keeps each scenario's own setting."""
+    known = (*AXES_IN_PARAMS, *question.values("mutant"))
+    for name in question.params or ():
+        require_choice("a parameter of a scenario", name, known)
+    axes = {name: axis(question, name) for name in CHOICES}
+    axes["worlds"] = axes.pop("world")
+    axes["protocols"] = axis(question, "protocol")
+    axes["radios"] = tuple(dict.fromkeys(radios_of(question)))
+    return Axes(
+        **{name: values for name, values in axes.items() if values},
+        reading=tuple((question.reading or {}).items()),
+        properties=tuple(question.selected),
+    )
+
+
+def radios_of(question: ProtocolAxes) -> list[Radio]:
+    texts = [str(value) for value in axis(question, "radio")]
+    if isinstance(question, ScopeSweep):
+        from roamcheck.checker.sweeps.scopes import parse_scope_radio
+
+        return [*map(parse_scope_radio, texts)]
+    if "loss" in question.asked.given:
+        return [parse_radio(text, has_rates=True) for text in texts]
+    require_integer("losses", question.losses, 1)
+    if question.losses and {*texts} <= {"reliable"}:
+        raise UsageError("--losses needs an unreliable radio; add --radio silent")
+    return [budgeted_radio(text, question.losses) for text in texts]
+
+
+class DeviationJobs:
+    """A check by deviations in this process, whose executions are the jobs of a sweep."""
+
+    def __init__(self, question: DeviationSweep) -> None:
+        self.point, *others = points_of(question)
+        worlds = axis(question, "world")
+        if others:
+            raise UsageError(f"{ONE_MODEL}; give each --set one value")
+        if len(worlds) > 1:
+            raise UsageError(f"{ONE_MODEL}; name one --world")
+        assert question.target is not None
+        self.resume = question.resume
+        self.limits = EngineOptions(deviations=question.deviations, warn_only=True)
+        self.limits.validate("tabled")
+        self.load, asked = ship_point(question.target, self.point, worlds, question.selected)
+        self.asked = {**asked, "--deviations": question.deviations}
+        self.system = self.load()
+        self.make_workers = SweepHooks.of(self.system.runtime).swept_deviations()
+
+    def run(
+        self, store: Store, progress: Listener, on_found: Listener = None
+    ) -> tuple[Result, SweptSearch]:
+        store.prepare(DEVIATIONS, self.asked, questions=1, resume=self.resume)
+        workers = self.make_workers(store, self.load)
+        result = check_system(
+            self.system,
+            options=self.limits,
+            progress=progress,
+            on_violation=on_found,
+            procedure=workers.procedure,
+        )
+        return result, workers
+
+    def verdict_table(self, store: Store, on_progress: ProgressCallback) -> pa.Table:
+        """Run the jobs, and return the one row that a grid would have for this configuration."""
+        with store.locked():
+            result, workers = self.run(store, lambda done: on_progress(done.task or DEVIATIONS))
+            if result.stats.interrupted:
+                raise KeyboardInterrupt
+            if not workers.has_failed:
+                keep_conclusion(store, result, {})
+        row = result_columns(result, result.system_json())
+        row |= {"job": CONCLUSION, "number": 0, "network": self.system.name}
+        return to_table([row | {"params": self.point, "world": self.system.world}], JOBS)
+
+
+def keep_conclusion(store: Store, result: Result, paths: dict[str, Path]) -> None:
+    conclusion = {
+        "result": result.to_json(paths),
+        "heading": [*result.heading()],
+        "rows": [*result.rows()],
+        "traces": [str(paths[name]) if name in paths else None for name in result],
+        "footer": [*result.footer()],
+        "warnings": [*map(str, result.warnings)],
+    }
+    try:
+        store_conclusion(store, json.dumps(conclusion))
+    except (FileError, OSError, SparkJobError) as error:  # the verdict stands all the same
+        LOG.warning("warning: the verdict is not stored for `report`: %s", error)
 
 
 def scenario_sources(target: object) -> Iterable[Source]:
@@ -211,33 +284,32 @@ def scenario_sources(target: object) -> Iterable[Source]:
 
 
 def sweep_to_frame(
-    plan: Plan,
+    plan: Plan | DeviationJobs,
+    question: Sweep,
     spark: SparkSession | None,
-    out: str | os.PathLike[str] | None,
-    resume: bool,
     on_progress: ProgressCallback,
 ) -> DataFrame:
-    """Run the plan on the caller's session, and return the DataFrame of its rows.
+    """Run the plan, and return its rows. Without `out`, they are cached on the executors."""
+    from roamcheck.checker.cluster.actions import spark_errors  # the command may lack PySpark
+    from roamcheck.checker.cluster.session import active_session, spark_session
+    from roamcheck.checker.sweeps.cluster_stores import CachedStore
+    from roamcheck.checker.sweeps.frames import spark_schema
 
-    The rows are stored in the folder `out`, or else cached on the executors. With `resume`, jobs
-    that are already in `out` are skipped.
-    """
-    if resume and out is None:
-        raise UsageError("resume needs a folder: name it with out=...")
     if spark is None and (spark := active_session()) is None:
         raise UsageError(
             "sweep() needs a SparkSession: pass spark=SparkSession.builder.getOrCreate()"
         )
     with spark_session(session=spark) as session:
-        if out is not None:
-            store = open_store(out, session)
-            run_sweep(plan, store, resume, on_progress)
-            with spark_errors():
-                return store.frame()
-        cache = CachedStore(session)
+        schema = JOBS if isinstance(plan, Plan) else ANSWERS
+        cache = CachedStore(session, schema)
+        store = cache if question.out is None else open_store(question.out, session, schema)
         try:
-            run_sweep(plan, cache, resume, on_progress)
-            return cache.merge()
+            if isinstance(plan, DeviationJobs):
+                table = plan.verdict_table(store, on_progress)
+                return session.createDataFrame(table, spark_schema(JOBS))
+            run_sweep(plan, store, question.resume, on_progress)
+            with spark_errors():
+                return cache.merge() if store is cache else store.frame()
         finally:
             with suppress(FileError):  # the session may have failed
                 cache.release()  # drops the cached waves, but not the merged result

@@ -99,9 +99,10 @@ def load(
         overrides = network_overrides(params, world, losses, **scenario)
         return load_network(target, params or {}).assuming(**overrides)
     from .pubsub.loading import configure_scenario
+    from .pubsub.radio import split_radio
 
     file = target if isinstance(target, str) else None
-    return configure_scenario(read_scenario(target), file, params, {**overrides, **options})
+    return configure_scenario(read_scenario(target), file, params, split_radio(overrides | options))
 
 
 def split_options(

@@ -16,6 +16,7 @@ from typing import TYPE_CHECKING, Any
 
 if TYPE_CHECKING:
     from roamcheck.app.api import check as check
+    from roamcheck.app.api import hunt as hunt
     from roamcheck.app.api import load as load
     from roamcheck.app.api import probability as probability
     from roamcheck.app.api import replay as replay
@@ -110,6 +111,7 @@ _EXPORTS = {
     "roamcheck.model.history": ("Call", "History", "Return", "linearizable"),
     "roamcheck.app.api": (
         "check",
+        "hunt",
         "load",
         "probability",
         "replay",

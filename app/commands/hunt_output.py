@@ -1,4 +1,4 @@
-"""What `search` saves and prints in either kind of hunt."""
+"""What is saved and printed in either kind of hunt."""
 
 from __future__ import annotations
 
@@ -6,27 +6,15 @@ from abc import ABC, abstractmethod
 from collections.abc import Sequence
 from dataclasses import replace
 from pathlib import Path
-from typing import Any, Generic
+from typing import Generic
 
 from roamcheck.app import report
-from roamcheck.app.options import given_options, refuse
+from roamcheck.app.options import refuse
 from roamcheck.app.results import Reporter, SavedTrace, save_traces
-from roamcheck.app.sampling_options import SearchOptions
 from roamcheck.checker.core.storage.files import FileError
-from roamcheck.checker.core.support.time_limit import TimeLimit
 from roamcheck.checker.core.traces.stored.folder import TraceFolder
 from roamcheck.checker.hunts.interface import F, FindingFiles
 from roamcheck.checker.hunts.result import SeedResult
-
-
-def search_options(options: SearchOptions, limit: TimeLimit) -> dict[str, Any]:
-    """Return the limits of a hunt, as `SeedSearch` takes them."""
-    return {
-        "seed": options["seed"],
-        "examples": options["examples"] if given_options(["examples"]) else None,
-        "seconds": limit.seconds_left,
-        "first": options["first"],
-    }
 
 
 class FindingOutput(ABC, Generic[F]):

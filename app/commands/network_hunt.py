@@ -1,60 +1,17 @@
-"""`search MODEL --nodes`: hunt a user's network, and save and print what is found."""
+"""Save and print what a hunt of a user's network finds."""
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
-from functools import partial
+from collections.abc import Sequence
 
 from roamcheck.app import report
-from roamcheck.app.options import given_options, load_options
-from roamcheck.app.results import Reporter, replay_options, trace_stem, wrap_command
-from roamcheck.app.sampling_options import SearchOptions
-from roamcheck.checker.core.results.out_of_time import in_time
-from roamcheck.checker.core.support.time_limit import TimeLimit
+from roamcheck.app.results import replay_options, trace_stem, wrap_command
 from roamcheck.checker.core.traces.stored.folder import TraceFolder
-from roamcheck.checker.core.verdicts.exit_code import ExitCode
-from roamcheck.checker.explorer.sampling.sampler import SamplingProgress
 from roamcheck.checker.hunts.interface import FindingFiles
 from roamcheck.checker.hunts.networks.findings import GraphFinding
 from roamcheck.checker.hunts.networks.hunt import link_list
-from roamcheck.checker.hunts.networks.search import GraphSearch
-from roamcheck.checker.hunts.networks.system import load_network_hunt
 
-from .hunt_output import FindingOutput, search_options
-
-
-def hunt_network(
-    reporter: Reporter,
-    options: SearchOptions,
-    progress_text: Callable[[str, SamplingProgress], str],
-    target: str,
-    params: Sequence[str],
-) -> ExitCode:
-    """Hunt one target, report the result, and return its exit code."""
-    limit = TimeLimit(options["seconds"], only_if_stalled=True)
-    with report.redirect_model_output():
-        load = partial(
-            load_network_hunt,
-            target,
-            nodes=options["nodes"],
-            properties=options["properties"],
-            strategy=options["strategy"],
-            max_steps=options["steps"] if given_options(["steps"]) else None,
-            **load_options(options, params),
-        )
-        system = limit.run(load)
-    output = GraphOutput(reporter, stops_at_first=options["first"])
-    with reporter.model_output(), report.status() as show:
-        search = partial(
-            GraphSearch,
-            system,
-            **search_options(options, limit),
-            progress=lambda progress: show(progress_text(system.name, progress)),
-            on_finding=output.announce,
-        )
-        result = in_time(limit, lambda: search().run())
-    output.finish(result)
-    return result.exit_code
+from .hunt_output import FindingOutput
 
 
 class GraphOutput(FindingOutput[GraphFinding]):

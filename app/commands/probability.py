@@ -6,20 +6,17 @@ import sys
 from collections.abc import Sequence
 from math import isnan
 from pathlib import Path
-from typing import Unpack
+from typing import Any
 
 import click
 
 from roamcheck.app import report
+from roamcheck.app.flags import ByteSize, flags_of
 from roamcheck.app.options import (
-    BOTH_WORLDS,
-    ByteSize,
-    ConfigOptions,
+    CONFIG,
     common_options,
-    config_options,
     load_target,
     set_option,
-    world_option,
 )
 from roamcheck.app.pages.probability_plot import require_plottable
 from roamcheck.app.probabilities import Probabilities
@@ -29,8 +26,12 @@ from roamcheck.checker.core.verdicts.exit_code import ExitCode, worst
 from roamcheck.checker.probability.analysis import probability_of
 from roamcheck.checker.probability.rates import parse_losses
 from roamcheck.checker.probability.result import ProbabilityTable
+from roamcheck.checker.questions.checks import Check
+from roamcheck.checker.questions.question import BOTH_WORLDS
 from roamcheck.model.worlds import WORLDS
 from roamcheck.nodes.errors import UsageError
+
+RATES_REPLACE_LOSSES = "conflicts with --loss, whose rates replace the budget of losses"
 
 
 class ProbabilityCommand(click.Command):
@@ -44,7 +45,7 @@ class ProbabilityCommand(click.Command):
 
             flag = error.option_name
             if flag == "--losses":
-                why = "conflicts with --loss, whose rates replace the budget of losses"
+                why = RATES_REPLACE_LOSSES
             elif any(flag in param.opts for param in check.params):
                 why = "is an option of `check` that `probability` does not have"
             else:
@@ -96,8 +97,7 @@ class ProbabilityCommand(click.Command):
     help="Test the search with this many steps on live objects; 0: none. Default: by model size.",
 )
 @set_option
-@world_option(BOTH_WORLDS)
-@config_options
+@flags_of(Check, "world", *CONFIG)
 @click.option(
     "--mutant",
     metavar="NAME",
@@ -116,7 +116,7 @@ def probability(
     given: tuple[str, ...],
     mutant: str | None,
     json_to: str | None,
-    **options: Unpack[ConfigOptions],
+    **options: Any,
 ) -> None:
     """Compute the probability that each property is violated, if messages are lost at random.
 
@@ -133,6 +133,8 @@ def probability(
         raise UsageError("--at-most: expected a probability from 0 to 1, got nan")
     if options["radio"] == "reliable":
         raise UsageError("--radio reliable conflicts with --loss; write --loss 0")
+    if ":" in (options["radio"] or ""):
+        raise UsageError(f"--radio {options['radio']} {RATES_REPLACE_LOSSES}")
     if plot is not None:
         if len(targets) * len(worlds) > 1:
             raise UsageError("--plot needs a single MODEL in a single world")
@@ -175,7 +177,3 @@ def print_results(
         reporter.print_heading([f"{system.world} world:"] * name_world + table.heading())
         report.table(table.columns(), table.rows())
         report.paragraphs(table.footer())
-
-
-# The rates replace the budget, so this one of the shared options does not apply.
-probability.params = [param for param in probability.params if param.name != "losses"]

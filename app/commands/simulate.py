@@ -4,27 +4,27 @@ from __future__ import annotations
 
 import sys
 from pathlib import Path
-from typing import Unpack
+from typing import Any
 
 import click
 
 from roamcheck.app import report
+from roamcheck.app.flags import flags_of
 from roamcheck.app.options import (
-    ConfigOptions,
+    CONFIG,
     common_options,
-    config_options,
     load_target,
     parse_assignments,
     refuse_target,
     reject_options,
     warn_unused,
-    world_option,
 )
 from roamcheck.app.sampling_options import SEED, Seconds, format_span
 from roamcheck.app.simulation import COLUMNS, SimulationResult, simulate_system
 from roamcheck.checker.core.storage.files import require_writable_folder
 from roamcheck.checker.core.traces.stored.folder import TraceFolder
 from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
+from roamcheck.checker.questions.question import OfModel
 from roamcheck.nodes.errors import RoamcheckError
 from roamcheck.simulator.radio.parameters import CONFIGURATIONS
 from roamcheck.simulator.timing import DEFAULT_LATENCY, Span, Timing
@@ -48,8 +48,7 @@ RADIO_OPTIONS = {
 
 @click.command(epilog="Example: roamcheck simulate child-above-parent --runs 1000 --moves 10")
 @click.argument("name", metavar="MODEL|C2|C4|C8|C16|C32")
-@world_option()
-@config_options
+@flags_of(OfModel, "world", "losses", *CONFIG)
 @click.option(
     "--set",
     "given",
@@ -143,7 +142,7 @@ def simulate(
     traces: str | None,
     log: str | None,
     json_to: str | None,
-    **options: Unpack[ConfigOptions],
+    **options: Any,
 ) -> None:
     """Simulate a MODEL with random delays, and count the runs that violate each property.
 

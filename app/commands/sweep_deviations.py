@@ -2,100 +2,54 @@
 
 from __future__ import annotations
 
-import json
 from functools import partial
 from pathlib import Path
 from typing import Any
 
-import click
-
 from roamcheck.app import report
-from roamcheck.app.options import BOTH_WORLDS, parse_assignments, refuse_target, reject_options
+from roamcheck.app.options import refuse_target
 from roamcheck.app.results import Reporter
-from roamcheck.app.sweep_options import RESUME_HINT, SweepOptions, spark_properties
-from roamcheck.checker import loader
-from roamcheck.checker.cluster.failures import SparkJobError
-from roamcheck.checker.core.check import check_system
-from roamcheck.checker.core.results.result import COLUMNS, Result
+from roamcheck.app.sweep_options import RESUME_HINT
+from roamcheck.app.sweeping import DeviationJobs, keep_conclusion
+from roamcheck.checker.core.results.result import COLUMNS
 from roamcheck.checker.core.storage.files import FileError
 from roamcheck.checker.core.storage.jsonlines import parse_object
 from roamcheck.checker.core.support.forks import WorkerDied
-from roamcheck.checker.core.support.options import EngineOptions
 from roamcheck.checker.core.support.text import plural
 from roamcheck.checker.core.verdicts.exit_code import ExitCode
-from roamcheck.checker.sweeps.answers import ANSWERS, store_conclusion, stored_conclusion
-from roamcheck.checker.sweeps.grid import Point, expand_grid
-from roamcheck.checker.sweeps.hooks import SweepHooks
-from roamcheck.checker.sweeps.networks import ship_point
+from roamcheck.checker.questions.sweeps import DeviationSweep
+from roamcheck.checker.sweeps.answers import ANSWERS, stored_conclusion
 from roamcheck.checker.sweeps.pipeline import sweep_session
 from roamcheck.checker.sweeps.storage import Store, open_store, parse_location
 from roamcheck.checker.sweeps.store import DEVIATIONS
-from roamcheck.nodes.errors import UsageError
 
 from .check import warn_if_stopped
 
-# All other options are refused, so that a new one cannot be ignored.
-APPLICABLE = {
-    *("scenarios", "deviations", "parameters", "worlds", "properties"),
-    *("out", "resume", "master", "conf", "json_to", "debug"),
-}
-ONE_MODEL = "--deviations sweeps the executions of one model"
 
-
-def sweep_deviations(
-    targets: tuple[str, ...],
-    out: str,
-    resume: bool,
-    parameters: tuple[str, ...],
-    json_to: str | None,
-    options: SweepOptions,
-) -> ExitCode:
-    if len(targets) != 1 or not loader.takes_params(targets[0]):
-        raise UsageError(f"{ONE_MODEL}; name one Python model that has a Program")
-    names = {str(param.name) for param in click.get_current_context().command.params}
-    reject_options(names - APPLICABLE, "does not apply with --deviations")
-    point, *others = expand_grid(parse_assignments(parameters, "--set"))
-    if others:
-        raise UsageError(f"{ONE_MODEL}; give each --set one value")
-    if len({*options["worlds"]}) > 1 or BOTH_WORLDS in options["worlds"]:
-        raise UsageError(f"{ONE_MODEL}; name one --world")
+def sweep_deviations(question: DeviationSweep) -> ExitCode:
+    out = str(question.out)
     location = parse_location(out)
     traces = None
     if isinstance(location, Path):
         traces = str(Path(location if out.startswith("file:") else out, "traces"))
-    reporter = Reporter(json_to, traces, tell="shortest")
-    sweep = partial(sweep_point, reporter, point, out, resume, options)
-    return reporter.for_each(targets, (), lambda target, _: sweep(target))
+    reporter = Reporter(question.json, traces, tell="shortest")
+    return reporter.answer_each(question, partial(sweep_point, reporter))
 
 
-def sweep_point(
-    reporter: Reporter, point: Point, out: str, resume: bool, options: SweepOptions, target: str
-) -> ExitCode:
-    conf = spark_properties(options["master"], options["conf"])
-    engine_options = EngineOptions(deviations=options["deviations"], warn_only=True)
+def sweep_point(reporter: Reporter, question: DeviationSweep) -> ExitCode:
+    target = str(question.target)
     with reporter.model_output():
-        load, asked = ship_point(target, point, options["worlds"], options["properties"])
-        system = load()
-    swept_search = SweepHooks.of(system.runtime).swept_deviations()
-    with sweep_session(options["master"], conf) as session:
-        store = open_store(out, session, ANSWERS)
+        jobs = DeviationJobs(question)
+    with sweep_session(question.master, question.conf or {}) as session:
+        store = open_store(str(question.out), session, ANSWERS)
         with store.locked():
-            asked = {**asked, "--deviations": options["deviations"]}
-            store.prepare(DEVIATIONS, asked, questions=1, resume=resume)
-            workers = swept_search(store, load)
             try:
-                with reporter.model_output(), report.progress(system.name) as progress:
-                    result = check_system(
-                        system,
-                        options=engine_options,
-                        progress=progress,
-                        on_violation=reporter.announce,
-                        procedure=workers.procedure,
-                    )
+                with reporter.model_output(), report.progress(jobs.system.name) as progress:
+                    result, workers = jobs.run(store, progress, reporter.announce)
             except WorkerDied as error:
                 refuse_target(target, WorkerDied(f"{error}; {RESUME_HINT}"), reporter.lines)
                 return ExitCode.UNDECIDED
-            warn_if_stopped(target, result, engine_options)
+            warn_if_stopped(target, result, jobs.limits)
             paths = reporter.record(result)
             if not reporter.lines.quiet:
                 reporter.print_result(result, paths)
@@ -109,21 +63,6 @@ def sweep_point(
             else:
                 keep_conclusion(store, result, paths)
     return ExitCode.INTERRUPTED if result.stats.interrupted else result.exit_code
-
-
-def keep_conclusion(store: Store, result: Result, paths: dict[str, Path]) -> None:
-    conclusion = {
-        "result": result.to_json(paths),
-        "heading": [*result.heading()],
-        "rows": [*result.rows()],
-        "traces": [str(paths[name]) if name in paths else None for name in result],
-        "footer": [*result.footer()],
-        "warnings": [*map(str, result.warnings)],
-    }
-    try:
-        store_conclusion(store, json.dumps(conclusion))
-    except (FileError, OSError, SparkJobError) as error:  # the verdict stands all the same
-        report.warn(f"warning: the verdict is not stored for `report`: {error}")
 
 
 def summarize_deviations(store: Store, asked: dict[str, Any]) -> dict[str, Any]:

@@ -1,78 +1,27 @@
-"""`roamcheck sweep` with sizes and no scenario: the options of a hunt, and what it prints."""
+"""What `roamcheck sweep` prints for a hunt."""
 
 from __future__ import annotations
 
 import json
 from collections import Counter
-from collections.abc import Sequence
 from typing import Any, Final
 
 from roamcheck.app import report
-from roamcheck.app.options import given_options, reject_options, warn_unused
-from roamcheck.app.sweep_options import SweepOptions
 from roamcheck.checker.core.support.text import plural
 from roamcheck.checker.core.verdicts.exit_code import ExitCode
-from roamcheck.checker.hunts.scenarios.hunt import NO_HEARTBEATS
-from roamcheck.checker.sweeps.grid import Point
-from roamcheck.checker.sweeps.hunts.plan import DEFAULT_SEEDS, plan_hunts
 from roamcheck.checker.sweeps.hunts.results import Tally, finding_files, tally, trace_file
 from roamcheck.checker.sweeps.local_store import FINDINGS, LocalStore
 from roamcheck.checker.sweeps.report.hunt_overview import never_judged_text
-from roamcheck.checker.sweeps.scenarios.jobs import Axes
 from roamcheck.checker.sweeps.schema import JobRow, Row
 from roamcheck.checker.sweeps.store import Store
 from roamcheck.checker.sweeps.sweep import Plan
-from roamcheck.nodes.errors import UsageError
-from roamcheck.simulator.radio.frames import message_size
 
-from .papers.options import reject_enumeration_bounds
 from .sweep_tables import print_hunt_tables
 
 FINDING_KEYS: Final = (
     *("outcome", "failed_property", "failed_conjunct", "cause_key", "cause_text", "cause_readings"),
     *("cause_functions", "base_outcome", "blame", "brokers", "subscribers", "moves", "steps"),
 )
-
-
-def hunt_plan(axes: Axes, options: SweepOptions) -> Plan:
-    """Return the plan for the options. Raises RoamcheckError."""
-    reject_options(["parameters"], "applies only to Python models")
-    reject_options(["examples"], "does not apply to a hunt, which has one run per seed")
-    reject_options(["filters", "events"], "needs --concurrent-moves, --pending or --enumerate")
-    reject_enumeration_bounds("brokers", "subscribers", "moves", "kinds", "overlay", "unordered")
-    if options["overlay"] == "heartbeat":
-        raise UsageError(f"--overlay: {NO_HEARTBEATS}")
-    warn_unused(["max_states"], "on a hunt, which stores no states")
-    warn_unused(["unordered"], "on a hunt, whose moves have no fixed order")
-    seeds, bounds = given_bounds(
-        options, ["brokers", "subscribers", "moves", "kinds", "regressions"]
-    )
-    with report.redirect_model_output():
-        return plan_hunts(axes, options["mutants"], seeds, bounds, message_size)
-
-
-def network_hunt_plan(
-    target: str, points: Sequence[Point], worlds: Sequence[str], options: SweepOptions
-) -> Plan:
-    """Return the plan for a Python model with `--nodes`. Raises RoamcheckError."""
-    from roamcheck.checker.sweeps.hunts.networks import plan_network_hunts
-
-    reject_options(["examples"], "does not apply to a hunt, which has one run per seed")
-    reject_options(["loss"], "does not apply to a hunt; lose messages with Network(losses=N)")
-    warn_unused(["max_states"], "on a hunt, which stores no states")
-    seeds, bounds = given_bounds(options, ["nodes", "properties"])
-    with report.redirect_model_output():
-        return plan_network_hunts(target, points, worlds, seeds, bounds)
-
-
-def given_bounds(options: SweepOptions, names: Sequence[str]) -> tuple[range, dict[str, Any]]:
-    """Return the seeds, and those options that are given. Their defaults are not a hunt's."""
-    names = [*names, "strategy"]
-    bounds = {key: value for key, value in options.items() if key in names and given_options([key])}
-    if given_options(["steps"]):
-        bounds["max_steps"] = options["steps"]
-    count = options["seeds"] if given_options(["seeds"]) else DEFAULT_SEEDS
-    return range(options["seed"], options["seed"] + count), bounds
 
 
 def print_hunt(

@@ -1,4 +1,4 @@
-"""`roamcheck sweep` with a bound on the overlap of moves: its options, and what it prints."""
+"""What `roamcheck sweep` prints for scopes."""
 
 from __future__ import annotations
 
@@ -6,35 +6,13 @@ from pathlib import Path
 from typing import Any
 
 from roamcheck.app import report
-from roamcheck.app.options import given_options, reject_options, warn_unused
-from roamcheck.app.sweep_options import SweepOptions
-from roamcheck.checker.core.support.options import SCOPE_BOUNDS
 from roamcheck.checker.core.verdicts.exit_code import ExitCode
 from roamcheck.checker.sweeps.local_store import FINDINGS, LocalStore
 from roamcheck.checker.sweeps.report import scopes
-from roamcheck.checker.sweeps.scenarios.jobs import Axes
-from roamcheck.checker.sweeps.scopes import plan_scopes
 from roamcheck.checker.sweeps.store import Store
 from roamcheck.checker.sweeps.sweep import Plan
 
-from .papers.options import reject_enumeration_bounds
 from .sweep_tables import print_scope_report, print_text
-
-NOT_SAMPLED = "does not apply with --concurrent-moves or --pending, which sample nothing"
-
-
-def scope_plan(axes: Axes, options: SweepOptions) -> Plan:
-    """Return the plan for the options. Raises RoamcheckError."""
-    reject_options(["parameters"], "applies only to Python models")
-    reject_enumeration_bounds(*SCOPE_BOUNDS, "moves", "unordered")
-    reject_options(["seeds", "seed", "strategy", "examples", "steps"], NOT_SAMPLED)
-    warn_unused(["unordered"], "with sizes, whose moves have no fixed order")
-    values: dict[str, Any] = {**options}
-    bounds = {name: values[name] for name in (*SCOPE_BOUNDS, "moves") if given_options([name])}
-    # The default is meant for searches that random ones follow. Few scopes would close within it.
-    max_states = options["max_states"] if given_options(["max_states"]) else None
-    with report.redirect_model_output():
-        return plan_scopes(axes, options["mutants"], max_states, bounds)
 
 
 def print_scopes(

@@ -13,7 +13,7 @@ from hashlib import sha256
 from itertools import count, product
 from pathlib import Path
 from types import FrameType
-from typing import TYPE_CHECKING, NoReturn, Self, TypeVar, cast
+from typing import TYPE_CHECKING, Any, NoReturn, Self, TypeVar, cast
 from warnings import catch_warnings, warn_explicit
 
 import pytest
@@ -48,10 +48,13 @@ from roamcheck.checker.core.verdicts.verdict import (
     is_outcome_decided,
 )
 from roamcheck.checker.loader import Target
+from roamcheck.checker.questions.checks import Deviations, StoresStates
+from roamcheck.checker.questions.question import LocalQuestion, Traced
+from roamcheck.checker.questions.samples import AnyHunt, GraphHunt, Hunt
 from roamcheck.model.interface import Disabled, Model, PropertyKind
 from roamcheck.nodes.errors import ReplayMismatch, RoamcheckError, RoamcheckWarning, UsageError
 
-from .engines import EngineChoice, cached_result, note_once, state_limit
+from .engines import ask, cached_result, note_once, state_limit
 from .names import BY_DEVIATIONS, DOUBTFUL, SAMPLED, TRACE
 
 if TYPE_CHECKING:
@@ -66,29 +69,41 @@ MAX_STEM_LENGTH = 150
 class ModelAssertions:
     """A model under test. Each assertion returns `self`, so that they can be chained."""
 
-    def __init__(self, item: pytest.Item, load: Callable[[], System], engine: EngineChoice) -> None:
+    def __init__(
+        self, item: pytest.Item, target: Callable[[], Target | None], options: Mapping[str, Any]
+    ) -> None:
         """Store the arguments; the model is loaded and checked only when it is first needed.
 
-        `item` is the running test. `load` returns the model, and `engine` says how to check it.
+        `item` is the running test. `target` returns the model, and `options` are the fixture's.
         """
         self._item = item
-        self._load = load
-        self._engine = engine
+        self._target = target
+        self._options = options
         self._output = HandlerOutput()
         self._breakpoints = SkippedBreakpoints()
         self.is_used = False  # a test that never uses its model fails
 
     @cached_property
+    def _question(self) -> LocalQuestion:
+        self.is_used = True
+        item = self._item
+        return call_or_fail(item, lambda: ask(item.config, self._target(), self._options))
+
+    @property
+    def _stops_at_first(self) -> bool:
+        return isinstance(self._question, Traced) and self._question.first
+
+    @cached_property
     def system(self) -> System:
         """The loaded model."""
-        self.is_used = True
-        return call_or_fail(self._item, lambda: TimeLimit(self._engine.seconds).run(self._load))
+        question = self._question
+        return call_or_fail(self._item, lambda: TimeLimit(question.seconds).run(question.load))
 
     @cached_property
     def result(self) -> Result:
         """The result, computed on first use. Bad input fails the test."""
         item = self._item
-        result = call_or_fail(item, self._check, self._engine)
+        result = call_or_fail(item, self._check, self._question)
         line = current_line(item) or (item.location[1] or 0) + 1
         for warning in result.warnings:
             text = escape_controls(f"{self.system.name}: {warning}")
@@ -127,9 +142,9 @@ class ModelAssertions:
             call_or_fail(self._item, self._replay_saved, name)
         chosen = call_or_fail(self._item, self.result.names_to_assert, *names)
         # With `first`, the violation is why the others are undecided.
-        if self._engine.first and any(self.counterexample(name) for name in chosen):
+        if self._stops_at_first and any(self.counterexample(name) for name in chosen):
             chosen = [name for name in chosen if not self.result[name].undecided]
-        elif self._engine.first:
+        elif self._stops_at_first:
             self._sample_beyond_first()
             chosen = self.result.names_to_assert(*names)  # a handler may now have raised
         return call_or_fail(self._item, self._assert, chosen, self._why_not_holds)
@@ -158,13 +173,13 @@ class ModelAssertions:
 
     @property
     def _seeks_regressions(self) -> bool:
-        return self._engine.is_hunt and "regressions" in self.system.settings()["hunt"]
+        return isinstance(self._question, Hunt) and self._question.regressions
 
     def counts(self, **expected: int) -> Self:
         """Assert the numbers of `states`, `transitions` or `quiescent` states, or the `depth`."""
         if self.result.stats.sampling is not None:
             fail(self._item, "counts(...) needs an exhaustive engine, not engine='search'")
-        if self._engine.deviations is not None:
+        if isinstance(self._question, Deviations):
             fail(self._item, "counts(...) needs a search of states; leave out deviations=")
         if self.result.failure is not None:
             self.holds()  # reports the exception
@@ -203,10 +218,10 @@ class ModelAssertions:
             with output_shown(), self._breakpoints.expected():
                 yield
 
-    def _check(self, engine: EngineChoice) -> Result:
+    def _check(self, question: LocalQuestion) -> Result:
         system = self.system  # what the model prints while it is loaded is not hidden
         with self._muted():
-            return cached_result(self._item.config, system, engine)
+            return cached_result(self._item.config, system, question)
 
     def _sample_beyond_first(self) -> None:
         """Sample all runs after all, if `first` has stopped at a violation of another property.
@@ -215,7 +230,8 @@ class ModelAssertions:
         """
         sampling = self.result.stats.sampling
         if sampling is not None and sampling.first and self.result.exit_code is ExitCode.VIOLATED:
-            self._engine = replace(self._engine, first=False)
+            assert isinstance(self._question, Traced)
+            self._question = replace(self._question, first=False)
             del self.result
 
     def _why_stopped(self) -> list[str]:
@@ -227,9 +243,9 @@ class ModelAssertions:
             return [f"the search stopped at seconds={stats.time_limit:g}"]
         model = self.result.model
         traces = self.result.traces
-        if self._engine.first and model is not None and is_outcome_decided(model, traces):
+        if self._stops_at_first and model is not None and is_outcome_decided(model, traces):
             return [f"first=True stopped the search at the trace of {', '.join(traces)}"]
-        limit = state_limit(self._item.config, self.system, self._engine)
+        limit = state_limit(self.system, self._question)
         if limit is None or stats.states < limit:
             return []
         lines = [
@@ -250,9 +266,9 @@ class ModelAssertions:
 
     def _unreduced(self) -> Result:
         """Return the result without reductions, which alter counts and trace lengths."""
-        if not self.result.stats.reductions:
+        if not self.result.stats.reductions or not isinstance(self._question, StoresStates):
             return self.result
-        return self._check(replace(self._engine, reduce=False))
+        return self._check(replace(self._question, reduce=False))
 
     def _why_not_holds(self, name: str) -> str | None:
         """Return why `holds` fails, or None. Under sampling, an unrefuted property passes."""
@@ -279,13 +295,13 @@ class ModelAssertions:
         Other sampled tests than hunts with `nodes` have passed in strict mode in earlier releases.
         """
         config = self._item.config
-        is_strict = self._engine.is_strict(config)
+        is_strict = isinstance(self._question, AnyHunt) and self._question.strict
         caveat = next((text for text in self.result.warnings if isinstance(text, Caveat)), None)
-        if caveat is not None and self._engine.has_nodes:
+        if caveat is not None and isinstance(self._question, GraphHunt):
             if is_strict:
                 return f"{name} is unknown, and was expected to hold: strict: {caveat}"
             self._item.user_properties.append((DOUBTFUL, name))
-        elif caveat is not None and self._engine.is_hunt and is_strict:
+        elif caveat is not None and is_strict:
             text = "strict mode does not fail a hunt with brokers=, so read its warnings"
             note_once(config, f"{self._item.nodeid}: {text}")
         self._item.user_properties.append((SAMPLED, name))

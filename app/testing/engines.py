@@ -1,73 +1,50 @@
-"""Choose the engine for a test, run it, and cache the results."""
+"""Put a test's question, answer it, and cache the results."""
 
 from __future__ import annotations
 
 import logging
-from collections.abc import Hashable
+from collections.abc import Hashable, Mapping
 from contextlib import nullcontext
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from typing import Any
 from warnings import WarningMessage, warn
 
 import pytest
 
-from roamcheck.app import api
-from roamcheck.app.engines import engine_named
-from roamcheck.checker.core.check import check_system
-from roamcheck.checker.core.networks.loading import without_unset
-from roamcheck.checker.core.results.out_of_time import in_time
 from roamcheck.checker.core.results.result import Result
-from roamcheck.checker.core.support.options import EngineOptions, require_choice
-from roamcheck.checker.core.support.time_limit import TimeLimit
 from roamcheck.checker.core.system.system import System
+from roamcheck.checker.loader import Target
+from roamcheck.checker.questions.asking import question_from
+from roamcheck.checker.questions.checks import StoresStates
+from roamcheck.checker.questions.entries import FIXTURE
+from roamcheck.checker.questions.question import PYTEST, LocalQuestion, OfModel
 from roamcheck.nodes.errors import ReplayMismatch, UsageError
 
+from .names import suite_flag
+
 LOG = logging.getLogger("roamcheck")
-ENGINES = ("tabled", "reference", "spark", "search")
-SAMPLING_KEYWORDS = ("examples", "steps", "seed")
 MAX_STATES_IF_UNBOUNDED = 1_000_000  # for models whose state space may be infinite
 MAX_CACHED = 64
 RESULTS = pytest.StashKey[dict[Hashable, Result]]()
 WARNED = pytest.StashKey[set[str]]()
-# These count as engines in the table below.
-DEVIATIONS = "deviations"
-HUNT = "hunt"
-ENGINES_BY_FLAG = {
-    "--roamcheck-examples": ("search", HUNT),
-    "--roamcheck-seed": ("search", HUNT),
-    "--roamcheck-max-states": ("tabled", "reference", "spark"),
-    "--roamcheck-strict": ("tabled", "reference", "spark", DEVIATIONS, HUNT),
-    "--roamcheck-debug": ("tabled", DEVIATIONS),
-}
 
 
-@dataclass(frozen=True, slots=True)
-class EngineChoice:
-    """What a test requests. The `--roamcheck-*` options fill in what is None."""
-
-    engine: str | None = None
-    max_states: int | None = None
-    debug: bool | None = None
-    reduce: bool = True
-    strict: bool | None = None
-    audit: int | None = None
-    first: bool = False
-    deviations: int | None = None
-    workers: int | None = None
-    seconds: float | None = None
-    # For the engine "search".
-    examples: int | None = None
-    steps: int | None = None
-    seed: int | None = None
-    is_hunt: bool = False
-    has_scopes: bool = False
-    has_nodes: bool = False  # a hunt of the user's own network
-
-    def is_strict(self, config: pytest.Config) -> bool:
-        return bool(config.option.roamcheck_strict if self.strict is None else self.strict)
+def suite_defaults(config: pytest.Config) -> dict[str, Any]:
+    """Return the `--roamcheck-*` options that are given, and that are options of a question."""
+    flags = {name: getattr(config.option, f"roamcheck_{name}", None) for name in FIXTURE.options()}
+    return {
+        name: value for name, value in flags.items() if value is not None and value is not False
+    }
 
 
-def cached_result(config: pytest.Config, system: System, choice: EngineChoice) -> Result:
+def ask(config: pytest.Config, target: Target | None, options: Mapping[str, Any]) -> LocalQuestion:
+    targets = [] if target is None else [target]
+    question = question_from(FIXTURE, targets, options, suite_defaults(config))
+    assert isinstance(question, LocalQuestion)
+    return question
+
+
+def cached_result(config: pytest.Config, system: System, question: LocalQuestion) -> Result:
     """Return the result, reusing it across the tests of a process if the sources are known."""
     if (why := system.why_not_applicable()) is not None:
         raise UsageError(f"{system.name} does not apply to this protocol: {why}")
@@ -76,11 +53,16 @@ def cached_result(config: pytest.Config, system: System, choice: EngineChoice) -
     # Python code can depend on more than its sources, for example on a monkeypatched value.
     # Only scenarios are cached: they are the models without a `required_target`.
     is_cacheable = digest is not None and system.trace_files.required_target is None
-    key = digest, system.selected, choice
+    in_digest = OfModel.options(PYTEST).keys() - {"seconds"}
+    options = question.values(*(name for name in question.options(PYTEST) if name not in in_digest))
+    key = digest, system.selected, repr(options)
+    warn_about_options(config, question)
     if key in results:
         return results[key]
     show_log(config)
-    result = run_engine(config, system, choice)
+    if isinstance(question, StoresStates):
+        question = replace(question, max_states=state_limit(system, question))
+    result = question.examine(system, question.time_limit())
     # The engine caught Ctrl-C, which must end the pytest session too.
     if result.stats.interrupted:
         raise KeyboardInterrupt
@@ -93,96 +75,22 @@ def cached_result(config: pytest.Config, system: System, choice: EngineChoice) -
     return result
 
 
-def run_engine(config: pytest.Config, system: System, choice: EngineChoice) -> Result:
-    """Check or sample the system with the test's choices, or else the command line's."""
-    defaults = config.option
-    # Deviations or scopes say how the test is checked, whatever the command line says.
-    usual = (
-        defaults.roamcheck_engine if choice.deviations is None and not choice.has_scopes else None
-    )
-    engine = "search" if choice.is_hunt else choice.engine or usual or "tabled"
-    require_choice("engine", engine, ENGINES)
-    if choice.deviations is not None and engine != "tabled":
-        raise UsageError(f"deviations= cannot be combined with {engine=}; remove one of them")
-    kind = HUNT if choice.is_hunt else engine if choice.deviations is None else DEVIATIONS
-    warn_unused_flags(config, kind)
-    where = "on a hunt" if choice.is_hunt else f"with {engine=}"
-    if choice.debug and engine != "tabled":
-        warn(f"roamcheck: debug has no effect {where}", stacklevel=2)
-    sampling = without_unset({name: getattr(choice, name) for name in SAMPLING_KEYWORDS})
-    if engine == "search":
-        for name in ("max_states", "strict", "audit", "workers"):
-            if getattr(choice, name) and not (name == "strict" and choice.has_nodes):
-                warn(f"roamcheck: {name} has no effect {where}", stacklevel=2)
-        flags = {"examples": defaults.roamcheck_examples, "seed": defaults.roamcheck_seed}
-        keywords = without_unset(flags) | sampling
-        search = run_hunt if choice.is_hunt else api.search
-        return search(system, first=choice.first, seconds=choice.seconds, **keywords)
-    for name in sampling:
-        warn(f"roamcheck: {name} has no effect with engine={engine!r}", stacklevel=2)
-    debug = engine == "tabled" and (
-        defaults.roamcheck_debug if choice.debug is None else choice.debug
-    )
-    options = EngineOptions(
-        max_states=state_limit(config, system, choice),
-        first=choice.first,
-        reduce=choice.reduce,
-        debug=debug,
-        strict=choice.is_strict(config),
-        audit=choice.audit,
-        deviations=choice.deviations,
-        workers=1 if choice.workers is None else choice.workers,
-        seconds=choice.seconds,
-        warn_only=True,
-    )
-    if choice.has_scopes:
-        return run_closure(system, replace(options, debug=bool(choice.debug)))
-    return check_system(system, engine_named(engine, options), options)
-
-
-def run_closure(system: System, options: EngineOptions) -> Result:
-    from roamcheck.checker.scopes.check import check_scopes
-    from roamcheck.checker.scopes.scopes import ScopesSystem
-
-    assert isinstance(system, ScopesSystem)
-    return check_scopes(system, options)
-
-
-def run_hunt(system: System, **sampling: Any) -> Result:
-    from roamcheck.checker.hunts.scenarios.system import HuntSystem
-    from roamcheck.checker.scopes import ladder
-
-    sampling.pop("steps", None)  # one of the system's bounds
-    limit = TimeLimit(sampling["seconds"], only_if_stalled=True)
-    if isinstance(system, HuntSystem):
-        return in_time(limit, lambda: ladder.run_hunt(system, **sampling))
-    from roamcheck.checker.hunts.networks.search import GraphSearch
-    from roamcheck.checker.hunts.networks.system import GraphSystem
-
-    assert isinstance(system, GraphSystem)
-    return in_time(limit, lambda: GraphSearch(system, **sampling).run())
-
-
-def state_limit(config: pytest.Config, system: System, choice: EngineChoice) -> int | None:
+def state_limit(system: System, question: LocalQuestion) -> int | None:
     """Return the number of states at which an exhaustive search stops, if there is one."""
-    if choice.deviations is not None:
-        return choice.max_states  # which is refused, unlike a default
-    limit = config.option.roamcheck_max_states if choice.max_states is None else choice.max_states
+    if not isinstance(question, StoresStates):
+        return None
     # Only a model whose state space may be infinite has a default limit.
-    if limit is None and system.default_max_states is not None:
+    if question.max_states is None and system.default_max_states is not None:
         return MAX_STATES_IF_UNBOUNDED
-    return limit
+    return question.max_states
 
 
-def warn_unused_flags(config: pytest.Config, engine: str) -> None:
-    """Note each flag that was given, and that `engine` does not have."""
-    names = {HUNT: "hunts", DEVIATIONS: "tests with deviations="}
-    tests = names.get(engine, f"tests with {engine=}")
-    for flag, engines in ENGINES_BY_FLAG.items():
-        value = config.getoption(flag)
-        # None and False mean that the flag was not given. A seed of 0 was given.
-        if value is not None and value is not False and engine not in engines:
-            note_once(config, f"{flag} has no effect on {tests}")
+def warn_about_options(config: pytest.Config, question: LocalQuestion) -> None:
+    for text in question.asked.warnings:
+        warn(f"roamcheck: {text}", stacklevel=2)
+    for name in question.asked.unused_defaults:
+        if name != "engine":  # which is only for the tests that have a choice
+            note_once(config, f"{suite_flag(name)} has no effect on {question.subject}")
 
 
 def note_once(config: pytest.Config, text: str) -> None:

@@ -11,38 +11,14 @@ from warnings import warn
 
 import pytest
 
-from roamcheck.app import api
 from roamcheck.checker.core.results.result import PropertyName
-from roamcheck.checker.core.support.options import HUNT_BOUNDS, OVERLAP_BOUNDS, SCOPE_BOUNDS
-from roamcheck.checker.core.system.system import System
-from roamcheck.checker.loader import LOAD_OPTIONS, Target
+from roamcheck.checker.loader import Target
+from roamcheck.checker.questions.entries import FIXTURE
 from roamcheck.model.interface import Model
-from roamcheck.nodes.errors import UsageError
 
 from .assertions import LogAssertions, ModelAssertions, fail
-from .engines import SAMPLING_KEYWORDS, EngineChoice
 
-CHECK_KEYWORDS = (
-    "seconds",
-    "max_states",
-    "first",
-    "debug",
-    "strict",
-    "audit",
-    "deviations",
-    "workers",
-)
-ENGINE_KEYWORDS = ("engine", *CHECK_KEYWORDS, *SAMPLING_KEYWORDS)
-SIZE_KEYWORDS = tuple(dict.fromkeys((*HUNT_BOUNDS, *SCOPE_BOUNDS)))
-KEYWORDS = (
-    "scenario",
-    *LOAD_OPTIONS,
-    "properties",
-    *ENGINE_KEYWORDS,
-    *SIZE_KEYWORDS,
-    "regressions",
-    "nodes",
-)
+KEYWORDS = ("scenario", *FIXTURE.options())
 EXPECTATIONS = ("holds", "violated", "within")
 
 
@@ -67,79 +43,28 @@ class Checker:
 
         Args:
             scenario: The model, as `load` takes it. A file beside the test comes first.
-            **options: The keywords of `load`, and those below.
-
-        Keyword Args:
-            properties (Sequence[PropertyName]): The properties to check. By default, all.
-            engine (str): "tabled", "reference", "spark", or "search", which only samples.
-            max_states (int): Stop after this many states. An assertion on an undecided property
-                fails.
-            seconds (float): The time limit. Loading and checking get that time each.
-            first (bool): Stop at the first violation.
-            strict (bool): Fail `holds` if it is vacuous, or a warning says that it may be wrong.
-            audit (int): As in `EngineOptions`.
-            debug (bool): As in `EngineOptions`.
-            deviations (int): For programs: explore the executions with up to this many deviations.
-            workers (int): How many processes explore the deviations.
-            examples (int): How many runs a search or hunt samples.
-            steps (int): The most steps of one such run.
-            seed (int): The seed of its random choices.
+            **options: Those of `check`, `search` and `hunt`, such as `params` and `max_states`.
+                `engine="search"` samples runs. Loading and checking get `seconds` each.
         """
         require_keywords(self._item, "roamcheck(…)", options, KEYWORDS)
         options = marker_options(self._item) | options
         if scenario is not None:
             options["scenario"] = scenario
-        has_scopes = any(options.get(key) is not None for key in OVERLAP_BOUNDS)
-        is_hunt = not has_scopes and any(options.get(key) is not None for key in SIZE_KEYWORDS)
-        if options.get("regressions") and not is_hunt:
-            fail(self._item, 'regressions=True applies only to a hunt, such as brokers="2-32"')
-        choices = {key: options[key] for key in ENGINE_KEYWORDS if key in options}
-        load = scopes_system if has_scopes else hunt_system if is_hunt else self._load
-        has_nodes = options.get("nodes") is not None
-        if has_nodes:
-            load = self._load_hunt
-            is_hunt = True
-            has_scopes = False
-        engine = EngineChoice(
-            **choices, is_hunt=is_hunt, has_scopes=has_scopes, has_nodes=has_nodes
-        )
-        assertions = ModelAssertions(self._item, partial(load, options), engine)
+        asked = {name: value for name, value in options.items() if name not in EXPECTATIONS}
+        target = partial(self._locate, asked.pop("scenario", None))
+        assertions = ModelAssertions(self._item, target, asked)
         self.created.append(assertions)
         return assertions
 
     network = __call__
 
-    def _target(self, options: Mapping[str, Any]) -> Any:
-        """Return the model that the keyword "scenario" gives."""
-        target = options.get("scenario")
-        if target is None:
-            raise UsageError("missing model: pass a Network, a file or a bundled scenario's name")
+    def _locate(self, target: Target | None) -> Target | None:
         if isinstance(target, str | os.PathLike):  # a file beside the test comes first
             beside = self._item.path.parent / target
             # A target may be FILE.py:NAME. One without a suffix names a bundled scenario.
             if beside.suffix and beside.with_name(beside.name.partition(":")[0]).is_file():
                 target = beside
         return target
-
-    def _load_hunt(self, options: Mapping[str, Any]) -> System:
-        from roamcheck.checker.hunts.networks.system import load_network_hunt
-
-        if others := [key for key in (*SIZE_KEYWORDS, "regressions") if options.get(key)]:
-            raise UsageError(f"{others[0]} is for the bundled protocols, and not for nodes=")
-        require_sampling(options)
-        return load_network_hunt(
-            self._target(options),
-            nodes=options["nodes"],
-            properties=api.property_names(options.get("properties") or ()),
-            max_steps=options.get("steps"),
-            **{key: options[key] for key in LOAD_OPTIONS if key in options},
-        )
-
-    def _load(self, options: Mapping[str, Any]) -> System:
-        """Load the model, restricted to any "properties"."""
-        target = self._target(options)
-        system = api.load(target, **{key: options[key] for key in LOAD_OPTIONS if key in options})
-        return api.load_selected(system, options.get("properties") or ())
 
     def log(self, folder: str | os.PathLike[str], of: Target | None = None) -> LogAssertions:
         """Return the assertions for the logs in `folder`; `of` is their model."""
@@ -166,47 +91,8 @@ class Checker:
         return ModelAssertions(
             self._item,
             partial(system_of, model),
-            EngineChoice(engine, max_states, debug, reduce=False),
+            {"engine": engine, "max_states": max_states, "debug": debug, "reduce": False},
         )
-
-
-def scopes_system(options: Mapping[str, Any]) -> System:
-    from roamcheck.checker.scopes.scopes import load_scopes
-
-    if options.get("scenario") is not None:
-        raise UsageError(
-            "concurrent_moves and pending take brokers=, and no model; for a network of your own,"
-            " write Network(concurrent_moves=...)"
-        )
-    if options.get("engine") not in (None, "tabled"):
-        raise UsageError(f"every small network is checked; leave out engine={options['engine']!r}")
-    return load_scopes(
-        properties=api.property_names(options.get("properties") or ()),
-        **{key: options[key] for key in (*SIZE_KEYWORDS, *LOAD_OPTIONS) if key in options},
-    )
-
-
-def require_sampling(options: Mapping[str, Any]) -> None:
-    if options.get("engine") not in (None, "search"):
-        raise UsageError(f"a hunt only samples runs; leave out engine={options['engine']!r}")
-
-
-def hunt_system(options: Mapping[str, Any]) -> System:
-    from roamcheck.checker.hunts.scenarios.system import load_hunt
-
-    if options.get("scenario") is not None:
-        raise UsageError(f"{', '.join(HUNT_BOUNDS)} are for a hunt, which takes no model")
-    if any(options.get(key) is not None for key in ("filters", "events")):
-        raise UsageError(
-            "filters and events need concurrent_moves= or pending=; a hunt has neither"
-        )
-    require_sampling(options)
-    return load_hunt(
-        properties=api.property_names(options.get("properties") or ()),
-        max_steps=options.get("steps"),
-        regressions=options.get("regressions", False),
-        **{key: options[key] for key in (*HUNT_BOUNDS, *LOAD_OPTIONS) if key in options},
-    )
 
 
 def require_keywords(

@@ -7,3 +7,7 @@ TRACE = "roamcheck-trace"  # the path of a saved trace
 DOUBTFUL = "roamcheck-doubtful"  # a property that holds, but not in strict mode
 BY_DEVIATIONS = "roamcheck-deviations"  # a property, and the executions in which it holds
 SAMPLED = "roamcheck-sampled"  # a property that sampling neither refuted nor proved
+
+
+def suite_flag(option: str) -> str:
+    return f"--roamcheck-{option.replace('_', '-')}"

@@ -24,7 +24,10 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from .names import BY_DEVIATIONS, DOUBTFUL, SAMPLED, TRACE
+from roamcheck.checker.questions.entries import FIXTURE
+from roamcheck.checker.questions.question import SWITCH, Option
+
+from .names import BY_DEVIATIONS, DOUBTFUL, SAMPLED, TRACE, suite_flag
 
 if TYPE_CHECKING:
     from .assertions import ModelAssertions
@@ -49,31 +52,10 @@ def pytest_addoption(parser: pytest.Parser) -> None:
         choices=("tabled", "reference", "spark", "search"),
         help="The engine for tests that do not choose one (default: tabled).",
     )
-    group.addoption(
-        "--roamcheck-examples",
-        type=positive_int,
-        metavar="N",
-        help="How many executions the search engine samples.",
-    )
-    group.addoption(
-        "--roamcheck-seed", type=int, metavar="N", help="The random seed of the search engine."
-    )
-    group.addoption(
-        "--roamcheck-max-states",
-        type=positive_int,
-        metavar="N",
-        help="Stop after N states; an assertion about an undecided property fails.",
-    )
-    group.addoption(
-        "--roamcheck-strict",
-        action="store_true",
-        help="Fail holds() if a result is vacuous, or a warning says that it may be wrong.",
-    )
-    group.addoption(
-        "--roamcheck-debug",
-        action="store_true",
-        help="Validate each step against its declared footprint (tabled engine; slow).",
-    )
+    texts = FIXTURE.help()
+    for name, about in FIXTURE.options().items():
+        if about.for_suite:
+            group.addoption(suite_flag(name), help=texts[name], **argument_settings(about))
     group.addoption(
         "--roamcheck-traces",
         metavar="DIR",
@@ -92,6 +74,15 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     )
 
 
+def argument_settings(about: Option) -> dict[str, Any]:
+    if about.form == SWITCH:
+        return {"action": "store_true"}
+    if isinstance(about.form, tuple):
+        return {"choices": about.form}
+    types = {"N": positive_int if about.least else int, "K": int, "S": float}
+    return {"type": types.get(about.form, str), "metavar": about.form}
+
+
 def positive_int(text: str) -> int:
     if int(text) < 1:
         raise ValueError(text)
@@ -100,13 +91,9 @@ def positive_int(text: str) -> int:
 
 def pytest_configure(config: pytest.Config) -> None:
     """Register the marker, and make the trace folder absolute before xdist workers start."""
-    text = (
-        "check a model and assert its verdicts; keywords: scenario, protocol, readings, reading,"
-        " world, assumptions, losses, repeats, properties, strict, audit, first,"
-        " deviations, workers, examples, steps, seed,"
-    )
+    keywords = ", ".join(["scenario", "holds", "violated", "within", *FIXTURE.options()])
     config.addinivalue_line(
-        "markers", f"roamcheck(...): {text} holds, violated, within, engine, max_states, debug"
+        "markers", f"roamcheck(...): check a model and assert its verdicts; keywords: {keywords}"
     )
     if config.option.roamcheck_pages and config.option.roamcheck_traces is None:
         config.option.roamcheck_traces = "roamcheck-traces"

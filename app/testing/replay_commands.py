@@ -20,8 +20,10 @@ from roamcheck.checker.core.networks.loading import split_target
 from roamcheck.checker.core.networks.system import NetworkSystem
 from roamcheck.checker.core.system.system import System
 
+from .engines import suite_defaults
+from .names import suite_flag
+
 SPARE_FOLDER = pytest.StashKey[Path]()
-SEARCH_OPTIONS = ("engine", "examples", "seed", "max_states")
 
 
 def spare_folder(config: pytest.Config) -> Path:
@@ -76,9 +78,8 @@ def pytest_words(item: pytest.Item, path: Path) -> list[str]:
     words = [f"{item.path}{separator}{name}", "-s", f"--roamcheck-traces={path.parent}"]
     if config.inipath is None:  # the trace is named after the test's path from there
         words.append(f"--rootdir={config.rootpath}")
-    for option in SEARCH_OPTIONS:
-        if (value := getattr(config.option, f"roamcheck_{option}")) is not None:
-            words.append(f"--roamcheck-{option.replace('_', '-')}={value}")
+    for option, value in suite_defaults(config).items():
+        words.append(suite_flag(option) if value is True else f"{suite_flag(option)}={value}")
     # `python -m` has also made the modules of the working directory importable.
     is_module = Path(sys.argv[0]).name == "__main__.py"
     return [*([sys.executable, "-m", "pytest"] if is_module else program("pytest")), *words]

@@ -21,7 +21,6 @@ from roamcheck.nodes.errors import RoamcheckError, UsageError
 from roamcheck.spec.properties import PROPERTIES, is_required
 
 from .assertions import ModelAssertions, fail
-from .engines import EngineChoice
 
 
 class ScenarioFile(pytest.File):
@@ -87,7 +86,7 @@ class ScenarioItem(pytest.Item):
 
     def runtest(self) -> None:
         """Assert the expected verdict. A failure says so if the ideal world would meet it."""
-        assertions = ModelAssertions(self, self.load, EngineChoice())
+        assertions = ModelAssertions(self, self.load, {})
         expected = self.expected
         try:
             if expected.violated:
@@ -110,7 +109,7 @@ class ScenarioItem(pytest.Item):
 
     def is_met_in_ideal_world(self) -> bool:
         """Return whether the verdict is as expected if both ends detect a disconnect at once."""
-        result = ModelAssertions(self, partial(self.load, world="ideal"), EngineChoice()).result
+        result = ModelAssertions(self, partial(self.load, world="ideal"), {}).result
         name = self.expected.property
         within = self.expected.within
         if name not in result.properties:

@@ -1,8 +1,10 @@
-"""The value of `--radio` in `search` and `sweep`, which may include a budget of losses."""
+"""The value of `--radio`, which may include a budget of losses."""
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from dataclasses import dataclass
+from typing import Any
 
 from roamcheck.model.worlds import ASSUMPTIONS
 from roamcheck.nodes.errors import UsageError
@@ -38,3 +40,20 @@ def parse_radio(text: str, has_rates: bool = False) -> Radio:
             " is the maximum number of lost messages"
         )
     return Radio(kind, int(number))
+
+
+def budgeted_radio(text: str, losses: int | None) -> Radio:
+    """Return the radio for either spelling: "silent:2", or "silent" with 2 `losses`."""
+    radio = parse_radio(text)
+    if radio.losses and losses not in (None, radio.losses):
+        raise UsageError(f"--radio {text} contradicts --losses {losses}")
+    return Radio(radio.kind, losses) if radio.losses is None else radio
+
+
+def split_radio(keywords: dict[str, Any]) -> dict[str, Any]:
+    """Return the keywords of `load`, with the N of a radio "silent:N" as their `losses`."""
+    assumptions = keywords.get("assumptions")
+    if not isinstance(assumptions, Mapping) or ":" not in str(assumptions.get("radio")):
+        return keywords
+    radio = budgeted_radio(str(assumptions["radio"]), keywords.get("losses"))
+    return keywords | {"assumptions": {**assumptions, "radio": radio.kind}, "losses": radio.losses}

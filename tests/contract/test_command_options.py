@@ -105,7 +105,7 @@ FORMS = [
             ENGINE: TUNING,
             SPARK_ENGINE: SPARK,
             f"{CHECKER}.core.check.Check": "strict audit",
-            f"{COMMAND}.check.TimeLimit": "seconds",
+            f"{CHECKER}.core.support.time_limit.TimeLimit": "seconds",
         },
         needs={"--checkpoint saved": "resume", "--json -": "engine"},
         scenario={
@@ -142,12 +142,12 @@ FORMS = [
         f" losses repeats periods audit deviations {SPARK}",
         warned="unordered at-most yes",
         reaches={
-            f"{COMMAND}.papers.scopes.load_scopes": (
+            f"{CHECKER}.scopes.scopes.load_scopes": (
                 f"{SCENARIO_ONLY} world property brokers subscribers filters events kinds {OVERLAP}"
             ),
-            f"{COMMAND}.papers.scopes.check_scopes": "workers no-reduction without max-memory strict",
+            f"{CHECKER}.scopes.check.check_scopes": "workers no-reduction without max-memory strict",
             f"{COMMAND}.papers.scopes.HuntOutput": "first",
-            f"{COMMAND}.papers.scopes.TimeLimit": "seconds",
+            f"{CHECKER}.core.support.time_limit.TimeLimit": "seconds",
             f"{COMMAND}.papers.scopes.check_sizes": "debug",
         },
         slow=True,
@@ -165,7 +165,7 @@ FORMS = [
         "search --brokers 2 --strategy swarm --examples 3",
         refused="cost regressions guide reach set budget periods nodes",
         warned="database no-targets compare",
-        reaches={f"{COMMAND}.papers.hunt.run_hunt": "seconds first"},
+        reaches={f"{CHECKER}.scopes.ladder.run_hunt": "seconds first"},
         needs={**LOSSY, "--examples 500 --first": "traces tell"},
         values="--client-links instant",
         slow=True,
@@ -176,7 +176,7 @@ FORMS = [
         refused=f"{SCENARIO_ONLY} brokers subscribers moves kinds cost regressions guide reach"
         " generate budget",
         warned="database no-targets compare",
-        reaches={f"{COMMAND}.network_hunt.GraphSearch": "seconds first"},
+        reaches={f"{CHECKER}.hunts.networks.search.GraphSearch": "seconds first"},
         needs={"--set forgets=True --nodes 4 --examples 50 --first": "traces tell"},
         values="--set at_most=2 --property in_step",
         slow=True,
@@ -412,7 +412,7 @@ def is_slow(form, name):
 def cases():
     for form in FORMS:
         for param in command_of(form).params:
-            if isinstance(param, click.Option):
+            if isinstance(param, click.Option) and not param.is_eager:
                 name = param.opts[0].removeprefix("--")
                 label = "-".join([*re.findall(r"\w+", form.line)[:3], form.kind, name])
                 yield pytest.param(

@@ -82,6 +82,7 @@ FEATURES = {
     "logs": {"explorer"},
     "proofs": {"explorer", "loader", "pubsub"},
     "spark": {"cluster", "loader"},
+    "questions": {"explorer", "hunts", "loader", "probability", "pubsub", "scopes", "spark"},
     "sweeps": {
         "cluster",
         "explorer",

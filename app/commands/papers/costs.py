@@ -5,19 +5,20 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any
 
 from roamcheck.app import report
-from roamcheck.app.options import CheckOptions, to_config
+from roamcheck.app.options import to_config
 from roamcheck.checker.loader import read_scenario
+from roamcheck.checker.questions.checks import Check
 
 if TYPE_CHECKING:
     from roamcheck.checker.pubsub.config import ScenarioConfig
     from roamcheck.checker.pubsub.costs import Cost
 
 
-def countable_config(target: str, options: CheckOptions) -> ScenarioConfig:
+def countable_config(target: str, question: Check) -> ScenarioConfig:
     """Return the target's configuration, or refuse it if its messages cannot be counted."""
     from roamcheck.checker.pubsub.costs import require_countable_messages
 
-    config = to_config(read_scenario(target), options)
+    config = to_config(read_scenario(target), question)
     require_countable_messages(config)
     return config
 

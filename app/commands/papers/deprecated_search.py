@@ -3,18 +3,18 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from dataclasses import replace
 from functools import partial
 from random import Random
 
 from roamcheck.app import api, report
-from roamcheck.app.options import given_options, load_target, reject_options
-from roamcheck.app.sampling_options import SearchOptions
 from roamcheck.checker.core.storage.files import write_text
 from roamcheck.checker.core.traces.stored.folder import TraceFolder
 from roamcheck.checker.explorer.enumeration.space import EnumerationBounds, ScenarioSize
 from roamcheck.checker.explorer.sampling import search
 from roamcheck.checker.pubsub.config import split_protocol
 from roamcheck.checker.pubsub.random_scenarios import GenerationLimits, draw_scenario
+from roamcheck.checker.questions.samples import Generation
 from roamcheck.model.scenario import Scenario, to_toml
 from roamcheck.model.scenario.serializer import as_json_output
 from roamcheck.nodes.errors import UsageError
@@ -24,11 +24,11 @@ from . import generation
 from .enumerate import parse_kinds
 
 
-def upper_bounds(options: SearchOptions) -> tuple[int, int]:
+def upper_bounds(question: Generation) -> tuple[int, int]:
     """Return the most brokers and subscribers. Unlike a hunt, this takes no ranges."""
     return (
-        single_size("--brokers", options["brokers"], default=4, allowed=range(2, 13)),
-        single_size("--subscribers", options["subscribers"], default=1, allowed=range(1, 7)),
+        single_size("--brokers", question.brokers, default=4, allowed=range(2, 13)),
+        single_size("--subscribers", question.subscribers, default=1, allowed=range(1, 7)),
     )
 
 
@@ -43,44 +43,42 @@ def single_size(flag: str, sizes: range | None, default: int, allowed: range) ->
     return sizes[0]
 
 
-def draw_scenarios(options: SearchOptions) -> list[Scenario]:
+def draw_scenarios(question: Generation) -> list[Scenario]:
     """Return the random scenarios, smallest first."""
-    count = options["generate"] or 0
-    protocol, _ = split_protocol(options["protocol"] or "mft-pubsub")
+    count = question.generate
+    protocol, _ = split_protocol(question.protocol or "mft-pubsub")
     if protocol not in PROTOCOLS:
         raise UsageError(f"unknown protocol {protocol!r}; choose from {', '.join(PROTOCOLS)}")
-    if given_options(["moves", "kinds"]):
-        reject_options(["budget"], "cannot be used with --moves or --kinds")
     if not generation.repeats_old_seed(["seed", "budget"], ["moves", "kinds"]):
-        return sorted(draw_scripted(options, count, protocol), key=size)
-    bounds = GenerationLimits(count, *upper_bounds(options), options["budget"])
+        return sorted(draw_scripted(question, count, protocol), key=size)
+    bounds = GenerationLimits(count, *upper_bounds(question), question.budget)
     make = partial(draw_scenario, limits=bounds, protocol=protocol)
-    if options["strategy"] == "hypothesis":
+    if question.strategy == "hypothesis":
         with report.counting("scenarios", count) as tick:
             scenarios: list[Scenario] = search.import_hypothesis_guide().generate_examples(
-                make, count, options["seed"], tick
+                make, count, question.seed, tick
             )
     else:
-        random = Random(options["seed"])
+        random = Random(question.seed)
         scenarios = [make(random.randrange) for _ in range(count)]
     return sorted(scenarios, key=size)
 
 
-def draw_scripted(options: SearchOptions, count: int, protocol: str) -> Iterator[Scenario]:
+def draw_scripted(question: Generation, count: int, protocol: str) -> Iterator[Scenario]:
     """Return scenarios with scripted moves. `--brokers` and `--subscribers` are upper bounds."""
-    max_brokers, max_subscribers = upper_bounds(options)
+    max_brokers, max_subscribers = upper_bounds(question)
     sizes = tuple(
         ScenarioSize(brokers=brokers, subscribers=subscribers, moves=moves)
         for brokers in range(2, max_brokers + 1)
         for subscribers in range(1, max_subscribers + 1)
-        for moves in options["moves"] or [1]
+        for moves in question.moves or [1]
     )
-    bounds = EnumerationBounds(sizes, parse_kinds(options["kinds"]))
+    bounds = EnumerationBounds(sizes, parse_kinds(question.kinds))
     return generation.draw_scenarios(
         generation.with_default_moves(bounds, [protocol]),
         count,
-        options["seed"],
-        hypothesis=options["strategy"] == "hypothesis",
+        question.seed,
+        hypothesis=question.strategy == "hypothesis",
     )
 
 
@@ -92,20 +90,21 @@ def size(scenario: Scenario) -> tuple[int, int, int]:
 
 
 def find_failing_scenario(
-    options: SearchOptions, lines: report.JsonLines, folder: TraceFolder | None
+    question: Generation, lines: report.JsonLines, folder: TraceFolder | None
 ) -> tuple[Scenario, str] | None:
     """Report and return the smallest drawn scenario that fails, with the violated property."""
-    max_brokers, _ = upper_bounds(options)
-    report.warn("warning: --generate is deprecated; hunt with `search --brokers 2-32` instead")
-    scenarios = draw_scenarios(options)
-    runs = options["examples"]
-    seed = options["seed"]
+    max_brokers, _ = upper_bounds(question)
+    report.warn("warning: --generate is deprecated; use `roamcheck hunt` instead")
+    scenarios = draw_scenarios(question)
+    runs = question.examples
+    seed = question.seed
 
     def violated(scenario: Scenario, properties: tuple[str, ...]) -> list[str]:
         """Sample the scenario, and return the required properties that it violates."""
-        system = load_target(scenario, {**options, "properties": properties})
+        with report.redirect_model_output():
+            system = replace(question, target=scenario, properties=properties).load()
         result = api.search(
-            system, strategy="swarm", examples=runs, steps=options["steps"], seed=seed
+            system, strategy="swarm", examples=runs, steps=question.steps, seed=seed
         )
         if result.stats.interrupted:
             raise KeyboardInterrupt
@@ -114,7 +113,7 @@ def find_failing_scenario(
     with report.status("generating") as show:
         for count, scenario in enumerate(scenarios, 1):
             show(f"{count:,} of {len(scenarios):,} scenarios")
-            for name in violated(scenario, options["properties"]):
+            for name in violated(scenario, tuple(question.selected)):
                 if violated(scenario, (name,)):  # as the search that follows will check it
                     report_scenario(scenario, name, count, lines, folder)
                     return scenario, name

@@ -4,18 +4,16 @@ from __future__ import annotations
 
 import sys
 from collections.abc import Callable, Iterator, Mapping
+from dataclasses import replace
 from functools import partial
 from itertools import islice, product
 from math import factorial, inf, prod
 from pathlib import Path
 from time import monotonic
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from roamcheck.app import report
 from roamcheck.app.options import (
-    CheckOptions,
-    EnumerationOptions,
-    load_target,
     refuse,
     require_z3,
     to_config,
@@ -39,15 +37,16 @@ from roamcheck.checker.explorer.enumeration.space import (
     ScenarioSize,
     to_scenario,
 )
+from roamcheck.checker.questions.checks import Enumeration
+from roamcheck.checker.questions.sizes import CLIENT_SIZES, MAX_CANDIDATES, SIZES, GeneratedSizes
 from roamcheck.nodes.errors import EngineSetupError, RoamcheckError
-
-from .options import CLIENT_SIZES, MAX_CANDIDATES, MAX_SIZE, SIZES
 
 if TYPE_CHECKING:
     from roamcheck.checker.explorer.enumeration.batch import BatchSummary
     from roamcheck.checker.pubsub.causes import Cause
     from roamcheck.model.scenario import Scenario
 
+MAX_SIZE = 99  # of each of SIZES in a generated scenario; hunts and scopes have their own limits
 MAX_CAUSES_SHOWN = 20  # JSON lists all of them
 
 
@@ -64,25 +63,24 @@ def parse_kinds(text: str | None, heartbeats: bool = False) -> tuple[int, ...]:
     return tuple(sorted({KINDS.index(name) for name in names}))
 
 
-def require_small_sizes(options: EnumerationOptions) -> None:
+def require_small_sizes(question: GeneratedSizes) -> None:
     """Raise BoundsError for a size that no generator of scenarios takes."""
-    values: dict[str, Any] = {**options}
     for name in SIZES:
-        if (largest := values[name][-1]) > MAX_SIZE:
+        if (largest := getattr(question, name)[-1]) > MAX_SIZE:
             raise BoundsError(
                 f"--{name} {largest}: too many; --generate takes at most {MAX_SIZE}, and"
                 " --enumerate far fewer"
             )
 
 
-def to_bounds(options: EnumerationOptions) -> EnumerationBounds:
+def to_bounds(question: GeneratedSizes) -> EnumerationBounds:
     """Validate the command-line options and convert them to bounds. Raises BoundsError."""
     from roamcheck.spec.protocols import OVERLAY
 
-    require_small_sizes(options)
-    heartbeats = options["overlay"] == "heartbeat"
+    require_small_sizes(question)
+    heartbeats = question.overlay == "heartbeat"
     # Each option in `SIZES` is a range. Every combination of their values is one size of scenario.
-    values: dict[str, Any] = {**options}
+    values = question.values(*SIZES, "protocol")
     if values.get("protocol") == OVERLAY:  # this protocol has no clients
         values |= dict.fromkeys(CLIENT_SIZES, (0,))
     sizes = tuple(ScenarioSize(*numbers) for numbers in product(*(values[name] for name in SIZES)))
@@ -91,9 +89,9 @@ def to_bounds(options: EnumerationOptions) -> EnumerationBounds:
             raise BoundsError(f"--{name} 0: must be at least 1")
     return EnumerationBounds(
         sizes=sizes,
-        kinds=parse_kinds(options["kinds"], heartbeats),
-        rooted=options["leaders"] == "each",
-        ordered=not options["unordered"],
+        kinds=parse_kinds(question.kinds, heartbeats),
+        rooted=question.leaders == "each",
+        ordered=not question.unordered,
         heartbeats=heartbeats,
     )
 
@@ -113,24 +111,24 @@ def require_few_renamings(bounds: EnumerationBounds) -> None:
         )
 
 
-def generate_scenarios(options: EnumerationOptions) -> Iterator[Scenario]:
+def generate_scenarios(question: GeneratedSizes) -> Iterator[Scenario]:
     """Yield the scenarios while showing progress. Raises BoundsError, PhraseError or Undecided."""
     from roamcheck.checker.explorer.enumeration import generator
     from roamcheck.checker.explorer.enumeration.constraints import parse_constraint
 
-    bounds = to_bounds(options)
+    bounds = to_bounds(question)
     require_few_renamings(bounds)
-    constraints = tuple(parse_constraint(text) for text in options["where"])
+    constraints = tuple(parse_constraint(text) for text in question.where)
     # A large enumeration needs `--yes` or `--at-most`. Otherwise the estimate may stop at the
     # limit.
-    is_confirmed = options["yes"] or options["at_most"] is not None
-    estimate = options["at_most"] or generator.estimate(
+    is_confirmed = question.yes or question.at_most is not None
+    estimate = question.at_most or generator.estimate(
         bounds, constraints, limit=inf if is_confirmed else MAX_CANDIDATES
     )
     if estimate > MAX_CANDIDATES and not is_confirmed:
         hint = "narrow the bounds, or add --where, --at-most N or --yes"
         raise BoundsError(f"the bounds allow about {estimate:,.0f} candidates or more; {hint}")
-    candidates = islice(generator.enumerate_scenarios(bounds, constraints), options["at_most"])
+    candidates = islice(generator.enumerate_scenarios(bounds, constraints), question.at_most)
     with report.counting("candidates", estimate) as tick:
         for number, candidate in enumerate(candidates, 1):
             tick(number)
@@ -191,7 +189,7 @@ def _format_move(kind: int, x: int, y: int) -> str:
     )
 
 
-def run_enumeration(task: Callable[[], int], options: EnumerationOptions) -> ExitCode | None:
+def run_enumeration(task: Callable[[], int], question: GeneratedSizes) -> ExitCode | None:
     """Run `task`, which returns the number of scenarios, and report any failure.
 
     Return the exit code of the failure or interrupt, or None on success.
@@ -210,7 +208,7 @@ def run_enumeration(task: Callable[[], int], options: EnumerationOptions) -> Exi
         with defer_interrupts():
             count = task()
         # Bounds that allow no scenario are bad input.
-        return None if count else refuse(BoundsError(explain_empty_result(options)))
+        return None if count else refuse(BoundsError(explain_empty_result(question)))
     except RoamcheckError as error:
         return refuse(error)
     except Undecided as error:
@@ -223,20 +221,20 @@ def run_enumeration(task: Callable[[], int], options: EnumerationOptions) -> Exi
         return ExitCode.INTERRUPTED
 
 
-def explain_empty_result(options: EnumerationOptions) -> str:
+def explain_empty_result(question: GeneratedSizes) -> str:
     """Return a message that names the unsatisfiable constraint or bounds."""
     from roamcheck.checker.explorer.enumeration import generator
     from roamcheck.checker.explorer.enumeration.constraints import parse_constraint
 
-    bounds = to_bounds(options)
-    for text in options["where"]:
+    bounds = to_bounds(question)
+    for text in question.where:
         # Try each constraint alone. Only whether the estimate is zero matters, so one probe will
         # do.
         if not generator.estimate(bounds, (parse_constraint(text),), probes=1):
             return f"no scenario within these bounds satisfies --where {text!r}; widen them"
     return (
         "no scenario within these bounds satisfies all --where constraints together"
-        if options["where"]
+        if question.where
         else "no scenario within these bounds can fire all its moves; change the sizes or --kinds"
     )
 
@@ -244,7 +242,7 @@ def explain_empty_result(options: EnumerationOptions) -> str:
 # ---- scenarios --enumerate -----------------------------------------------------------------------
 
 
-def list_all(options: EnumerationOptions, out: str | None, json_to: str | None) -> None:
+def list_all(question: GeneratedSizes, out: str | None, json_to: str | None) -> None:
     """Print one line per scenario, or save each in the folder `out`, then exit."""
     from roamcheck.checker.core.storage.files import require_writable_folder, write_text
     from roamcheck.model.scenario import to_toml
@@ -258,7 +256,7 @@ def list_all(options: EnumerationOptions, out: str | None, json_to: str | None) 
         nonlocal count
         if out is not None:
             require_writable_folder(Path(out))
-        for scenario in generate_scenarios(options):
+        for scenario in generate_scenarios(question):
             count += 1
             lines.add(as_json_output(scenario))
             if out is not None:
@@ -267,7 +265,7 @@ def list_all(options: EnumerationOptions, out: str | None, json_to: str | None) 
                 report.say(f"{scenario.name}  {scenario.title}")
         return count
 
-    code = run_enumeration(show, options)
+    code = run_enumeration(show, question)
     if count:
         where = f", written to {out}" if out is not None else ""
         prefix = "interrupted after " if code is ExitCode.INTERRUPTED else ""
@@ -279,49 +277,48 @@ def list_all(options: EnumerationOptions, out: str | None, json_to: str | None) 
 # ---- check --enumerate ---------------------------------------------------------------------------
 
 
-def check_all(options: CheckOptions, json_to: str | None, traces: str | None) -> None:
+def check_all(question: Enumeration) -> None:
     """Check every scenario, summarize the violations by property and cause, then exit."""
     from roamcheck.checker.core.storage.files import require_writable_folder
     from roamcheck.checker.explorer.enumeration import batch
     from roamcheck.checker.pubsub.config import split_protocol
 
-    lines = report.JsonLines(json_to)
+    lines = report.JsonLines(question.json)
     start_time = monotonic()
     summary = batch.BatchSummary()
     written: dict[Cause, Path] = {}
-    folder = trace_folder(traces, lines)
+    folder = trace_folder(question.traces, lines)
 
     def explore() -> int:
+        nonlocal question
         if folder is not None:
             require_writable_folder(Path(folder))
         # A variant is loaded once, so that an edit during the run does not mix two versions.
-        if options["protocol"] is not None:
-            name, variant = split_protocol(options["protocol"])
-            options["protocol"] = variant or name
+        if question.protocol is not None:
+            name, variant = split_protocol(question.protocol)
+            question = replace(question, protocol=variant or name)
         task = batch.BatchOptions(
-            configure=partial(to_config, options=options),
-            mutant=options["mutant"],
-            max_states=options["max_states"],
-            max_depth=options["max_depth"],
-            reduce=not options["no_reduction"],
-            fingerprint_bits=int(options["fingerprint_bits"]),
+            configure=partial(to_config, question=question),
+            mutant=question.mutant,
+            max_states=question.max_states,
+            max_depth=question.max_depth,
+            reduce=question.reduce,
+            fingerprint_bits=question.fingerprint_bits,
         )
-        for result in batch.check_scenarios(generate_scenarios(options), task, options["workers"]):
+        for result in batch.check_scenarios(generate_scenarios(question), task, question.workers):
             summary.add(result)
             lines.add(batch.result_record(result))
             check_interrupt()
         return summary.scenarios
 
-    limit = TimeLimit(options["seconds"])
+    limit = TimeLimit(question.seconds)
     try:
-        code = limit.run(partial(run_enumeration, explore, options))
+        code = limit.run(partial(run_enumeration, explore, question))
     except TimeLimitReached:
         code = ExitCode.INTERRUPTED
     seconds = monotonic() - start_time
     # Reaching `--at-most` may have left scenarios out.
-    complete = code is None and (
-        options["at_most"] is None or summary.scenarios < options["at_most"]
-    )
+    complete = code is None and (question.at_most is None or summary.scenarios < question.at_most)
     if code is ExitCode.INTERRUPTED and limit.has_stopped:
         report.warn(f"warning: {limit} was reached; the results are partial")
         code = worst([ExitCode.UNDECIDED, summary.exit_code])
@@ -330,7 +327,7 @@ def check_all(options: CheckOptions, json_to: str | None, traces: str | None) ->
     try:
         if summary.scenarios:
             lines.add(batch.summary_record(summary, complete, seconds))
-            written = write_examples(summary, options, folder)
+            written = write_examples(summary, question, folder)
         lines.close()
     except RoamcheckError as error:
         code = refuse(error)
@@ -342,7 +339,7 @@ def check_all(options: CheckOptions, json_to: str | None, traces: str | None) ->
 
 
 def write_examples(
-    summary: BatchSummary, options: CheckOptions, folder: str | None
+    summary: BatchSummary, question: Enumeration, folder: str | None
 ) -> dict[Cause, Path]:
     """Save the shortest trace of each cause and return the paths by cause. Raises FileError.
 
@@ -351,18 +348,20 @@ def write_examples(
     trace.
     """
     # Replay uses the unmodified algorithms, so a mutant's traces are not saved.
-    if folder is None or not summary.causes or options["mutant"] is not None:
+    if folder is None or not summary.causes or question.mutant is not None:
         return {}
     traces = TraceFolder(Path(folder))
     saved = dict[str, dict[str, Path]]()  # by scenario, then by property
     paths = {}
     limits = EngineOptions(
-        max_states=options["max_states"], max_depth=options["max_depth"], reduce=False
+        max_states=question.max_states, max_depth=question.max_depth, reduce=False
     )
     for cause, example in summary.ranked_causes():
         name = example.scenario.name
         if name not in saved:
-            result = check_system(load_target(example.scenario, options), options=limits)
+            with report.redirect_model_output():
+                system = replace(question, target=example.scenario).load()
+            result = check_system(system, options=limits)
             saved[name] = save_traces(result, traces)
         paths[cause] = saved[name][cause.property]
     return paths

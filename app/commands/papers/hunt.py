@@ -1,63 +1,20 @@
-"""`search` with sizes and no scenario: run a hunt, and save and print what it finds."""
+"""Save and print what a hunt of a bundled protocol or a variant finds."""
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
-from functools import partial
+from collections.abc import Sequence
 from itertools import count
 from pathlib import Path
 
 from roamcheck.app import report
-from roamcheck.app.commands.hunt_output import FindingOutput, search_options
-from roamcheck.app.options import given_options, load_options
+from roamcheck.app.commands.hunt_output import FindingOutput
 from roamcheck.app.results import Reporter, replay_options, wrap_command
-from roamcheck.app.sampling_options import SearchOptions
-from roamcheck.checker.core.results.out_of_time import in_time
 from roamcheck.checker.core.storage.files import read_text, write_text
-from roamcheck.checker.core.support.time_limit import TimeLimit
 from roamcheck.checker.core.traces.stored.folder import TraceFolder
-from roamcheck.checker.core.verdicts.exit_code import ExitCode
-from roamcheck.checker.explorer.sampling.sampler import SamplingProgress
 from roamcheck.checker.hunts.interface import FindingFiles
 from roamcheck.checker.hunts.scenarios.findings import SeedFinding
-from roamcheck.checker.hunts.scenarios.system import HuntSystem, load_hunt
-from roamcheck.checker.scopes.ladder import run_hunt
+from roamcheck.checker.hunts.scenarios.system import HuntSystem
 from roamcheck.model.scenario import to_toml
-
-
-def hunt(
-    reporter: Reporter, options: SearchOptions, progress_text: Callable[[SamplingProgress], str]
-) -> ExitCode:
-    """Run the hunt that the options describe, report it, and return its exit code."""
-    limit = TimeLimit(options["seconds"], only_if_stalled=True)
-    system = limit.run(partial(hunt_system, options))
-    output = HuntOutput(reporter, system, stops_at_first=options["first"])
-    with reporter.model_output(), report.status() as show:
-        search = partial(
-            run_hunt,
-            system,
-            **search_options(options, limit),
-            progress=lambda progress: show(progress_text(progress)),
-            on_finding=output.announce,
-        )
-        result = in_time(limit, search)
-    output.finish(result)
-    return result.exit_code
-
-
-def hunt_system(options: SearchOptions) -> HuntSystem:
-    keywords = load_options(options) | {
-        "brokers": options["brokers"],
-        "subscribers": options["subscribers"],
-        "moves": options["moves"],
-        "kinds": options["kinds"],
-        "regressions": options["regressions"],
-        "properties": options["properties"],
-        "strategy": options["strategy"],
-        "max_steps": options["steps"] if given_options(["steps"]) else None,
-    }
-    with report.redirect_model_output():
-        return load_hunt(**keywords)
 
 
 class HuntOutput(FindingOutput[SeedFinding]):

@@ -3,49 +3,38 @@
 from __future__ import annotations
 
 import sys
-from collections.abc import Sequence
 from pathlib import Path
 from time import monotonic
 
 from roamcheck.app import report
 from roamcheck.app.options import refuse, require_z3, to_config, warn_unused
 from roamcheck.app.results import trace_folder
-from roamcheck.app.sampling_options import SearchOptions
 from roamcheck.checker.core.storage.files import FileError, require_writable_folder
 from roamcheck.checker.core.support.interrupts import defer_interrupts
 from roamcheck.checker.core.traces.stored.folder import TraceFolder
 from roamcheck.checker.core.verdicts.exit_code import worst
 from roamcheck.checker.core.verdicts.verdict import ExitCode
 from roamcheck.checker.pubsub.scenario_files import load_scenario
+from roamcheck.checker.questions.samples import Reach
 from roamcheck.nodes.errors import EngineSetupError, RoamcheckError
 
 
-def reach_all(
-    scenarios: Sequence[str],
-    text: str,
-    json_to: str | None,
-    traces: str | None,
-    tell: str,
-    options: SearchOptions,
-) -> None:
+def reach_all(question: Reach) -> None:
     """Run the query on each scenario, then exit.
 
     Exit codes, by precedence: 130 interrupted, 2 bad input, 1 unreachable, 3 undecided, 0 reached.
-
-    The query asks Z3 for an execution that meets the condition `text`. `json_to`, `traces` and
-    `tell` are the values of `--json`, `--traces` and `--tell`.
     """
-    lines = report.JsonLines(json_to)
-    folder = trace_folder(traces, lines)
-    if lines.quiet and tell != "none":
+    lines = report.JsonLines(question.json)
+    folder = trace_folder(question.traces, lines)
+    if lines.quiet and question.tell != "none":
         warn_unused(["tell"], "with --json -")
     codes: list[ExitCode] = []
     try:
         require_z3("--guide z3")
         if folder is not None:
             require_writable_folder(Path(folder))
-        for name in scenarios:
-            codes.append(reach_one(name, text, lines, folder, tell, options))
+        for name in question.asked.targets:
+            codes.append(reach_one(name, question, lines, folder))
     except (FileError, EngineSetupError) as error:
         codes.append(refuse(error))
     except KeyboardInterrupt:
@@ -54,35 +43,23 @@ def reach_all(
     sys.exit(worst(codes))
 
 
-def reach_one(
-    name: str,
-    text: str,
-    lines: report.JsonLines,
-    folder: str | None,
-    tell: str,
-    options: SearchOptions,
-) -> ExitCode:
-    """Run the query on one scenario. Bad input is reported without stopping the others.
-
-    The query asks Z3 for an execution of the scenario `name` that meets the condition `text`. The
-    execution is saved in `folder`, if there is one, and printed unless `tell` is "none". `lines`
-    receives the JSON result.
-    """
+def reach_one(name: str, question: Reach, lines: report.JsonLines, folder: str | None) -> ExitCode:
+    """Run the query on one scenario. Bad input is reported without stopping the others."""
     from roamcheck.checker.explorer.reach import query as search
 
     start_time = monotonic()
 
     def is_timed_out() -> bool:
-        return options["seconds"] is not None and monotonic() - start_time > options["seconds"]
+        return question.seconds is not None and monotonic() - start_time > question.seconds
 
     try:
-        config = to_config(load_scenario(name), options)
+        config = to_config(load_scenario(name), question)
         with report.progress(config.scenario.name) as observe, defer_interrupts():
             result = search.reach(
                 config,
-                text,
-                solutions=options["examples"],
-                seed=options["seed"],
+                question.reach,
+                solutions=question.examples,
+                seed=question.seed,
                 stop=is_timed_out,
                 observe=observe,
             )
@@ -95,11 +72,11 @@ def reach_one(
         path = TraceFolder(Path(folder)).save(result.trace, stem)
     lines.add(search.as_record(result, path))
     if not lines.quiet:
-        report.say(f"{config.scenario.name}: {text}: {result.verdict}")
+        report.say(f"{config.scenario.name}: {question.reach}: {result.verdict}")
         report.say(f"  {result.method}")
         report.say(f"  orderings tried: {result.solutions:,} ({result.replayed:,} ran unchanged)")
         if path is not None:
             report.say(f"  {path}")
-        if result.trace is not None and tell != "none":
+        if result.trace is not None and question.tell != "none":
             report.say(str(result.trace))
     return result.exit_code

@@ -3,22 +3,24 @@
 from __future__ import annotations
 
 import sys
-from typing import Unpack
+from typing import Any
 
 import click
 
 from roamcheck.app import report
-from roamcheck.app.options import EnumerationOptions, common_options, refuse, warn_unused
+from roamcheck.app.flags import field_values, flags_of
+from roamcheck.app.options import common_options, refuse, warn_unused
 from roamcheck.checker.core.verdicts.verdict import ExitCode
 from roamcheck.checker.loader import require_scenario
 from roamcheck.checker.pubsub.scenario_files import load_scenario
+from roamcheck.checker.questions.question import COMMAND
+from roamcheck.checker.questions.sizes import GeneratedSizes
 from roamcheck.model.scenario import to_toml
 from roamcheck.model.scenario import warnings as scenario_warnings
 from roamcheck.model.scenario.serializer import as_json_output
 from roamcheck.nodes.errors import RoamcheckError
 
 from .lists import list_command
-from .options import enumeration_options
 
 
 @click.group(
@@ -26,7 +28,7 @@ from .options import enumeration_options
     invoke_without_command=True,
     epilog="Example: roamcheck scenarios --enumerate --brokers 3 --kinds migrate",
 )
-@enumeration_options
+@flags_of(GeneratedSizes, *GeneratedSizes.__annotations__)
 @click.option(
     "--out",
     metavar="DIR",
@@ -39,17 +41,18 @@ def scenarios_group(
     /,
     out: str | None,
     json_to: str | None,
-    **options: Unpack[EnumerationOptions],
+    **options: Any,
 ) -> None:
     """List, show or validate scenarios, or enumerate all within bounds."""
     from .enumerate import list_all
 
-    if options["enumerating"]:
+    if options["enumerate"]:
         if context.invoked_subcommand is not None:
             raise click.UsageError(
                 f"--enumerate cannot be combined with `{context.invoked_subcommand}`"
             )
-        list_all(options, out, json_to)  # exits
+        sizes = GeneratedSizes(**field_values(GeneratedSizes.options(COMMAND), options))
+        list_all(sizes, out, json_to)  # exits
     elif context.invoked_subcommand is None:
         raise click.UsageError("expected a subcommand (list, show or validate) or --enumerate")
     warn_unused(context.params, f"before `{context.invoked_subcommand}`")

@@ -7,7 +7,6 @@ import re
 from collections.abc import Collection, Iterable, Mapping
 from dataclasses import field
 from pathlib import Path
-from typing import TypedDict
 
 from roamcheck import native
 from roamcheck.nodes.errors import UsageError
@@ -27,47 +26,7 @@ DEFAULT_RUNS = 2_000
 DEFAULT_RUN_LENGTH = 200
 MAX_RUN_LENGTH = 100_000  # of the commands' `--steps`
 
-# The options that only some engines have.
-ENGINES_BY_OPTION = {
-    "checkpoint": ("tabled", "spark"),
-    **dict.fromkeys(("max_memory", "debug", "workers", "fingerprint_bits"), ("tabled",)),
-    **dict.fromkeys(("master", "conf", "partitions"), ("spark",)),
-}
 KERNEL_OPTIONS = ("checkpoint", "max_memory", "debug", "workers")  # a search in Python has none
-# The options that concern stored states, of which a check by deviations has none.
-STATE_OPTIONS = (
-    "max_states",
-    "max_depth",
-    "max_memory",
-    "checkpoint",
-    "resume",
-    "reduce",
-    "fingerprint_bits",
-    "audit",
-)
-NOT_WITH_DEVIATIONS = "cannot be combined with --deviations, which stores no states"
-
-
-class EngineKeywords(TypedDict, total=False):
-    """The fields of `EngineOptions`, as keywords of `roamcheck.check`."""
-
-    max_states: int | None
-    max_depth: int | None
-    seconds: float | None
-    first: bool
-    reduce: bool
-    workers: int
-    fingerprint_bits: int
-    max_memory: int | None
-    checkpoint: str | os.PathLike[str] | None
-    resume: bool
-    master: str | None
-    conf: Mapping[str, str]
-    partitions: int | None
-    debug: bool
-    strict: bool
-    audit: int | None
-    deviations: int | None
 
 
 @record(frozen=True, slots=True)
@@ -118,7 +77,7 @@ class EngineOptions:
     seconds: float | None = None
 
     def validate(self, engine: str) -> None:
-        """Raise UsageError for an invalid value, or an option that `engine` does not have."""
+        """Raise UsageError for an invalid value, or an option that needs the missing extension."""
         require_choice("engine", engine, ENGINES)
         require_choice("fingerprint_bits", self.fingerprint_bits, (64, 128))
         for name in ("max_states", "workers", "partitions"):
@@ -129,26 +88,10 @@ class EngineOptions:
             require_choice(name, getattr(self, name), (True, False))
         require_seconds(self.seconds)
         if self.deviations is not None:
-            self.refuse_state_options(engine)
-        if self.resume and self.checkpoint is None:
-            raise UsageError("--resume needs a folder: name it with --checkpoint DIR")
-        for name, engines in ENGINES_BY_OPTION.items():
-            if engine not in engines and getattr(self, name) != getattr(EngineOptions(), name):
-                listed = " and --engine ".join(engines)
-                raise UsageError(f"--{name.replace('_', '-')} is an option of --engine {listed}")
-        if self.deviations is not None:
             return
         needs_kernels = ["--engine spark"] if engine == "spark" else self.kernel_flags()
         if needs_kernels and not native.is_built():
             raise UsageError(f"{needs_kernels[0]} is unavailable: {native.why_missing()}")
-
-    def refuse_state_options(self, engine: str) -> None:
-        if engine != "tabled":
-            raise UsageError(f"--engine {engine} {NOT_WITH_DEVIATIONS}")
-        for name in STATE_OPTIONS:
-            if getattr(self, name) != getattr(EngineOptions(), name):
-                flag = "no-reduction" if name == "reduce" else name.replace("_", "-")
-                raise UsageError(f"--{flag} {NOT_WITH_DEVIATIONS}")
 
     def kernel_flags(self) -> list[str]:
         """Return the flags of the options that are set, and that only the kernels implement."""

@@ -1,0 +1,146 @@
+"""Compare what a variant and its base send, in pairs of runs."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass
+from itertools import islice
+from pathlib import Path
+from time import monotonic
+from typing import Any
+
+from roamcheck.checker.core.results.result import Result
+from roamcheck.checker.core.support.interrupts import check_interrupt, defer_interrupts
+from roamcheck.checker.core.support.options import DEFAULT_RUNS
+from roamcheck.checker.core.support.text import plural
+from roamcheck.checker.core.verdicts.exit_code import ExitCode
+from roamcheck.checker.core.verdicts.stats import Stats
+from roamcheck.checker.explorer.sampling.sampler import PROGRESS_INTERVAL, SamplingProgress
+from roamcheck.checker.hunts.scenarios import cost_wording
+from roamcheck.checker.hunts.scenarios.costs import summarize_costs
+from roamcheck.checker.hunts.scenarios.pairs import Pair, Pairing
+from roamcheck.checker.hunts.scenarios.system import HuntSystem, review_mutants
+from roamcheck.checker.hunts.search import seeds_from
+from roamcheck.checker.questions.question import Listener
+from roamcheck.checker.questions.samples import Costs
+from roamcheck.nodes.errors import UsageError
+from roamcheck.simulator.radio.frames import message_size
+
+FORMAT = "roamcheck-costs/1"
+
+
+@dataclass(frozen=True, repr=False, kw_only=True)
+class CostResult(Result):
+    """What `search(cost=True)` returns. It judges no property.
+
+    Attributes:
+        cost: The comparison, as under that key in `--json`.
+    """
+
+    system: HuntSystem
+    cost: cost_wording.Record
+    seed: int
+
+    @property
+    def exit_code(self) -> ExitCode:
+        if self.stats.interrupted:
+            return ExitCode.INTERRUPTED
+        if not self.cost["pairs"] or "variant_fails" in self.cost["dropped"]:
+            return ExitCode.UNDECIDED
+        return ExitCode.HOLDS
+
+    @property
+    def ok(self) -> bool:
+        return self.exit_code is ExitCode.HOLDS
+
+    def summary(self) -> str:
+        config = self.system.config
+        name = "the mutant" if config.variant is None else config.protocol_name
+        return cost_wording.cost_sentence(self.cost, name, config.protocol)
+
+    def footer(self) -> list[str]:
+        return [cost_wording.dropout_sentence(self.cost)]
+
+    def to_json(self, paths: Mapping[str, Path] | None = None) -> dict[str, Any]:
+        return {
+            "format": FORMAT,
+            **self.system.settings(),
+            "base": self.system.config.protocol,
+            "seed": self.seed,
+            "cost": self.cost,
+            "interrupted": self.stats.interrupted,
+            "warnings": [*self.warnings],
+            "exit_code": int(self.exit_code),
+            "seconds": round(self.stats.seconds, 3),
+        }
+
+
+def compare_costs(question: Costs, system: HuntSystem, progress: Listener) -> CostResult:
+    """After Ctrl-C, the result has the pairs so far. Raises UsageError."""
+    if not system.hunt.has_base:
+        raise UsageError("--cost compares a variant with its base; add --protocol FILE.py")
+    review_mutants([system.hunt])
+    start_time = monotonic()
+    pairs: list[Pair] = []
+    is_interrupted = False
+    pairing = Pairing(system.hunt, message_size)
+    try:
+        with defer_interrupts():
+            for batch in batches(pairing, question, progress):
+                pairs += batch
+                check_interrupt()
+    except KeyboardInterrupt:
+        is_interrupted = True
+    stats = Stats(complete=False, interrupted=is_interrupted, seconds=monotonic() - start_time)
+    return CostResult(
+        system=system,
+        engine=question.strategy,
+        properties={},
+        stats=stats,
+        warnings=tuple(warnings_of(pairing, pairs)),
+        cost=summarize_costs(pairs),
+        seed=question.seed,
+    )
+
+
+def batches(pairing: Pairing, question: Costs, progress: Listener) -> Iterator[list[Pair]]:
+    """Yield the pairs, a few at a time. The guards have verified each batch."""
+    seconds = question.seconds
+    limit = question.examples or (DEFAULT_RUNS if seconds is None else None)
+    began = monotonic()
+    end_time = began + (float("inf") if seconds is None else seconds)
+    seeds = islice(seeds_from(question.seed), limit)
+    done = 0
+    while done != limit and (not done or monotonic() < end_time):
+        batch = []
+        deadline = min(end_time, monotonic() + PROGRESS_INTERVAL)
+        with pairing.variant.guarded():
+            for seed in seeds:
+                batch.append(pairing.pair(seed))
+                if monotonic() >= deadline:
+                    break
+        done += len(batch)
+        yield batch
+        if progress is not None:
+            text = plural(done, "pair") if limit is None else f"{done:,} of {plural(limit, 'pair')}"
+            progress(
+                SamplingProgress(
+                    done,
+                    limit,
+                    steps=0,
+                    states=0,
+                    traces=0,
+                    seconds=monotonic() - began,
+                    activity=text,
+                )
+            )
+
+
+def warnings_of(pairing: Pairing, pairs: list[Pair]) -> Iterator[str]:
+    if broken := sum(pair.dropout == "variant_fails" for pair in pairs):
+        yield (
+            f"the variant fails before its base in {plural(broken, 'pair')}; to look for its"
+            " bugs, use `roamcheck hunt --regressions`"
+        )
+    if pairing.variant.guards is not None:
+        yield from pairing.variant.guards.warnings()

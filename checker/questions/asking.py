@@ -1,0 +1,189 @@
+"""`question_from`: choose the kind of question, and refuse the options that do not fit it."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import replace
+from typing import Any
+
+from roamcheck.checker import loader
+from roamcheck.checker.core.support.options import (
+    ENGINES,
+    HUNT_BOUNDS,
+    OVERLAP_BOUNDS,
+    SCOPE_BOUNDS,
+    require_choice,
+)
+from roamcheck.checker.core.system.system import System
+from roamcheck.nodes.errors import UsageError
+
+from .entries import KINDS, Entry
+from .question import COMMAND, SWITCH, Asked, Conflict, NoEffect, Option, Question
+from .released import leniencies
+
+MISSING_MODEL = {
+    "check": "missing MODEL (`roamcheck init` writes one), --brokers 2-3 or --enumerate",
+    "search": "Missing argument 'MODEL…', or --brokers with --cost; see also `roamcheck hunt`",
+    "sweep": "nothing to sweep; pass a SCENARIO or --generate N, --enumerate with bounds, or"
+    " --brokers 2-32 for a hunt",
+}
+FOR_SCENARIOS = {"cost": "--cost", "guide": "--guide z3"}
+ONE_MODEL = "--deviations sweeps the executions of one model"
+
+
+def question_from(
+    entry: Entry,
+    targets: Sequence[Any],
+    options: Mapping[str, Any],
+    defaults: Mapping[str, Any] | None = None,
+) -> Question:
+    """Return what the user asks by these options. Raises UsageError.
+
+    `defaults` are those of a whole suite of tests, so they are left out where they do not apply.
+    The caller shows `question.asked.warnings`.
+    """
+    known = entry.options()
+    for name in options:
+        if name not in known:
+            raise UsageError(f"{entry.verb}() takes no {name}; {where_else(entry, name)}")
+    chosen = {name: value for name, value in options.items() if value is not None}
+    values = {**(defaults or {}), **chosen}
+    given = {name: value for name, value in values.items() if is_set(known[name], value)}
+    kind = entry.kinds()[kind_for(entry, targets, given)]
+    own = entry.options_of(kind)
+    question = kind(
+        targets[0] if targets else None,
+        asked=Asked(entry.verb, entry.door, tuple(targets), frozenset(given)),
+        **{name: values.get(name, about.default) for name, about in own.items()},
+    )
+    lenient = leniencies(entry.door, question.case)
+    warnings = []
+    dropped = []
+    for conflict in conflicts_of(entry, question, [name for name in given if name not in own]):
+        for name in conflict.names:
+            if name not in given or name in dropped:
+                continue
+            dropped.append(name)
+            value = given[name]
+            is_plain = isinstance(value, int | str)  # an array cannot be compared
+            if name not in chosen or (
+                is_plain and any(r.allows.get(name) == value for r in lenient)
+            ):
+                continue
+            spelled = known[name].spelled(name) if entry.door == COMMAND else name
+            if isinstance(conflict, NoEffect):
+                warnings.append(f"{spelled} has no effect {conflict.why}")
+                dropped.pop()  # a sweep's manifest still records it
+            elif any(name in row.warns.split() for row in lenient):
+                warnings.append(f"{spelled} has no effect on {question.subject}")
+            else:
+                raise UsageError(f"{spelled} {conflict.why}")
+    for name in FOR_SCENARIOS.keys() & given:
+        for target in targets:
+            loader.require_scenario(target, FOR_SCENARIOS[name])
+    unused = tuple(name for name in dropped if name not in chosen)
+    question = replace(
+        question,
+        asked=question.asked._replace(warnings=tuple(warnings), unused_defaults=unused),
+        **{name: own[name].default for name in dropped if name in own},
+    )
+    question.validate()
+    return question
+
+
+def is_set(about: Option, value: object) -> bool:
+    """A switch in its usual position and an empty mapping ask for nothing, in any question."""
+    if about.form == SWITCH:
+        return bool(value != about.default)
+    return not (about.is_mapping and isinstance(value, Mapping) and not value)
+
+
+def conflicts_of(entry: Entry, question: Question, foreign: Sequence[str]) -> Iterator[Conflict]:
+    for name in foreign:
+        owners = [
+            f"{kind.noun} ({kind.chosen_by})" if kind.chosen_by else kind.noun
+            for kind in entry.owners()[name]
+        ]
+        usual = f"it is for {' or '.join(owners)}" if len(owners) <= 2 else "leave it out"
+        advice = question.advice.get(name, entry.worded(usual))
+        yield Conflict([name], f"does not apply to {entry.worded(question.noun)}; {advice}")
+    yield from question.conflicts()
+
+
+def where_else(entry: Entry, name: str) -> str:
+    for verb in KINDS:
+        if name in Entry(verb, entry.door).options():
+            return f"it is a keyword of {verb}()"
+    return f"see help(roamcheck.{entry.verb})"
+
+
+def kind_for(entry: Entry, targets: Sequence[Any], given: Mapping[str, Any]) -> str:
+    """Return the name of the kind. Raises UsageError if the targets suit none."""
+    verb = verb_of_test(given) if entry.verb == "test" else entry.verb
+    if "nodes" in given or (verb == "hunt" and targets):
+        if not targets or not any(map(is_python_or_loaded, targets)):
+            subject = "--nodes" if "nodes" in given else "a hunt"
+            advice = "for a bundled protocol, use --protocol and --brokers, and no scenario"
+            raise UsageError(entry.worded(f"{subject} needs a Python model; {advice}"))
+    elif verb != "hunt" and not targets and not given.keys() & {"brokers", "enumerate", "generate"}:
+        in_python = 'missing model: pass one, or sizes such as brokers="2-3"'
+        raise UsageError(MISSING_MODEL[verb] if entry.door == COMMAND else in_python)
+    if verb == "sweep":
+        return sweep_kind(targets, given)
+    if verb == "hunt":
+        return "GraphHunt" if targets else "Hunt"
+    if verb == "search":
+        return search_kind(targets, given)
+    if "enumerate" in given:
+        return "Enumeration"
+    if not targets:
+        return "Scopes"
+    return "Deviations" if "deviations" in given else "Check"
+
+
+def verb_of_test(given: Mapping[str, Any]) -> str:
+    """pytest has one fixture for all verbs. A test's own bounds outrank the suite's engine."""
+    engine = given.get("engine", "tabled")
+    require_choice("engine", engine, (*ENGINES, "search"))
+    if "nodes" in given:
+        return "search"
+    if given.keys() & OVERLAP_BOUNDS:
+        return "check"
+    if given.keys() & {*HUNT_BOUNDS, *SCOPE_BOUNDS}:
+        return "search"
+    return "search" if engine == "search" and "deviations" not in given else "check"
+
+
+def search_kind(targets: Sequence[Any], given: Mapping[str, Any]) -> str:
+    if "nodes" in given:
+        return "GraphHunt"
+    if targets and given.keys() & {"guide", "reach"}:
+        if not given.keys() >= {"guide", "reach"}:
+            raise UsageError("--guide z3 and --reach CONDITION must be used together")
+        return "Reach"
+    if "generate" in given:
+        return "Generation"
+    if targets:
+        return "Sample"
+    return "Costs" if "cost" in given else "Hunt"
+
+
+def sweep_kind(targets: Sequence[Any], given: Mapping[str, Any]) -> str:
+    is_python_model = any(map(is_python_or_loaded, targets))
+    if "deviations" in given:
+        if len(targets) != 1 or not is_python_model:
+            raise UsageError(f"{ONE_MODEL}; name one Python model that has a Program")
+        return "DeviationSweep"
+    if is_python_model:
+        if len(targets) > 1:
+            raise UsageError("a Python or loaded model must be the only target of a sweep")
+        return "GraphHuntSweep" if "nodes" in given else "GridSweep"
+    if targets or given.keys() & {"generate", "enumerate"}:
+        return "ScenarioSweep"
+    return "ScopeSweep" if given.keys() & OVERLAP_BOUNDS else "HuntSweep"
+
+
+def is_python_or_loaded(target: object) -> bool:
+    path = os.fspath(target) if isinstance(target, os.PathLike) else target
+    return isinstance(target, System) or loader.takes_params(path)

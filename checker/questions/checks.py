@@ -1,0 +1,273 @@
+"""The questions of `check`, which leave out no execution within their bounds."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Iterator, Mapping
+from dataclasses import fields, replace
+from typing import TYPE_CHECKING, Any, ClassVar
+
+from roamcheck.checker.core.support.options import ENGINES, SCOPE_BOUNDS, EngineOptions
+from roamcheck.model.worlds import WORLDS
+from roamcheck.nodes.records import record
+
+from .question import (
+    BOTH_WORLDS,
+    COMMAND,
+    PYTHON,
+    SWITCH,
+    Conflict,
+    Listener,
+    LocalQuestion,
+    NoEffect,
+    OfModel,
+    OfProtocol,
+    Traced,
+    command_option,
+    like,
+    option,
+)
+from .sizes import CLIENT_SIZES, GeneratedSizes, ScopeSizes
+
+if TYPE_CHECKING:
+    from roamcheck.checker.core.dispatch import Engine
+    from roamcheck.checker.core.results.result import Result
+    from roamcheck.checker.core.support.time_limit import TimeLimit
+    from roamcheck.checker.scopes.result import ResultOfScopes
+    from roamcheck.checker.scopes.scopes import ScopesSystem
+
+ENGINES_BY_OPTION = {  # the options that only some engines have
+    "checkpoint": ("tabled", "spark"),
+    "counts": ("tabled", "reference"),
+    **dict.fromkeys(("max_memory", "debug", "workers", "fingerprint_bits"), ("tabled",)),
+    **dict.fromkeys(("master", "conf", "partitions"), ("spark",)),
+}
+ONE_WORLD = "cannot be combined with --world both; check one world at a time"
+
+
+@record(frozen=True, kw_only=True)
+class StoresStates(LocalQuestion):
+    section = "Search"
+
+    max_states: int | None = option(
+        None, "N", "Stop after this many states; that proves nothing.", for_suite=True
+    )
+    max_depth: int | None = option(None, "N", "Stop at this depth; that proves nothing.", least=0)
+    reduce: bool = option(
+        True, SWITCH, "Use partial-order and symmetry reduction.", flag="--no-reduction"
+    )
+    workers: int = option(1, "N", "Cores to use; the result does not depend on it.", most=64)
+
+
+@record(frozen=True, kw_only=True)
+class Exhaustive(Traced):
+    world: str | None = like(LocalQuestion, "world", None, form=(*WORLDS, BOTH_WORLDS))
+    strict: bool = option(
+        False,
+        SWITCH,
+        "Do not pass if a result is vacuous, or a warning says that it may be wrong.",
+        for_suite=True,
+    )
+    open: bool = command_option(False, SWITCH, "Open the printed counterexample in the browser.")
+    pages: bool = command_option(False, SWITCH, "Write an HTML page beside each saved trace.")
+    debug: bool = option(
+        False,
+        SWITCH,
+        "Validate each step against its declared footprint (slow). The command also shows what"
+        " handlers print, and the traceback of an internal error.",
+        for_suite=True,
+    )
+
+    def limits(self) -> EngineOptions:
+        shared = self.values(*(each.name for each in fields(EngineOptions)))
+        return EngineOptions(**shared, warn_only=self.asked.door != PYTHON)
+
+    def validate(self) -> None:
+        self.limits().validate("tabled")
+
+
+@record(frozen=True, kw_only=True)
+class Check(Exhaustive, StoresStates, OfModel):
+    noun = "a search of a model's states"
+    section = "Search"
+
+    max_memory: int | None = option(
+        None, "SIZE", "Spill states to disk above this many bytes; the flag takes 4G or 800M."
+    )
+    checkpoint: str | os.PathLike[str] | None = option(
+        None, "DIR", "Save the search to this folder after each level."
+    )
+    resume: bool = option(False, SWITCH, "Continue the search from its checkpoint.")
+    engine: str = option(
+        "tabled",
+        ENGINES,
+        "tabled: memoized and compiled; reference: simple and slow; spark: distributed.",
+    )
+    fingerprint_bits: int = option(
+        64, (64, 128), "Size of the state fingerprints; more bits make a collision less likely."
+    )
+    audit: int | None = option(
+        None, "N", "Test a `holds` with this many steps on live objects.", shown="by size", least=0
+    )
+    master: str | None = option(
+        None, "URL", "Spark's master URL.", shown="that of spark-submit, else local[*]"
+    )
+    conf: Mapping[str, str] | None = option(None, "NAME=VALUE", "Set a Spark property.")
+    partitions: int | None = option(
+        None, "N", "Into how many parts Spark divides the states.", shown="its cores", most=10_000
+    )
+    counts: bool = command_option(
+        False, SWITCH, "Also print the rate, transitions per action, and unused guards and moves."
+    )
+    cost: bool = command_option(
+        False,
+        SWITCH,
+        "For a scenario, also report the most messages and the longest causal chains.",
+    )
+
+    @property
+    def case(self) -> str:
+        return self.engine
+
+    @property
+    def subject(self) -> str:
+        return f"a check by the {self.engine} engine"
+
+    def conflicts(self) -> Iterator[Conflict]:
+        yield from super().conflicts()
+        for name, engines in ENGINES_BY_OPTION.items():
+            is_set = getattr(self, name) != getattr(Check, name)
+            if is_set and self.engine in ENGINES and self.engine not in engines:
+                yield Conflict([name], f"is an option of --engine {' and --engine '.join(engines)}")
+        if self.checkpoint is None:
+            yield Conflict(["resume"], "needs a folder: name it with --checkpoint DIR")
+        if len(self.asked.targets) > 1:
+            yield Conflict(["checkpoint"], "needs a single MODEL; check them one at a time")
+        if self.world == BOTH_WORLDS:
+            yield Conflict(["checkpoint", "cost"], ONE_WORLD)
+        if self.mutant is not None:
+            yield Conflict(["cost"], "cannot be combined with --mutant; remove one of them")
+        if self.seconds is not None:
+            yield Conflict(["cost"], "cannot be combined with --seconds; use --max-states")
+
+    def validate(self) -> None:
+        self.limits().validate(self.engine)
+
+    def limits(self) -> EngineOptions:
+        # `counts` reports on every transition, and a reduction would skip some.
+        return replace(super().limits(), reduce=False) if self.counts else super().limits()
+
+    def examine(
+        self, system: Any, limit: TimeLimit, progress: Listener = None, on_found: Listener = None
+    ) -> Result:
+        from roamcheck.checker.core.check import check_system
+
+        return check_system(
+            system,
+            engine_named(self.engine),
+            self.limits(),
+            progress,
+            counts_guards=self.counts,
+            on_violation=on_found,
+            limit=limit,
+        )
+
+
+@record(frozen=True, kw_only=True)
+class Deviations(Exhaustive, OfModel):
+    noun = "a check by deviations"
+
+    deviations: int | None = option(
+        None,
+        "K",
+        "Programs only: explore the executions with up to K delays, faults or other deviations.",
+        least=0,
+    )
+    workers: int | None = like(StoresStates, "workers", None, shown="up to all")
+
+    def limits(self) -> EngineOptions:
+        return replace(super().limits(), takes_all_cores=self.workers is None)
+
+    def examine(
+        self, system: Any, limit: TimeLimit, progress: Listener = None, on_found: Listener = None
+    ) -> Result:
+        from roamcheck.checker.core.check import check_system
+
+        return check_system(
+            system, options=self.limits(), progress=progress, on_violation=on_found, limit=limit
+        )
+
+
+@record(frozen=True, kw_only=True)
+class Scopes(ScopeSizes, Exhaustive, StoresStates, OfProtocol):
+    noun = "a check of every small network"
+    chosen_by = "--brokers and no model"
+    advice: ClassVar = {"moves": "it allows any number of moves"}
+
+    concurrent_moves: int | None = like(
+        ScopeSizes, "concurrent_moves", None, shown="2, unless pending is given"
+    )
+    max_memory: int | None = like(Check, "max_memory", None)
+    debug: bool = like(Exhaustive, "debug", False, doors=(COMMAND,))
+
+    def conflicts(self) -> Iterator[Conflict]:
+        yield from super().conflicts()
+        if self.mutant is not None:
+            yield NoEffect(["pages"], "with --mutant")
+
+    def limits(self) -> EngineOptions:
+        return replace(super().limits(), debug=False)  # it only shows tracebacks and output
+
+    def load(self) -> ScopesSystem:
+        from roamcheck.checker.scopes.scopes import load_scopes
+
+        sizes = self.values(*SCOPE_BOUNDS)
+        return load_scopes(properties=self.selected, **sizes, **self.load_keywords())
+
+    def examine(
+        self, system: Any, limit: TimeLimit, progress: Listener = None, on_found: Listener = None
+    ) -> ResultOfScopes:
+        """`progress` gets the scope too."""
+        from roamcheck.checker.scopes.check import check_scopes
+
+        return check_scopes(system, self.limits(), progress or ignore, on_found or ignore, limit)
+
+    def answer(self, progress: Listener = None) -> Result:
+        return super().answer(lambda _, snapshot: (progress or ignore)(snapshot))
+
+
+@record(frozen=True, kw_only=True)
+class Enumeration(GeneratedSizes, StoresStates, OfModel):
+    noun = "--enumerate"
+    doors = (COMMAND,)
+
+    fingerprint_bits: int = like(Check, "fingerprint_bits", 64)
+    traces: str | None = like(Traced, "traces", None)
+
+    def conflicts(self) -> Iterator[Conflict]:
+        from roamcheck.spec.protocols import OVERLAY
+
+        yield from super().conflicts()
+        if self.asked.targets:
+            yield Conflict(["enumerate"], "generates its own scenarios and takes no MODEL")
+        if self.world == BOTH_WORLDS:
+            yield Conflict(["enumerate"], ONE_WORLD)
+        if self.workers > 1:  # a worker's scenario cannot be cut short
+            yield Conflict(["seconds"], "cannot be combined with both --enumerate and --workers")
+        if self.protocol == OVERLAY:
+            yield NoEffect(CLIENT_SIZES, f"with --protocol {OVERLAY}, which has only brokers")
+
+
+def ignore(*_: object) -> None:
+    pass
+
+
+def engine_named(name: str) -> Engine:
+    """The core knows only its own engines, and Spark is loaded when it is asked for."""
+    from roamcheck.checker.core.dispatch import TABLED, ReferenceEngine
+
+    if name == "spark":
+        from roamcheck.checker.spark.plugin import SparkEngine
+
+        return SparkEngine()
+    return ReferenceEngine() if name == "reference" else TABLED

@@ -1,0 +1,105 @@
+"""`Entry`: which questions a command, a function or the fixture asks, and so its options."""
+
+from __future__ import annotations
+
+import re
+from importlib import import_module
+from typing import NamedTuple
+
+from .question import COMMAND, PYTEST, SWITCH, Option, Question
+from .released import LIBRARY_DEFAULTS, NOT_IN_SEARCH, UNTAUGHT_BY_SEARCH
+
+# By verb and module, so that a check defines no other kinds. The help begins with the first kind.
+KINDS = {
+    "check": {"checks": "Check Deviations Scopes Enumeration"},
+    "hunt": {"samples": "GraphHunt Hunt"},
+    "search": {"samples": "Sample Hunt GraphHunt Costs Reach Generation"},
+    "sweep": {
+        "sweeps": "GridSweep HuntSweep GraphHuntSweep ScopeSweep ScenarioSweep DeviationSweep"
+    },
+    "test": {"checks": "Check Deviations Scopes", "samples": "Sample Hunt GraphHunt"},
+}
+
+
+class Entry(NamedTuple):
+    verb: str
+    door: str
+
+    def kinds(self) -> dict[str, type[Question]]:
+        kinds = (
+            getattr(import_module(f"{__package__}.{module}"), name)
+            for module, names in KINDS[self.verb].items()
+            for name in names.split()
+        )
+        return {kind.__name__: kind for kind in kinds if self.door in kind.doors}
+
+    def options_of(self, kind: type[Question]) -> dict[str, Option]:
+        options = kind.options(self.door)
+        if self.door != COMMAND:
+            for name in LIBRARY_DEFAULTS.keys() & options:
+                options[name] = options[name]._replace(default=LIBRARY_DEFAULTS[name], shown="")
+        if self.verb == "search":
+            return {name: about for name, about in options.items() if name not in NOT_IN_SEARCH}
+        return options
+
+    def owners(self) -> dict[str, dict[type[Question], Option]]:
+        """Return, for each option, the kinds that have it."""
+        owners: dict[str, dict[type[Question], Option]] = {}
+        for kind in self.kinds().values():
+            for name, about in self.options_of(kind).items():
+                owners.setdefault(name, {})[kind] = about
+        return owners
+
+    def options(self) -> dict[str, Option]:
+        return {name: next(iter(kinds.values())) for name, kinds in self.owners().items()}
+
+    def help(self) -> dict[str, str]:
+        """Return the text for each option that the help lists."""
+        untaught = UNTAUGHT_BY_SEARCH if self.verb == "search" else ()
+        texts = {}
+        for name, kinds in self.owners().items():
+            if taught := {
+                self.worded(k.noun): about
+                for k, about in kinds.items()
+                if k.__name__ not in untaught
+            }:
+                texts[name] = describe(taught, self.door)
+        return texts
+
+    def worded(self, text: str) -> str:
+        """Return a text that names flags, with keywords in their place unless this is a command."""
+        if self.door == COMMAND:
+            return text
+        return re.sub(r"--([a-z-]+)", lambda flag: flag[1].replace("-", "_") + "=", text)
+
+
+FIXTURE = Entry("test", PYTEST)
+
+
+def describe(by_noun: dict[str, Option], door: str) -> str:
+    """Return the help of the first kind's option, and then what differs in the other kinds."""
+    defaults: dict[str, dict[str, list[str]]] = {}  # the nouns, by help and default
+    for noun, about in by_noun.items():
+        defaults.setdefault(about.help, {}).setdefault(default_text(about), []).append(noun)
+    sentences: list[str] = []
+    for text, nouns in defaults.items():
+        usual, *others = nouns
+        notes = [f"{each or 'none'} for {' or '.join(nouns[each])}" for each in others]
+        if notes := [usual, *notes] if usual else notes:
+            notes[0] = f"default: {notes[0]}"
+        if door == COMMAND and about.is_repeatable:
+            notes.insert(0, "repeatable")
+        sentence = f"{text[:-1]} ({'; '.join(notes)})." if notes else text
+        if sentences:
+            sentence = f"For {nouns[usual][0]}: {sentence[0].lower()}{sentence[1:]}"
+        elif door == COMMAND and about.default is True:  # its flag turns it off
+            sentence = f"Do not {sentence[0].lower()}{sentence[1:]}"
+        sentences.append(sentence)
+    return " ".join(sentences)
+
+
+def default_text(about: Option) -> str:
+    value = about.default[0] if isinstance(about.default, range) else about.default
+    if about.shown or about.form == SWITCH or value in (None, ()):
+        return about.shown
+    return f"{value:,}" if isinstance(value, int) else str(value)

@@ -1,0 +1,296 @@
+"""`Question`, the declaration of an option, and the options that most questions share."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from dataclasses import KW_ONLY, field, fields
+from functools import partial
+from typing import TYPE_CHECKING, Any, ClassVar, NamedTuple
+
+from roamcheck.model.worlds import ASSUMPTIONS, WORLDS
+from roamcheck.nodes.records import record
+
+if TYPE_CHECKING:
+    from roamcheck.checker.core.results.result import PropertyName, Result
+    from roamcheck.checker.core.support.time_limit import TimeLimit
+    from roamcheck.checker.core.system.system import System
+    from roamcheck.checker.loader import Target
+    from roamcheck.checker.pubsub.variants.variant import ProtocolChoice
+
+COMMAND, PYTHON, PYTEST = DOORS = ("command", "python", "pytest")
+BOTH_WORLDS = "both"
+SWITCH = ""  # the form of an option that takes no value
+Listener = Callable[..., None] | None
+Sizes = int | str | range | tuple[int, int]
+"""A number or a range of numbers: `4`, `"2-4"`, `(2, 4)` or `range(2, 5)`."""
+
+
+class Option(NamedTuple):
+    default: Any  # () makes the flag repeatable
+    form: str | tuple[object, ...]  # the choices, or a placeholder such as "N", which gives a type
+    help: str
+    shown: str = ""  # the default in words, if its value does not tell
+    least: int = 1
+    most: int | None = None
+    flag: str = ""  # if it is not the field's name
+    doors: tuple[str, ...] = DOORS
+    for_suite: bool = False  # whether pytest also has --roamcheck-NAME, for all tests
+
+    @property
+    def is_mapping(self) -> bool:
+        return self.form in ("NAME=VALUE", "NAME=VALUES")
+
+    @property
+    def is_repeatable(self) -> bool:
+        return self.default == () or self.is_mapping
+
+    def spelled(self, name: str) -> str:
+        return self.flag or f"--{name.replace('_', '-')}"
+
+
+def option(default: object, form: str | tuple[object, ...], help: str, **details: Any) -> Any:
+    return field(default=default, metadata={Option: Option(default, form, help, **details)})
+
+
+command_option = partial(option, doors=(COMMAND,))
+
+
+class Conflict(NamedTuple):
+    """Options that are refused if they are given, since to ignore them may misreport a verdict."""
+
+    names: Sequence[str]
+    why: str  # continues a sentence that begins with the option
+
+
+class NoEffect(Conflict):
+    """Options that cannot change a verdict, and only get a warning. `why` says when."""
+
+
+class Asked(NamedTuple):
+    """How a question was put."""
+
+    verb: str = "check"
+    door: str = PYTHON
+    targets: tuple[Any, ...] = ()
+    given: frozenset[str] = frozenset()
+    warnings: tuple[str, ...] = ()  # on the options that have no effect
+    unused_defaults: tuple[str, ...] = ()  # the names of those that a suite sets for all tests
+
+
+@record(frozen=True)
+class Question:
+    noun: ClassVar[str]  # names the kind in messages and in the help
+    chosen_by: ClassVar[str] = ""
+    advice: ClassVar[Mapping[str, str]] = {}  # what to do instead of an option that it lacks
+    doors: ClassVar[tuple[str, ...]] = DOORS
+    section: ClassVar[str] = "Output"  # of the help, for the fields that this class declares
+
+    target: Target | None = None
+    _: KW_ONLY
+    asked: Asked = Asked()
+    json: str | None = command_option(
+        None, "FILE|-", "Write JSON to FILE; with -, print JSON instead of text."
+    )
+    properties: PropertyName | Sequence[PropertyName] = option(
+        (), "NAME", "Check only this property.", flag="--property"
+    )
+
+    @classmethod
+    def options(cls, door: str) -> dict[str, Option]:
+        declared = ((each.name, each.metadata.get(Option)) for each in fields(cls))
+        return {name: about for name, about in declared if about and door in about.doors}
+
+    @property
+    def case(self) -> str:
+        """The key of this question in the table of released differences."""
+        return type(self).__name__
+
+    @property
+    def subject(self) -> str:
+        return self.noun
+
+    @property
+    def selected(self) -> list[str]:
+        return property_names(self.properties)
+
+    def values(self, *names: str) -> dict[str, Any]:
+        """Return those of these options that the question has, and that are not None."""
+        return {name: value for name in names if (value := getattr(self, name, None)) is not None}
+
+    def conflicts(self) -> Iterator[Conflict]:
+        """Yield the question's own options that its targets or other options rule out."""
+        yield from ()
+
+    def validate(self) -> None:
+        """Raise UsageError for a value that is invalid with any target."""
+
+
+@record(frozen=True, kw_only=True)
+class LocalQuestion(Question):
+    """A question about one configuration, as opposed to a sweep."""
+
+    section = "Model"
+    shrinks_after_limit: ClassVar[bool] = False
+
+    world: str | None = option(
+        None,
+        tuple(WORLDS),
+        "real: each end of a link detects a disconnect separately; ideal: both at once.",
+        shown="the model's, else real",
+    )
+    losses: float | Mapping[Any, float] | None = option(
+        None, "N", "How many messages may be lost.", shown="the model's", least=0, most=1000
+    )
+    seconds: float | None = option(None, "S", "Stop after this many seconds for each model.")
+
+    def load_keywords(self) -> dict[str, Any]:
+        return self.values("params", "world", "losses")
+
+    def load(self) -> System:
+        from roamcheck.checker.loader import load
+
+        assert self.target is not None
+        return load(self.target, **self.load_keywords()).select(self.selected)
+
+    def time_limit(self) -> TimeLimit:
+        from roamcheck.checker.core.support.time_limit import TimeLimit
+
+        return TimeLimit(self.seconds, only_if_stalled=self.shrinks_after_limit)
+
+    def examine(
+        self, system: Any, limit: TimeLimit, progress: Listener = None, on_found: Listener = None
+    ) -> Result:
+        """Answer for what `load` has returned. `on_found` learns of failures meanwhile."""
+        raise NotImplementedError
+
+    def answer(self, progress: Listener = None) -> Result:
+        limit = self.time_limit()
+        return self.examine(limit.run(self.load), limit, progress)
+
+
+@record(frozen=True, kw_only=True)
+class Traced(LocalQuestion):
+    section = "Output"
+
+    traces: str | None = command_option(
+        None,
+        "DIR",
+        "Write a trace per violation to DIR.",
+        shown="roamcheck-traces, unless --json -",
+    )
+    tell: str = command_option(
+        "shortest", ("shortest", "all", "none"), "Which counterexamples to print step by step."
+    )
+    first: bool = option(False, SWITCH, "Stop at the first violation.")
+
+
+@record(frozen=True, kw_only=True)
+class OfNetwork(LocalQuestion):
+    params: Mapping[str, object] | None = option(
+        None, "NAME=VALUE", "Pass a parameter to the model's function.", flag="--set"
+    )
+
+
+@record(frozen=True, kw_only=True)
+class OfProtocol(LocalQuestion):
+    section = "Bundled publish/subscribe protocols only"
+
+    protocol: ProtocolChoice | None = option(
+        None,
+        "NAME",
+        "One of `roamcheck list protocols`, or a variant's FILE.py.",
+        shown="the scenario's, else mft-pubsub",
+    )
+    readings: str | None = option(None, "SET", "A named set of readings: printed, amended.")
+    reading: Mapping[str, str] | None = option(
+        None, "NAME=VALUE", "Interpret an ambiguous passage; see `roamcheck list readings`."
+    )
+    in_flight: str | None = option(
+        None,
+        ASSUMPTIONS["in-flight"],
+        "What happens to PUB and REP messages in flight when their link goes down.",
+    )
+    bounce: str | None = option(
+        None, ASSUMPTIONS["bounce"], "When an undelivered message returns to its sender."
+    )
+    client_links: str | None = option(
+        None,
+        ASSUMPTIONS["client-links"],
+        "Whether client messages are queued, or delivered in the same step.",
+    )
+    radio: str | None = option(
+        None, "LOSS", "Message loss: reliable, detected[:N] or silent[:N], for at most N losses."
+    )
+    notice: str | None = option(
+        None,
+        ASSUMPTIONS["notice"],
+        "Whether the two ends of a link detect a disconnect together or separately.",
+    )
+    assumptions: Mapping[str, str] | None = option(
+        None, "NAME=VALUE", "Network assumptions by name, as in `load`.", doors=(PYTHON, PYTEST)
+    )
+    repeats: int | None = option(
+        None,
+        "N",
+        "Premature retransmissions allowed on acknowledged links.",
+        shown="the scenario's",
+        least=0,
+        most=1000,
+    )
+    mutant: str | None = option(
+        None, "NAME", "Inject one of `roamcheck list mutants` into the algorithms; saves no traces."
+    )
+
+    def load_keywords(self) -> dict[str, Any]:
+        keywords = super().load_keywords()
+        keywords |= self.values("protocol", "readings", "reading", "repeats", "periods", "mutant")
+        assumptions = self.assumptions
+        for name in ASSUMPTIONS:
+            if (value := getattr(self, name.replace("-", "_"), None)) is not None:
+                assumptions = {**(assumptions or {}), name: value}
+        if not assumptions:
+            return keywords
+        from roamcheck.checker.pubsub.radio import split_radio
+
+        return split_radio(keywords | {"assumptions": assumptions})
+
+    def conflicts(self) -> Iterator[Conflict]:
+        if isinstance(self.assumptions, Mapping):
+            twice = [name.replace("-", "_") for name in ASSUMPTIONS if name in self.assumptions]
+            yield Conflict(twice, "is in assumptions too; remove one of them")
+
+
+@record(frozen=True, kw_only=True)
+class OfModel(OfProtocol, OfNetwork):
+    """The target is a Python model or a scenario. Only `load` can tell which settings it takes."""
+
+    periods: int | None = option(
+        None,
+        "N",
+        "How many heartbeat periods to explore; 0 means no limit.",
+        shown="the scenario's, or 4 if the state space may be infinite",
+        least=0,
+        most=1000,
+    )
+
+    def conflicts(self) -> Iterator[Conflict]:
+        yield from super().conflicts()
+        if not self.asked.targets:  # the scenarios are generated
+            yield Conflict(["params"], "applies only to Python models")
+        if self.mutant is not None:
+            yield NoEffect(["traces", "pages"], "with --mutant")
+
+
+def like(kind: type[Question], name: str, default: object, **changes: Any) -> Any:
+    """Declare another kind's option, with a default of its own."""
+    about = kind.__dataclass_fields__[name].metadata[Option]
+    if default != about.default:
+        about = about._replace(default=default, shown="")
+    return option(**about._asdict() | changes)
+
+
+def property_names(properties: PropertyName | Sequence[PropertyName]) -> list[str]:
+    from roamcheck.checker.core.results.result import property_name
+
+    names = [properties] if isinstance(properties, str) or callable(properties) else properties
+    return [property_name(name) for name in names or ()]

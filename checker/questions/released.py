@@ -1,0 +1,54 @@
+"""Where a release has been more lenient at some door than the fields of a question are."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import NamedTuple
+
+from .question import COMMAND, DOORS, PYTEST, PYTHON
+
+
+class Leniency(NamedTuple):
+    doors: tuple[str, ...]
+    cases: str  # the values of `Question.case`; a `Check` goes by its engine
+    warns: str = ""  # the options that get a warning instead of a refusal
+    allows: Mapping[str, object] = {}  # the values that count as leaving an option out
+
+
+CHECKS = "tabled reference spark Deviations Scopes"
+HUNTS = "Hunt GraphHunt"
+LENIENCIES = (
+    Leniency((COMMAND,), f"{CHECKS} HuntSweep ScopeSweep", "yes at_most"),
+    Leniency((COMMAND,), "GridSweep GraphHuntSweep", "yes"),
+    Leniency((COMMAND,), "Scopes HuntSweep ScopeSweep", "unordered", {"overlay": "abstract"}),
+    Leniency((COMMAND,), "HuntSweep GraphHuntSweep", "max_states"),
+    Leniency((COMMAND,), "reference", "workers fingerprint_bits"),
+    Leniency((COMMAND,), "Enumeration", "tell open pages"),
+    Leniency((COMMAND,), "Sample Reach", "brokers subscribers moves kinds budget"),
+    Leniency((COMMAND,), f"{HUNTS} Costs", "database targets compare first traces tell"),
+    Leniency((PYTEST,), CHECKS, "examples steps seed strategy"),
+    Leniency((PYTEST,), "reference spark", "debug"),
+    Leniency((PYTEST,), f"Sample {HUNTS}", "max_states strict audit workers debug"),
+    Leniency(
+        (PYTEST,), f"Sample {HUNTS}", allows={"engine": "search", "audit": 0, "reduce": False}
+    ),
+    Leniency(DOORS, f"{CHECKS} Enumeration", allows={"engine": "tabled", "fingerprint_bits": 64}),
+    Leniency((PYTHON,), HUNTS, allows={"compare": 0}),
+    Leniency(
+        (PYTHON,),
+        "HuntSweep GraphHuntSweep ScopeSweep GridSweep ScenarioSweep",
+        allows={"examples": 200, "max_states": 100_000},
+    ),
+    Leniency(
+        (PYTHON,), "GridSweep ScenarioSweep", allows={"seeds": 3, "strategy": "swarm", "steps": 200}
+    ),
+)
+# Python and pytest do no further work, and start no process, unless they are asked to.
+LIBRARY_DEFAULTS = {"compare": 0, "workers": 1}
+# `search` still hunts, but has none of what came with `hunt`, and its help leaves these kinds out.
+NOT_IN_SEARCH = ("strict", "workers")
+UNTAUGHT_BY_SEARCH = ("Hunt", "GraphHunt", "Generation")
+
+
+def leniencies(door: str, case: str) -> list[Leniency]:
+    return [row for row in LENIENCIES if door in row.doors and case in row.cases.split()]

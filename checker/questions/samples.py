@@ -1,0 +1,255 @@
+"""The questions of `search` and `hunt`, which can refute a property but never prove one."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Iterator, Sequence
+from functools import partial
+from pathlib import Path
+from typing import TYPE_CHECKING, Any, ClassVar
+
+from roamcheck.checker.core.support.options import (
+    COMPARED_PROGRAM_STATES,
+    COMPARED_STATES,
+    DEFAULT_RUN_LENGTH,
+    DEFAULT_RUNS,
+    HUNT_BOUNDS,
+    MAX_RUN_LENGTH,
+    STRATEGIES,
+    SamplingOptions,
+)
+from roamcheck.nodes.records import record
+
+from .question import (
+    COMMAND,
+    SWITCH,
+    Conflict,
+    Listener,
+    LocalQuestion,
+    NoEffect,
+    OfModel,
+    OfNetwork,
+    OfProtocol,
+    Question,
+    Sizes,
+    Traced,
+    like,
+    option,
+)
+from .sizes import ScopeSizes
+
+if TYPE_CHECKING:
+    from roamcheck.checker.core.results.result import Result
+    from roamcheck.checker.core.support.time_limit import TimeLimit
+    from roamcheck.checker.hunts.networks.system import GraphSystem
+    from roamcheck.checker.hunts.result import SeedResult
+    from roamcheck.checker.hunts.scenarios.system import HuntSystem
+
+HUNTED_SIZES = "2-32"
+
+
+@record(frozen=True, kw_only=True)
+class Runs(LocalQuestion):
+    section = "Runs"
+    shrinks_after_limit = True
+
+    examples: int | None = option(
+        None,
+        "N",
+        "Number of runs.",
+        shown=f"{DEFAULT_RUNS:,}, or any within a time limit",
+        most=10_000_000,
+        for_suite=True,
+    )
+    steps: int | None = option(None, "N", "The most steps of one run.", most=MAX_RUN_LENGTH)
+    seed: int = option(
+        0,
+        "N",
+        "Random seed; without a time limit, the same seed gives the same result.",
+        least=0,
+        most=2**63 - 1,
+        for_suite=True,
+    )
+    strategy: str = option(
+        STRATEGIES[0], STRATEGIES, "How to choose the steps of each run.", for_suite=True
+    )
+
+    def run_keywords(self) -> dict[str, Any]:
+        """Return what either kind of hunt is loaded with."""
+        own = {"properties": self.selected, "strategy": self.strategy, "max_steps": self.steps}
+        return self.load_keywords() | own
+
+
+@record(frozen=True, kw_only=True)
+class Sample(Runs, Traced, OfModel):
+    noun = "a sample of one model's runs"
+    advice: ClassVar = {"cost": "for a scenario, use check --cost"}
+
+    examples: int = like(Runs, "examples", DEFAULT_RUNS)
+    steps: int = like(Runs, "steps", DEFAULT_RUN_LENGTH)
+    targets: bool = option(
+        True,
+        SWITCH,
+        "Let Hypothesis maximize the model's measures, such as staleness and queued events.",
+        flag="--no-targets",
+    )
+    database: str | os.PathLike[str] | None = option(
+        None, "DIR", "Folder in which Hypothesis stores failing runs, to try them first next time."
+    )
+    compare: int | None = option(
+        None,
+        "N",
+        "Search this many states breadth first, to see whether the traces are shortest.",
+        shown=f"{COMPARED_STATES:,}, or {COMPARED_PROGRAM_STATES} for programs",
+        least=0,
+    )
+
+    def examine(
+        self, system: Any, limit: TimeLimit, progress: Listener = None, on_found: Listener = None
+    ) -> Result:
+        from roamcheck.checker.core.results.out_of_time import result_in_time
+        from roamcheck.checker.explorer.sampling.search import search_system
+
+        options = SamplingOptions(
+            **self.values("strategy", "targets", "examples", "seed", "compare", "first"),
+            max_steps=self.steps,
+            seconds=limit.seconds_left,
+            database=None if self.database is None else Path(self.database),
+        )
+        sample = partial(search_system, system, options, progress, on_found)
+        return result_in_time(limit, system, self.strategy, sample)
+
+
+@record(frozen=True, kw_only=True)
+class AnyHunt(Runs, Traced):
+    strict: bool = option(False, SWITCH, "Do not pass after a warning or a suspicion.")
+    workers: int = option(
+        1, "N", "Processes to use; without a time limit, the findings are the same.", most=64
+    )
+
+    def search(self, system: Any, **options: Any) -> SeedResult[Any]:
+        raise NotImplementedError
+
+    def examine(
+        self, system: Any, limit: TimeLimit, progress: Listener = None, on_found: Listener = None
+    ) -> SeedResult[Any]:
+        from roamcheck.checker.core.results.out_of_time import in_time
+
+        from .hunt_verdict import HuntVerdict
+
+        options = self.values("seed", "examples", "first", "workers")
+        options |= {"seconds": limit.seconds_left, "progress": progress, "on_finding": on_found}
+        found = in_time(limit, partial(self.search, system, **options))
+        return HuntVerdict.of(found, self.strict) if self.asked.verb == "hunt" else found
+
+
+@record(frozen=True, kw_only=True)
+class GraphHunt(AnyHunt, OfNetwork):
+    noun = "a hunt of a model"
+    chosen_by = "a Python model and --nodes"
+    advice: ClassVar = dict.fromkeys(("moves", "kinds"), "use Network(may=, at_most=)")
+
+    nodes: Sizes | None = option(HUNTED_SIZES, "N|A-B", "Number of nodes in a hunted `graph`.")
+
+    def load(self) -> GraphSystem:
+        from roamcheck.checker.hunts.networks.system import load_network_hunt
+
+        return load_network_hunt(self.target, nodes=self.nodes, **self.run_keywords())
+
+    def search(self, system: Any, **options: Any) -> SeedResult[Any]:
+        from roamcheck.checker.hunts.networks.search import GraphSearch
+
+        return GraphSearch(system, **options).run()
+
+
+@record(frozen=True, kw_only=True)
+class HuntSizes(Question):
+    section = ScopeSizes.section
+
+    brokers: Sizes | None = like(ScopeSizes, "brokers", None)
+    subscribers: Sizes | None = like(ScopeSizes, "subscribers", None, shown="up to one per broker")
+    moves: Sizes | None = option(
+        None, "N|A-B", "Moves in each run, including publications.", shown="10-30"
+    )
+    kinds: Sequence[str] | None = like(ScopeSizes, "kinds", None)
+
+
+@record(frozen=True, kw_only=True)
+class ProtocolRuns(HuntSizes, Runs, OfProtocol):
+    def load(self) -> HuntSystem:
+        from roamcheck.checker.hunts.scenarios.system import load_hunt
+
+        return load_hunt(**self.values(*HUNT_BOUNDS, "regressions"), **self.run_keywords())
+
+
+@record(frozen=True, kw_only=True)
+class Hunt(AnyHunt, ProtocolRuns):
+    noun = "a hunt of a bundled protocol or a variant"
+    chosen_by = "--brokers and no model"
+    advice: ClassVar = {"budget": "use --moves", "periods": "it has no heartbeat overlay"}
+
+    brokers: Sizes | None = like(HuntSizes, "brokers", HUNTED_SIZES)
+    regressions: bool = option(
+        False, SWITCH, "Report only those failures of a variant or mutant that its base survives."
+    )
+
+    def search(self, system: Any, **options: Any) -> SeedResult[Any]:
+        from roamcheck.checker.scopes.ladder import run_hunt
+
+        return run_hunt(system, **options)
+
+
+@record(frozen=True, kw_only=True)
+class Costs(ProtocolRuns):
+    noun = "a comparison of costs"
+    chosen_by = "--cost, --brokers and no model"
+
+    cost: bool = option(
+        False, SWITCH, "Compare the messages and bytes of a variant with those of its base."
+    )
+
+    def conflicts(self) -> Iterator[Conflict]:
+        yield from super().conflicts()
+        yield Conflict(["losses", "repeats"], "does not apply to --cost, whose moves wait for rest")
+
+    def validate(self) -> None:
+        SamplingOptions(**self.values("examples", "seed", "seconds")).validate()
+
+
+@record(frozen=True, kw_only=True)
+class Reach(Traced, OfModel):
+    noun = "--guide z3"
+    doors = (COMMAND,)
+
+    guide: str | None = option(None, ("z3",), "Use Z3 to order the events for --reach.")
+    reach: str = option("", "CONDITION", "Find a run that meets CONDITION; checks no property.")
+    examples: int = like(Runs, "examples", 200)
+    seed: int = like(Runs, "seed", 0)
+
+    def conflicts(self) -> Iterator[Conflict]:
+        yield Conflict(["mutant", "params"], "does not apply to --guide z3")
+        yield NoEffect(["properties", "first"], "with --guide z3")
+
+
+@record(frozen=True, kw_only=True)
+class Generation(Sample):
+    """Deprecated: find a random scenario that fails, and then sample it."""
+
+    noun = "--generate"
+    doors = (COMMAND,)
+
+    generate: int = option(0, "N", "Number of scenarios.", most=100_000)
+    budget: int = option(1, "N", "Free moves in each.", least=0, most=5)
+    examples: int = like(Runs, "examples", 100)
+    brokers: range | None = like(HuntSizes, "brokers", None)
+    subscribers: range | None = like(HuntSizes, "subscribers", None)
+    moves: range | None = like(HuntSizes, "moves", None)
+    kinds: str | None = like(HuntSizes, "kinds", None)
+
+    def conflicts(self) -> Iterator[Conflict]:
+        yield from super().conflicts()
+        yield NoEffect(["database", "targets"], "with --generate")
+        if self.asked.targets:
+            yield Conflict(["generate"], "takes no MODEL")
+        if self.values("moves", "kinds"):
+            yield Conflict(["budget"], "cannot be used with --moves or --kinds")

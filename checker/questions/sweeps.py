@@ -1,0 +1,207 @@
+"""The questions of `sweep`. An *axis* is an option with several values, all of which are tried."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from typing import TYPE_CHECKING, ClassVar
+
+from roamcheck.nodes.records import record
+
+from .checks import Check, Deviations, Scopes
+from .question import (
+    COMMAND,
+    PYTHON,
+    SWITCH,
+    Conflict,
+    NoEffect,
+    OfProtocol,
+    Question,
+    Sizes,
+    command_option,
+    like,
+    option,
+)
+from .samples import GraphHunt, Hunt, HuntSizes, Runs
+from .sizes import SIZES, GeneratedSizes, ScopeSizes
+
+if TYPE_CHECKING:
+    from roamcheck.checker.probability.rates import Loss
+    from roamcheck.checker.pubsub.variants.variant import ProtocolChoice
+
+Axis = str | Sequence[str] | None
+ALL = "all"
+NO_SPARK = "none"  # as --master
+GENERATION_BOUNDS = (*SIZES, "overlay", "kinds", "unordered")
+ONE_RUN = {"examples": "it has one run per seed"}
+
+
+@record(frozen=True, kw_only=True)
+class Sweep(Question):
+    out: str | os.PathLike[str] | None = option(
+        None, "DIR", "The folder for the results: a path, or a URI of the cluster's file system."
+    )
+    resume: bool = option(False, SWITCH, "Continue the stored sweep, skipping finished jobs.")
+    master: str | None = command_option(
+        None,
+        "URL",
+        f"Spark's master URL, sc://HOST for Spark Connect, or {NO_SPARK} for one process without"
+        " Spark.",
+        shown="that of spark-submit, else local[*]",
+    )
+    conf: Mapping[str, str] | None = like(Check, "conf", None, doors=(COMMAND,))
+    world: Axis = like(Check, "world", (), help="Network assumptions, as in `check`.")
+    params: Mapping[str, object] | None = option(
+        None,
+        "NAME=VALUES",
+        "The values of a model's parameter; the flag takes n=1..4 or mode=a,b.",
+        flag="--set",
+    )
+
+    def conflicts(self) -> Iterator[Conflict]:
+        if self.out is None:
+            yield Conflict(["resume"], "needs a folder: name it with out=...")
+        if not isinstance(self.params, Mapping):
+            yield Conflict(["params"], f"must map names to lists of values, got {self.params!r}")
+        if self.master == NO_SPARK:
+            yield NoEffect(["conf"], "with --master none")
+
+
+@record(frozen=True, kw_only=True)
+class ProtocolAxes(Sweep):
+    section = OfProtocol.section
+
+    # Python may also name these axes in `params`.
+    params: Mapping[str, object] | None = like(Sweep, "params", None, doors=(PYTHON,))
+    protocol: ProtocolChoice | Sequence[ProtocolChoice] | None = option(
+        (), "NAME", "A protocol, a variant's FILE.py, or all.", shown="the scenario's"
+    )
+    readings: Axis = option((), ("printed", "amended", ALL), "A named set of readings.")
+    reading: Mapping[str, str] | None = like(OfProtocol, "reading", None)
+    in_flight: Axis = like(OfProtocol, "in_flight", ())
+    bounce: Axis = like(OfProtocol, "bounce", ())
+    client_links: Axis = like(OfProtocol, "client_links", ())
+    radio: Axis = like(OfProtocol, "radio", ())
+    losses: int | None = option(
+        None, "N", "The N of each unreliable radio. A scenario keeps its own losses.", most=1000
+    )
+
+    def conflicts(self) -> Iterator[Conflict]:
+        yield from super().conflicts()
+        yield Conflict([*(self.params or ())], "is in params too; remove one of them")
+
+
+@record(frozen=True, kw_only=True)
+class SeededSweep(Sweep):
+    section = "Search"
+
+    seeds: int | Iterable[int] | None = option(10_000, "N", "Seeds per configuration.", least=0)
+    seed: int = option(0, "N", "The first seed.", least=0, most=2**62)
+    strategy: str | None = like(Runs, "strategy", Runs.strategy)
+    steps: int | None = like(Runs, "steps", None)
+
+    def conflicts(self) -> Iterator[Conflict]:
+        yield from super().conflicts()
+        if isinstance(self.seeds, Iterable):
+            yield Conflict(["seed"], "needs a number of seeds, and not a list of them")
+
+
+@record(frozen=True, kw_only=True)
+class GridSweep(SeededSweep):
+    """Each configuration is explored up to a limit, and then searched at random for each seed."""
+
+    noun = "a sweep of a Python model"
+
+    max_states: int | None = option(100_000, "N", "State limit for each configuration.")
+    seeds: int | Iterable[int] | None = like(SeededSweep, "seeds", 3)
+    strategy: str | None = like(Runs, "strategy", "swarm")
+    examples: int = like(Runs, "examples", 200, help="Runs per random search.")
+    steps: int | None = like(Runs, "steps", 200)
+    loss: Loss | Iterable[Loss] | None = option(
+        (),
+        "[KEY=]P,…",
+        "Compute what `probability` does at these rates of loss. Any probability above 0 counts as"
+        " a violation.",
+    )
+
+    def sampling_options(self) -> list[str]:
+        return ["seed", "strategy", "examples", "steps"]
+
+    def conflicts(self) -> Iterator[Conflict]:
+        yield from super().conflicts()
+        sampling = self.sampling_options()
+        if "loss" in self.asked.given:
+            yield Conflict(
+                ["seeds", *sampling], "does not apply with --loss, which samples nothing"
+            )
+            yield Conflict(["losses"], "conflicts with --loss, whose rates replace that budget")
+        elif isinstance(self.seeds, int) and not self.seeds:
+            yield NoEffect(sampling, "with --seeds 0")
+
+
+@record(frozen=True, kw_only=True)
+class ScenarioSweep(GeneratedSizes, ProtocolAxes, GridSweep):
+    noun = "scenarios"
+
+    generate: int | None = command_option(
+        None,
+        "N",
+        "Add N random scenarios, within the sizes, --overlay, --kinds and --unordered. They have"
+        " 1-3 moves, unless --moves is given.",
+        most=1_000_000,
+    )
+
+    def sampling_options(self) -> list[str]:
+        return [name for name in super().sampling_options() if name != "seed" or not self.generate]
+
+    def conflicts(self) -> Iterator[Conflict]:
+        yield from super().conflicts()
+        if not self.enumerate:
+            bounds = () if self.generate else GENERATION_BOUNDS
+            yield Conflict([*bounds, "leaders", "where"], "applies only with --enumerate")
+            yield NoEffect(["yes", "at_most"], "without --enumerate")
+        elif self.generate:
+            yield NoEffect(["leaders", "where"], "on --generate")
+
+
+@record(frozen=True, kw_only=True)
+class HuntSweep(HuntSizes, ProtocolAxes, SeededSweep):
+    noun = "a hunt with --brokers"
+    chosen_by = "no model"
+    advice: ClassVar = ONE_RUN | {
+        "loss": "lose messages with --radio silent:N",
+        "overlay": "it has no heartbeat overlay",
+    }
+
+    regressions: bool = like(Hunt, "regressions", False)
+    mutant: Axis = like(OfProtocol, "mutant", ())
+
+
+@record(frozen=True, kw_only=True)
+class GraphHuntSweep(SeededSweep):
+    noun = "a hunt with --nodes"
+    advice: ClassVar = ONE_RUN | {"loss": "lose messages with Network(losses=N)"}
+
+    nodes: Sizes | None = like(GraphHunt, "nodes", None)
+
+
+@record(frozen=True, kw_only=True)
+class ScopeSweep(ScopeSizes, ProtocolAxes):
+    noun = "scopes"
+    chosen_by = "--brokers, --concurrent-moves or --pending, and no model"
+    advice: ClassVar = {**Scopes.advice, "loss": "a loss is a move there; use --radio silent"}
+
+    max_states: int | None = like(GridSweep, "max_states", None)
+    mutant: Axis = like(OfProtocol, "mutant", ())
+
+    def conflicts(self) -> Iterator[Conflict]:
+        yield from super().conflicts()
+        yield Conflict(["losses"], f"does not apply to scopes; {self.advice['loss']}")
+
+
+@record(frozen=True, kw_only=True)
+class DeviationSweep(Sweep):
+    noun = "a sweep of deviations"
+    section = "Search"
+
+    deviations: int | None = like(Deviations, "deviations", None)

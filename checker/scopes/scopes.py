@@ -173,6 +173,6 @@ def read_sizes(name: str, value: object) -> range:
     sizes = as_sizes(name, 1 if value is None else value)
     limit = MAX_SIZES[name]
     if not sizes or sizes.step != 1 or sizes[0] < 1 or sizes[-1] > limit:
-        advice = "; `search` hunts in larger ones" if name in ("brokers", "subscribers") else ""
+        advice = "; `hunt` samples larger ones" if name in ("brokers", "subscribers") else ""
         raise UsageError(f"--{name}: a check of every network takes 1-{limit}{advice}")
     return sizes

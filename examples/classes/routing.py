@@ -1,4 +1,4 @@
-"""Link-state routing on any graph, for `search --nodes`.
+"""Link-state routing on any graph, for `roamcheck hunt`.
 
 Each router floods an advert that lists its neighbours, and finds its routes on the map of all
 adverts. The bug: to save messages, a router passes on only those adverts that change its own

@@ -120,7 +120,7 @@ def quoted_sessions() -> Iterator[object]:
     for page in ("README.md", "docs/guides/hunts.md"):
         for number, block in enumerate(blocks_of(page, "text")):
             # Another version of Hypothesis may plan other runs, and a scope takes seconds.
-            is_slow = "--brokers" in block or "--nodes" in block
+            is_slow = "--brokers" in block or "roamcheck hunt" in block
             mark = pytest.mark.slow if is_slow else pytest.mark.integration
             yield pytest.param(block, id=f"{page}-{number}", marks=mark)
 
@@ -198,7 +198,7 @@ def test_the_gate_of_the_guide_to_variants_needs_its_correction(is_corrected, ou
 @pytest.mark.slow
 @pytest.mark.parametrize(
     "options",
-    ["--protocol mft-pubsub --world ideal", "--protocol mine.py --world real --concurrent-moves 3"],
+    ["--protocol mft-pubsub --world ideal", "--protocol mine.py --world real"],
 )
 def test_the_failures_that_the_guide_to_variants_only_mentions_exist(options, tmp_path):
     follow_guide(DESIGN, tmp_path)

@@ -75,7 +75,7 @@ class Variant(Fingerprinted):
         if self.is_open:
             raise UsageError(
                 f"{what} takes only variants that replace functions, and {self.name} adds handlers,"
-                " classes or properties; use check, search or simulate"
+                " classes or properties; use check, hunt, search or simulate"
             )
 
     @property

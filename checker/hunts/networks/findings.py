@@ -14,6 +14,7 @@ from roamcheck.checker.core.storage.filenames import safe_stem
 from roamcheck.checker.core.support.text import plural
 from roamcheck.checker.core.traces.trace import Trace
 from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
+from roamcheck.checker.core.verdicts.unreached import Caveat
 from roamcheck.checker.hunts.interface import Cause, Failure, Finding, FindingFiles, SeedHunter
 from roamcheck.model.interface import Step, StepKind
 from roamcheck.nodes.errors import ModelError, RoamcheckError
@@ -97,7 +98,8 @@ class GraphHunter(SeedHunter[GraphRun, GraphFinding]):
         return len(run.graph)
 
     def warnings(self) -> list[str]:
-        return [*self.system.warnings, *self.fast.launcher.set_warnings()]
+        on_trial = (Caveat(text) for each in self.guards() for text in each.trial.warnings())
+        return [*self.system.warnings, *self.fast.launcher.set_warnings(), *on_trial]
 
     def run(self, seed: int) -> GraphRun:
         return self.run_among(self.hunt.nodes, seed)

@@ -141,6 +141,18 @@ def test_a_network_has_the_same_findings_on_either_path(keywords):
     assert bool(result.slow_path) == bool(keywords)
 
 
+@pytest.mark.parametrize("workers", [1, 2])
+def test_a_table_that_fast_runs_fill_is_warned_of(workers):
+    table = {}
+
+    def is_cached(node: Greeter):
+        return table.setdefault(node.heard, True)
+
+    result = GraphSearch(network(always=[is_cached]), examples=1, workers=workers).run()
+    assert result.searched_runs == 0
+    assert ["table" in warning for warning in result.warnings] == [True]
+
+
 def test_the_main_process_neither_runs_nor_shrinks(monkeypatch):
     calls = []  # a worker fills its own copy
     run = GraphHunter.run

@@ -9,9 +9,9 @@ from __future__ import annotations
 from abc import ABC, abstractmethod
 from collections.abc import Hashable, Iterable, Sequence
 from contextlib import AbstractContextManager
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from pathlib import Path
-from typing import Any, Generic, NamedTuple, Protocol, Self, TypeVar
+from typing import Any, Generic, NamedTuple, Self, TypeVar
 
 from roamcheck.checker.core.results.result import Discovery, PropertyResult, Result
 from roamcheck.checker.core.traces.trace import Trace
@@ -36,19 +36,27 @@ class Failure:
         return self.property, self.violation.conjunct
 
 
-class HuntRun(Protocol):
+@dataclass(frozen=True)
+class HuntRun(ABC):
     """What a seed has done. It can be pickled, unlike a finding."""
 
-    @property
-    def failures(self) -> tuple[Failure, ...]:
-        """One for each property that it violates. It is shrunk for the first, which *leads*."""
+    # One for each property that it violates.
+    failures: tuple[Failure, ...] = field(default=(), kw_only=True)
 
     @property
+    @abstractmethod
     def length(self) -> int:
-        """The number of its steps."""
+        """The number of the model's steps."""
+
+    @property
+    def failure(self) -> Failure | None:
+        """The *leading* failure, for which the run is shrunk and given a cause."""
+        return self.failures[0] if self.failures else None
 
     def led_by(self, name: str) -> Self:
         """Return the run with the failure of this property first."""
+        failures = sorted(self.failures, key=lambda failure: failure.property != name)
+        return replace(self, failures=tuple(failures))
 
 
 @dataclass(frozen=True, slots=True)

@@ -7,10 +7,10 @@ from __future__ import annotations
 
 import re
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from typing import NamedTuple
 
-from roamcheck.checker.hunts.interface import Failure
+from roamcheck.checker.hunts.interface import HuntRun
 
 from .long_runs import USUAL_ROUNDS
 
@@ -58,13 +58,12 @@ class GraphStep(NamedTuple):
 REST = GraphStep("rest")  # no step of the model: the run waits until nothing is pending
 
 
-@dataclass(frozen=True, slots=True)
-class FastRun:
+@dataclass(frozen=True)
+class FastRun(HuntRun):
     """An execution. If a handler has raised an exception, its step is the last."""
 
     graph: Graph
     steps: Sequence[GraphStep]
-    failures: tuple[Failure, ...] = ()  # one for each property that it violates
     loop: int | None = None  # of a lasso: `steps[loop:]` repeat forever
     is_complete: bool = True  # False: its steps ran out, or it has no end that can be judged
     is_out_of_steps: bool = False
@@ -76,20 +75,9 @@ class FastRun:
     start_choices: tuple[int, ...] = ()  # as `GraphStep.choices`, for the calls of `start`
 
     @property
-    def failure(self) -> Failure | None:
-        """The leading failure, for which the run is shrunk."""
-        return self.failures[0] if self.failures else None
-
-    def led_by(self, name: str) -> FastRun:
-        """Return the run with the failure of this property first."""
-        failures = sorted(self.failures, key=lambda failure: failure.property != name)
-        return replace(self, failures=tuple(failures))
-
-    @property
     def moves(self) -> list[GraphStep]:
         return [step for step in self.steps if step.is_move]
 
     @property
     def length(self) -> int:
-        """The number of the model's steps."""
         return sum(step.action != REST.action for step in self.steps)

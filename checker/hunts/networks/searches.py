@@ -15,7 +15,7 @@ from roamcheck.checker.core.results.result import PropertyResult, Result
 from roamcheck.checker.core.support.options import DEFAULT_RUN_LENGTH, SamplingOptions
 from roamcheck.checker.core.verdicts.verdict import Reachable, Violated
 from roamcheck.checker.explorer.sampling.search import search_system
-from roamcheck.checker.hunts.interface import Failure
+from roamcheck.checker.hunts.interface import Failure, HuntRun
 from roamcheck.nodes.errors import ModelError, ReplayMismatch, UsageError
 from roamcheck.nodes.violation import Violation
 
@@ -42,28 +42,27 @@ class SearchOrigin(NamedTuple):
 
 
 @dataclass(frozen=True, kw_only=True)
-class SearchedRun:
+class SearchedRun(HuntRun):
     """The runs of one search, which count as one of the hunt. Its traces are already confirmed."""
 
     graph: Graph
     result: Result | None  # None once it has been pickled
     origin: SearchOrigin
     warnings: tuple[str, ...]
-    failures: tuple[Failure, ...]
+    transitions: int
     # These are as in `FastRun`.
     judged: frozenset[str]
     unchecked: tuple[str, ...]
     is_out_of_steps: bool
     rounds: int
-    length: int
     reached: frozenset[str]
 
     def __getstate__(self) -> dict[str, object]:
         return vars(self) | {"result": None}  # which holds the user's code
 
-    def led_by(self, name: str) -> SearchedRun:
-        failures = sorted(self.failures, key=lambda failure: failure.property != name)
-        return replace(self, failures=tuple(failures))
+    @property
+    def length(self) -> int:
+        return self.transitions
 
 
 def search_graph(hunt: NetworkHunt, graph: Graph, seed: int, rounds: int) -> SearchedRun:
@@ -98,7 +97,7 @@ def search_graph(hunt: NetworkHunt, graph: Graph, seed: int, rounds: int) -> Sea
         origin=SearchOrigin(seed, rounds, hunt.selected),
         warnings=result.warnings,
         failures=tuple(ordered),
-        length=result.stats.transitions,
+        transitions=result.stats.transitions,
         reached=frozenset(name for name in result if isinstance(result[name].verdict, Reachable)),
         judged=fair.judged,
         unchecked=fair.unchecked,

@@ -55,7 +55,7 @@ class RunningNetwork:
         self.away: list[str] = []  # the clients that have left or lost their broker
 
     def run(self) -> Run:
-        return Run(self.setup, self.steps, tuple(self.failures.values()))
+        return Run(self.setup, self.steps, failures=tuple(self.failures.values()))
 
     def take(self, step: RunStep) -> bool:
         """Take a step and check the properties. Return False if the step is not enabled."""

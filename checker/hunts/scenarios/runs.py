@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from typing import NamedTuple
 
-from roamcheck.checker.hunts.interface import Failure
+from roamcheck.checker.hunts.interface import HuntRun
 from roamcheck.model.scenario.data import MOVES
 
 # (action, subject, object), where the action is that of the model's step:
@@ -43,28 +43,17 @@ class Setup:
     publishers: Mapping[str, str | None]  # the broker of each
 
 
-@dataclass(frozen=True, slots=True)
-class Run:
+@dataclass(frozen=True)
+class Run(HuntRun):
     """An execution. If a handler has raised an exception, its step is the last."""
 
     setup: Setup
     steps: Sequence[RunStep]
-    failures: tuple[Failure, ...] = ()  # one for each property that it violates
     at_rest: tuple[int, ...] = ()  # of a shrunk run: the positions of the moves that wait for rest
 
     @property
     def length(self) -> int:
         return len(self.steps)
-
-    @property
-    def failure(self) -> Failure | None:
-        """The *leading* failure, for which the run is shrunk and given a cause."""
-        return self.failures[0] if self.failures else None
-
-    def led_by(self, name: str) -> Run:
-        """Return the run with the failure of this property first."""
-        failures = sorted(self.failures, key=lambda failure: failure.property != name)
-        return replace(self, failures=tuple(failures))
 
     @property
     def moves(self) -> list[RunStep]:

@@ -35,7 +35,7 @@ class Rule:
 
     def follow(self, graph, steps, max_steps):
         self.graphs.append(graph)
-        return FastRun(graph, steps, tuple(self.failures(nx.Graph(graph), steps)))
+        return FastRun(graph, steps, failures=tuple(self.failures(nx.Graph(graph), steps)))
 
     def improvise(self, graph, steps, seed, max_steps):
         return self.follow(graph, steps, max_steps)

@@ -143,7 +143,7 @@ CASES: dict[str, Case | Sampling] = {
         options="--no-reduction",
         exit_code=1,
     ),
-    "closure": Case(
+    "scopes": Case(
         "--protocol=mft-pubsub-r", "", 1_378_477, options="--brokers 3 --concurrent-moves 2"
     ),
 }

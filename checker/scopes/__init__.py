@@ -1,4 +1,4 @@
-"""Check every small network under any number of moves.
+"""Scopes: check all networks of some small sizes, under any number of moves.
 
 A scenario bounds the number of moves, but deep bugs need many, of which only a few overlap. So a
 *scope* bounds the sizes of the network and the overlap of moves, and not their number. With the

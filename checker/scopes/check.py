@@ -36,7 +36,7 @@ from roamcheck.nodes.errors import UsageError
 from roamcheck.spec.properties import delivered
 
 from .result import ResultOfScopes, ScopeResult, ScopesStats
-from .scopes import NAME, Scope, ScopesSystem, moves_of
+from .scopes import STORED_NAME, Scope, ScopesSystem, moves_of
 from .unreached import VariantLines, never_run
 
 SUPPORTED_OPTIONS = (
@@ -49,7 +49,7 @@ SUPPORTED_OPTIONS = (
     "workers",
 )
 INTERNAL_OPTIONS = ("warn_only", "takes_all_cores")  # a command sets them; they have no flag
-NOT_WITH_SIZES = "does not apply to a check of every small network"
+NOT_WITH_SIZES = "does not apply to a check of scopes"
 
 
 def check_scopes(
@@ -65,8 +65,8 @@ def check_scopes(
     """
     if options.seconds is not None:
         unlimited = replace(options, seconds=None)
-        search = partial(check_scopes, system, unlimited, progress, on_finding)
-        return in_time(limit or TimeLimit(options.seconds), search)
+        check = partial(check_scopes, system, unlimited, progress, on_finding)
+        return in_time(limit or TimeLimit(options.seconds), check)
     validate(options)
     from .search import ScopeSearch  # which needs the extension
 
@@ -78,21 +78,21 @@ def check_scopes(
         findings.append(finding)
         on_finding(finding)
 
-    closure = ScopeSearch(system.hunt, keep, options, observe=progress)
+    search = ScopeSearch(system.hunt, keep, options, observe=progress)
     recorders: list[VariantLines] = []
     is_interrupted = False
     try:
         with defer_interrupts():
             for scope in system.scopes:
-                if closure.is_over:
+                if search.is_over:
                     break
-                for _ in closure.close(scope):
+                for _ in search.close(scope):
                     pass
-                if closure.latest is not None and (lines := closure.latest[0].lines):
+                if search.latest is not None and (lines := search.latest[0].lines):
                     recorders.append(lines)
     except KeyboardInterrupt:
         is_interrupted = True
-    scopes = closure.results
+    scopes = search.results
     stats = statistics(system, scopes, is_interrupted, monotonic() - began)
     findings.sort(key=SeedFinding.priority)
     properties = {}
@@ -106,11 +106,11 @@ def check_scopes(
     unfired = unfired_moves(system.hunt, scopes) if stats.complete else ()
     result = ResultOfScopes(
         system,
-        NAME,
+        STORED_NAME,
         properties,
         stats=stats,
         warnings=(*caveats(scopes), *unfired_caveats(system, unfired)),
-        disagreements=tuple(closure.disagreements),
+        disagreements=tuple(search.disagreements),
         findings=tuple(findings),
         failing_runs={},
         cut_short_runs=0,
@@ -131,7 +131,7 @@ def validate(options: EngineOptions) -> None:
         if is_set and option.name not in (*SUPPORTED_OPTIONS, *INTERNAL_OPTIONS):
             raise UsageError(f"--{option.name.replace('_', '-')} {NOT_WITH_SIZES}")
     if not native.is_built():
-        raise UsageError(f"a check of every small network is unavailable: {native.why_missing()}")
+        raise UsageError(f"a check of scopes is unavailable: {native.why_missing()}")
 
 
 def statistics(

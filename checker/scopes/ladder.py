@@ -58,13 +58,12 @@ def run_hunt(system: HuntSystem, **options: Any) -> HuntResult:
     ladder = Ladder(search, scopes)
     result = search.run(between_batches=ladder.take_turn)
     ladder.steps.close()
-    closure = ladder.closure
-    disagreements = (*result.disagreements, *closure.disagreements)
+    disagreements = (*result.disagreements, *ladder.scope_search.disagreements)
     if ladder.inherited is not None:
         base = system.config.protocol
-        note = f"the small networks are left out, since {base} violates {ladder.inherited} in them"
+        note = f"the scopes are left out, since {base} violates {ladder.inherited} in them"
         return replace(result, notes=(note,), disagreements=disagreements)
-    results = tuple(each for each in closure.results if each.states)
+    results = tuple(each for each in ladder.scope_search.results if each.states)
     closed = [each for each in results if each.is_closed]
     parts = {field.name: getattr(result, field.name) for field in fields(result)}
     parts["warnings"] = tuple(dict.fromkeys((*result.warnings, *caveats(closed))))
@@ -103,7 +102,7 @@ class Ladder:
             scenario = replace(scenario, free=replace(scenario.free, losses=0))
             hunt = replace(hunt, config=replace(hunt.config, scenario=scenario))
         options = EngineOptions(first=True, workers=search.worker_count)
-        self.closure = ScopeSearch(hunt, self.keep, options, doubtful_states=DOUBTFUL_STATES)
+        self.scope_search = ScopeSearch(hunt, self.keep, options, doubtful_states=DOUBTFUL_STATES)
         self.steps = self.climb()
 
     def keep(self, finding: SeedFinding) -> None:
@@ -115,8 +114,8 @@ class Ladder:
 
     def climb(self) -> Generator[None, None, None]:
         for scope in self.scopes:
-            if not self.closure.is_over:
-                yield from self.closure.close(scope)
+            if not self.scope_search.is_over:
+                yield from self.scope_search.close(scope)
 
     def take_turn(self) -> None:
         """Search levels until the runs are due again."""
@@ -125,9 +124,9 @@ class Ladder:
             if self.spent > LADDER_PACE * (search.elapsed - self.spent - self.head_start):
                 return
             began = monotonic()
-            self.closure.deadline = began + self.allowance - self.spent
+            self.scope_search.deadline = began + self.allowance - self.spent
             if next(self.steps, StopIteration) is StopIteration:
                 self.allowance = 0
             self.spent += monotonic() - began
-            if self.closure.results:
-                search.show_progress(f"closing {self.closure.results[-1].scope.label()}")
+            if self.scope_search.results:
+                search.show_progress(f"closing {self.scope_search.results[-1].scope.label()}")

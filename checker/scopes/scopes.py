@@ -16,16 +16,16 @@ from roamcheck.checker.pubsub.system import ScenarioSystem
 from roamcheck.nodes.errors import UsageError
 from roamcheck.spec.protocols import OVERLAY
 
-NAME = "closure"
+STORED_NAME = "closure"  # what released JSON, digests and saved findings call a check of scopes
 DEFAULT_CONCURRENT_MOVES = 2
 MAX_OVERLAP = 16
 # Only protocols without mobility close near these. Each state has a key for each order of brokers.
 MAX_SIZES = {"brokers": 6, "subscribers": 4, "filters": len(FILTER_NAMES), "events": 4}
 NOT_WITH_SCOPES = {
-    "moves": "a check of every small network allows any number of moves",
-    "losses": "a loss is a move in a check of every small network; use --radio silent",
-    "repeats": "a check of every small network has no premature retransmissions",
-    "periods": "a check of every small network has no heartbeat overlay",
+    "moves": "a check of scopes allows any number of moves",
+    "losses": "a loss is a move in a check of scopes; use --radio silent",
+    "repeats": "a check of scopes has no premature retransmissions",
+    "periods": "a check of scopes has no heartbeat overlay",
 }
 
 
@@ -80,13 +80,17 @@ class ScopesSystem(HuntSystem):
     has_chosen_kinds: bool
 
     @property
+    def name(self) -> str:
+        return "scopes"
+
+    @property
     def unlimited_losses(self) -> str:
         return "any number of messages{kinds}"
 
     def settings(self) -> dict[str, Any]:
         scopes = [scope.to_json() for scope in self.scopes]
-        closure = {"scopes": scopes, "kinds": [*self.hunt.kinds]}
-        return ScenarioSystem.settings(self) | {"scenario": None, "closure": closure}
+        bounds = {"scopes": scopes, "kinds": [*self.hunt.kinds]}
+        return ScenarioSystem.settings(self) | {"scenario": None, STORED_NAME: bounds}
 
     def heading(self) -> list[str]:
         columns = zip(*(scope.sizes for scope in self.scopes), strict=True)
@@ -158,7 +162,7 @@ def load_scopes(
         if overlap is not None
     ]
     hunt = load_hunt(brokers=ranges[0], subscribers=ranges[1], **keywords).hunt
-    config = replace(hunt.config, scenario=replace(hunt.config.scenario, name=NAME))
+    config = replace(hunt.config, scenario=replace(hunt.config.scenario, name=STORED_NAME))
     return ScopesSystem(
         config,
         hunt.mutant,
@@ -174,5 +178,5 @@ def read_sizes(name: str, value: object) -> range:
     limit = MAX_SIZES[name]
     if not sizes or sizes.step != 1 or sizes[0] < 1 or sizes[-1] > limit:
         advice = "; `hunt` samples larger ones" if name in ("brokers", "subscribers") else ""
-        raise UsageError(f"--{name}: a check of every network takes 1-{limit}{advice}")
+        raise UsageError(f"--{name}: a check of scopes takes 1-{limit}{advice}")
     return sizes

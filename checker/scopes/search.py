@@ -177,39 +177,39 @@ class Attempt:
 
     def __init__(
         self,
-        closure: ScopeSearch,
+        scopes: ScopeSearch,
         scope: Scope,
         reductions: Collection[Reduction],
         extra_states: int | None,
         max_publications: int | None,
     ) -> None:
         self.began = monotonic()
-        self.closure = closure
+        self.scopes = scopes
         self.scope = scope
         self.reductions = frozenset(reductions)
-        self.model, previous = closure.model_for(scope, reductions)
+        self.model, previous = scopes.model_for(scope, reductions)
         self.tested = self.reductions
         if not self.model.world.is_variant:  # no bundled handler asks, as our own tests show
             self.tested -= {Reduction.VISITS}
         # The user's `fresh` and `settled` may give renamed networks different first states.
         has_own_start = self.model.world.protocol.has_own_broker
         self.setups = self.model.setups(Reduction.NAMES in reductions and not has_own_start)
-        self.properties = closure.remaining()
+        self.properties = scopes.remaining()
         form = self.model.form(scope, reductions, self.properties, max_publications)
         with self.model.guarded():
             starts = tuple(map(self.model.state_of, self.setups))
         self.search = NormalSearch(
             replace(self.model.model, initial_states=starts),
             form,
-            options=replace(closure.options, reduce=False),
+            options=replace(scopes.options, reduce=False),
             previous=previous,
         )
-        closure.latest = self.model, self.search
+        scopes.latest = self.model, self.search
         self.search.began = self.began
         self.search.between_batches = self.watch_deadline
         self.names = [prop.name for prop in self.search.model.properties]
         for index, name in enumerate(self.names):
-            self.search.active[index] = name not in closure.failed
+            self.search.active[index] = name not in scopes.failed
         self.examined: set[int] = set()  # the violated properties, by index
         self.unconfirmed: list[str] = []
         self.lasso: Path | None = None  # with several turns of its cycle
@@ -225,11 +225,11 @@ class Attempt:
             self.limit_to(extra_states)
 
     def limit_to(self, extra_states: int) -> None:
-        if self.closure.options.max_states is None:
+        if self.scopes.options.max_states is None:
             self.search.max_states = min(self.search.max_states, self.search.states + extra_states)
 
     def watch_deadline(self) -> None:
-        if monotonic() >= self.closure.deadline:
+        if monotonic() >= self.scopes.deadline:
             raise TimeoutError
 
     def run(self) -> Iterator[None]:
@@ -241,11 +241,11 @@ class Attempt:
             if self.must_restart():
                 return
             self.examine_violations()
-            if self.closure.is_over or self.unconfirmed:
+            if self.scopes.is_over or self.unconfirmed:
                 return
             if self.doubt is None and (part := growing_part(self.model.world, search.tables)):
                 self.doubt = f"{part} keeps growing"
-                self.limit_to(self.closure.doubtful_states)
+                self.limit_to(self.scopes.doubtful_states)
             yield
         if not is_stopped:
             self.is_complete = self.advance(self.find_lasso)
@@ -293,7 +293,7 @@ class Attempt:
         self.search.run(self.observe, states=self.search.states + 1)
 
     def observe(self, progress: Progress) -> None:
-        self.closure.observe(self.scope, progress)
+        self.scopes.observe(self.scope, progress)
 
     def examine_violations(self) -> None:
         search = self.search
@@ -313,7 +313,7 @@ class Attempt:
 
     @property
     def checks_termination(self) -> bool:
-        return any(name in NEVER_AT_REST for name in self.closure.remaining())
+        return any(name in NEVER_AT_REST for name in self.scopes.remaining())
 
     def find_lasso(self) -> None:
         """Look for a fair cycle of the protocol's steps.
@@ -349,9 +349,9 @@ class Attempt:
         If it `is_endless`, it ends with some turns of a fair cycle. If it `settles`, it is only a
         guess, and fails if the network does not come to rest afterwards.
         """
-        closure = self.closure
-        names = [name for name in names if name not in closure.failed]
-        if closure.is_over or not names:
+        scopes = self.scopes
+        names = [name for name in names if name not in scopes.failed]
+        if scopes.is_over or not names:
             return
         initial, indices = path
         steps = [self.search.model.steps[index] for index in indices]
@@ -368,18 +368,18 @@ class Attempt:
             return
         run = network.run()
         for failure in run.failures:
-            if failure.property in closure.failed:
+            if failure.property in scopes.failed:
                 continue
             finding = finding_of(real.hunter, run.led_by(failure.property), scope=str(self.scope))
             if is_endless and not finding.outcome.failed:
                 self.unconfirmed.append("its cycle does not repeat with real numbers")
                 return
-            closure.failed.update(finding.result.properties)
-            closure.disagreements += finding.result.disagreements
-            closure.on_finding(finding)
-        self.limit_to(closure.doubtful_states)
-        missed = [name for name in names if name not in closure.failed]
-        if missed and not settles and not closure.is_over:
+            scopes.failed.update(finding.result.properties)
+            scopes.disagreements += finding.result.disagreements
+            scopes.on_finding(finding)
+        self.limit_to(scopes.doubtful_states)
+        missed = [name for name in names if name not in scopes.failed]
+        if missed and not settles and not scopes.is_over:
             self.unconfirmed.append(f"the path to {missed[0]} does not fail with real numbers")
 
     def refuted_premises(self) -> dict[Reduction, str]:
@@ -387,12 +387,12 @@ class Attempt:
         model = self.model
         progress = self.search.progress(frontier=0, depth=0, now=monotonic())
         self.observe(replace(progress, task="testing the premises of the reductions"))
-        workers = self.closure.options.workers
+        workers = self.scopes.options.workers
         if workers > 1 and CAN_FORK:
             with gc_disabled(may_collect=False):
                 model.premises.test_in_parallel(self.tested, workers, model.guarded)
         with gc_disabled(may_collect=False), model.guarded():
-            refuted = dict(model.premises.failures(self.tested, self.closure.remaining()))
+            refuted = dict(model.premises.failures(self.tested, self.scopes.remaining()))
         starts = self.search.model.initial_states
         if Reduction.RANKS in self.reductions and (problem := early_number(model.world, starts)):
             refuted[Reduction.RANKS] = problem
@@ -409,7 +409,7 @@ class Attempt:
         result.rest_states = search.quiescent
         result.transitions = int(search.fired.sum())
         result.depth = search.deepest_level()
-        why = "it has a failure" if self.closure.is_over else self.why_stopped
+        why = "it has a failure" if self.scopes.is_over else self.why_stopped
         result.why_open = "; ".join(filter(None, (why, self.doubt)))
         fired = (step for step, n in zip(search.model.steps, search.fired, strict=True) if n)
         result.fired = {kind_of(step) for step in fired if step.kind is not StepKind.PROTOCOL}

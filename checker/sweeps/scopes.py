@@ -32,7 +32,7 @@ from .rows import DEFAULTS, JobLimits, error_columns, exception_columns, result_
 from .scenarios.jobs import Axes, config_to_json, load_protocols
 from .scenarios.worker import config_columns
 from .schema import JobRow
-from .store import CLOSURE, Store
+from .store import SCOPES, Store
 from .sweep import Plan
 
 
@@ -64,9 +64,9 @@ class ScopeChecker(ReportsDeaths):
         return {
             **DEFAULTS,
             **self.names[index],
-            "place": CLOSURE,
+            "place": SCOPES,
             "scenario": scope.label(),
-            "engine": CLOSURE,
+            "engine": SCOPES,
             "version": __version__,
             "reading_values": self.systems[index].config.reading_values(include_unused=True),
             "brokers": scope.sizes.brokers,
@@ -156,7 +156,7 @@ def plan_scopes(
         for number, ((index, key), scope) in enumerate(product(enumerate(systems), scopes))
     )
     checker = ScopeChecker(list(systems.values()), names, options)
-    return ScopePlan(CLOSURE, asked, jobs, JobLimits(seeds=()), checker)
+    return ScopePlan(SCOPES, asked, jobs, JobLimits(seeds=()), checker)
 
 
 def estimate_seconds(scope: Scope, is_lossy: bool) -> float:

@@ -45,7 +45,7 @@ if TYPE_CHECKING:
 LOG = logging.getLogger("roamcheck")
 MANIFEST = "sweep.json"
 HUNT = "hunt"  # the kind of sweep that has no explorations, which older releases would misread
-CLOSURE = "closure"  # a sweep of scopes, which they would take for a damaged one
+SCOPES = "closure"  # a sweep of scopes, which they would take for a damaged one
 DEVIATIONS = "deviations"  # a sweep of the executions of one model; see `answers.py`
 CURRENT_FORMATS = (
     formats.SWEEP,
@@ -179,7 +179,7 @@ def make_manifest(kind: str, asked: Mapping[str, Any], questions: int) -> dict[s
     the number of configurations.
     """
     inputs = {"version": version(), **asked}
-    markers = {CLOSURE: formats.SWEEP_5, DEVIATIONS: formats.SWEEP_5, HUNT: formats.SWEEP_4}
+    markers = {SCOPES: formats.SWEEP_5, DEVIATIONS: formats.SWEEP_5, HUNT: formats.SWEEP_4}
     marker = markers.get(kind, formats.SWEEP_2)
     if asked.get("regressions"):  # older releases would take inherited failures for findings
         marker = formats.SWEEP_5

@@ -143,7 +143,7 @@ def test_the_readmes_variant_fixes_its_scenario_but_fails_on_small_networks(fold
     check_mine = "roamcheck check --protocol mine.py"
     assert_prints(f"{check_mine} broker-migration-far", "PASSED", folder_with_variant)
     scope = "--brokers 3 --concurrent-moves 1 --first"
-    assert_prints(f"{check_mine} {scope}", "closure: FAILED", folder_with_variant)
+    assert_prints(f"{check_mine} {scope}", "scopes: FAILED", folder_with_variant)
 
 
 # ---- the guide that designs a protocol -----------------------------------------------------------

@@ -33,7 +33,7 @@ from roamcheck.checker.sweeps.schema import (
     ViolationEntry,
 )
 from roamcheck.checker.sweeps.storage import LocalStore, RemoteStore, Store, open_store
-from roamcheck.checker.sweeps.store import CLOSURE, CURRENT_FORMATS, DEVIATIONS, LOG, MANIFEST
+from roamcheck.checker.sweeps.store import CURRENT_FORMATS, DEVIATIONS, LOG, MANIFEST, SCOPES
 from roamcheck.checker.sweeps.sweep import HUNT, NETWORK, PROBABILITY, SCENARIOS
 from roamcheck.model import formats
 from roamcheck.model.scenario import WORLDS, Assumptions
@@ -84,10 +84,10 @@ def sweep_manifest(store: Store) -> Manifest:
             f"{store.location}: holds an evaluation, not a sweep; `roamcheck evaluate` prints its"
             " own report"
         )
-    kinds = (NETWORK, SCENARIOS, PROBABILITY, HUNT, CLOSURE, DEVIATIONS)
+    kinds = (NETWORK, SCENARIOS, PROBABILITY, HUNT, SCOPES, DEVIATIONS)
     if manifest["kind"] not in kinds or type(manifest.get("questions")) is not int:
         raise FileError(f'{store.location}/{MANIFEST}: damaged: invalid "kind" or "questions"')
-    if manifest["kind"] in (HUNT, CLOSURE):
+    if manifest["kind"] in (HUNT, SCOPES):
         own_types: dict[str, type] = {"seed": int} if manifest["kind"] == HUNT else {"scopes": list}
         with _reporting_damage(f"{store.location}/{MANIFEST}"):
             _require_configurations(manifest["asked"], own_types)

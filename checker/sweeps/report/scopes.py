@@ -20,7 +20,7 @@ from roamcheck.checker.core.verdicts.exit_code import ExitCode, worst
 from roamcheck.checker.hunts.scenarios.blame import BLAMES
 from roamcheck.checker.pubsub.presenter.scenario import describe_scenario
 from roamcheck.checker.sweeps.schema import JobRow, Row, fails_only_strict
-from roamcheck.checker.sweeps.store import CLOSURE, Store
+from roamcheck.checker.sweeps.store import SCOPES, Store
 from roamcheck.model.scenario.parser import parse_scenario
 
 from .hunts import NAMES, recorded_variant_file
@@ -59,7 +59,7 @@ def summarize_scopes(store: Store, asked: Row) -> Row:
         for row in scopes
         if row["error"] is not None
     ]
-    summary = {"kind": CLOSURE, "asked": asked, "scopes": scopes}
+    summary = {"kind": SCOPES, "asked": asked, "scopes": scopes}
     result = [result_sentence(entry["label"], own) for entry, own in by_configuration(summary)]
     return summary | {"causes": causes, "errors": errors, "result": result}
 

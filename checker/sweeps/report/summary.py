@@ -9,7 +9,7 @@ from roamcheck.checker.core.storage.filenames import safe_stem
 from roamcheck.checker.pubsub.variants.variant import is_variant_file
 from roamcheck.checker.sweeps.schema import Row
 from roamcheck.checker.sweeps.storage import LocalStore, Store
-from roamcheck.checker.sweeps.store import CLOSURE
+from roamcheck.checker.sweeps.store import SCOPES
 from roamcheck.checker.sweeps.sweep import HUNT, NETWORK, PROBABILITY, SCENARIOS
 
 from . import changes, probabilities, queries
@@ -63,7 +63,7 @@ def summarize(
     manifest = sweep_manifest(store)
     if manifest["kind"] == HUNT:
         return hunt_summary(store, on_progress)
-    if manifest["kind"] == CLOSURE:
+    if manifest["kind"] == SCOPES:
         return summarize_scopes(store, manifest["asked"])
     sections = section_queries(manifest["kind"])
     results: dict[str, list[Row]] = {"rates": [], "causes": [], "changes": []}  # if they apply

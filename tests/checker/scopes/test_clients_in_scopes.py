@@ -40,9 +40,9 @@ def searched(without=(), max_states=None, **keywords):
             return super().reductions(sizes) - {*without}
 
     system = load_scopes(**keywords)
-    closure = Reduced(system.hunt, lambda finding: None, EngineOptions(max_states=max_states))
-    list(closure.close(system.scopes[0]))
-    return closure.latest
+    scope_search = Reduced(system.hunt, lambda finding: None, EngineOptions(max_states=max_states))
+    list(scope_search.close(system.scopes[0]))
+    return scope_search.latest
 
 
 def test_the_default_bound_has_a_whole_hand_over_during_a_publication():

@@ -220,7 +220,7 @@ def test_the_gate_passes_an_inherited_failure(roamcheck):
 def test_the_ladder_is_left_out_if_the_base_fails_in_it():
     result = search(protocol="mine.py:same", brokers="1-2", seconds=4, regressions=True)
     assert (result.exit_code, result.findings) == (3, ())
-    assert "small networks are left out" in result.notes[0]
+    assert "scopes are left out" in result.notes[0]
 
 
 @pytest.mark.integration

@@ -30,9 +30,9 @@ def searched(reduce=True, max_states=None, **keywords):
     """Return a scope's model, its last search and its result."""
     system = load_scopes(**keywords)
     options = EngineOptions(reduce=reduce, max_states=max_states)
-    closure = ScopeSearch(system.hunt, lambda finding: None, options)
-    list(closure.close(system.scopes[0]))
-    return *closure.latest, closure.results[0]
+    scope_search = ScopeSearch(system.hunt, lambda finding: None, options)
+    list(scope_search.close(system.scopes[0]))
+    return *scope_search.latest, scope_search.results[0]
 
 
 def all_states(search):

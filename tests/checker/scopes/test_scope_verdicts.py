@@ -1,4 +1,4 @@
-"""What a check of every small network claims, and what it does not."""
+"""What a check of scopes claims, and what it does not."""
 
 import json
 from dataclasses import replace
@@ -297,3 +297,11 @@ def test_a_hunt_that_time_limits_lists_the_scopes_that_it_closed(monkeypatch):
         (True, ["publish", "subscribe", "unsubscribe"])
     ]
     assert not hasattr(roamcheck.search(**keywords, seconds=3, examples=2), "scopes")
+
+
+def test_the_output_says_scopes_and_the_json_keeps_its_released_word():
+    result = roamcheck.check(protocol="mft-pubsub-r", brokers=1, concurrent_moves=1)
+    assert result.summary().startswith("scopes: PASSED")
+    assert "closure" not in str(result)
+    record = result.to_json()
+    assert (record["engine"], len(record["closure"]["scopes"])) == ("closure", 1)

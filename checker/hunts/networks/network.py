@@ -142,9 +142,10 @@ class ModelCode:
         self.compiler = compiler = builder.new_compiler()
         guards = compiler.guards = builder.guards
         self.is_live = not network.harmless and guards.steps.shared.traits.is_predictable
+        property_guards = guards.properties  # from now on, they watch the tables of properties
         if classes is not None:  # as in `search`, their guards also watch what properties reach
             self.is_live = self.is_live and has_predictable_code(classes)
-        elif not guards.properties.shared.traits.is_predictable or any(set_warnings(sample)):
+        elif not property_guards.shared.traits.is_predictable or any(set_warnings(sample)):
             self.is_live = False
         codes = classes.guards.shared.scan.code.values() if classes else ()
         self.changes_class = any(may_assign_class(code) for code, _ in codes)

@@ -60,7 +60,7 @@ def as_json(*arguments):
 
 def test_each_row_is_the_check_of_its_scope():
     code, record = as_json(*SWEEP, REPAIR, "--pending=1", "--radio=reliable", "--radio=silent")
-    assert (code, len(record["scopes"])) == (0, 8)
+    assert (code, len(record["scopes"])) == (1, 8)  # a silent radio loses an event
     for row in record["scopes"][2:4]:
         bounds = {key: row[key] for key in ("brokers", "concurrent_moves", "pending")}
         (scope,) = api.check(protocol="mft-pubsub-r", **bounds).scopes

@@ -81,6 +81,7 @@ nav:
       - Probability: docs/reference/probability.md
       - Isolation: docs/reference/isolation.md
       - Python API: docs/reference/api.md
+      - Keywords: docs/reference/keywords.md
       - Commands and limits: docs/reference/commands.md
       - Warnings and refusals: docs/reference/warnings.md
       - Clusters: docs/reference/clusters.md

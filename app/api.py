@@ -28,14 +28,11 @@ from roamcheck.checker.questions.asking import question_from
 from roamcheck.checker.questions.entries import Entry
 from roamcheck.checker.questions.question import (
     PYTHON,
-    Listener,
     LocalQuestion,
     Question,
     property_names,
 )
 from roamcheck.checker.questions.question import Sizes as Sizes
-from roamcheck.checker.questions.samples import Costs
-from roamcheck.checker.questions.sweeps import DeviationSweep, Sweep
 from roamcheck.nodes.errors import EngineSetupError, UsageError
 
 from .keywords import CheckCall, HuntCall, SearchCall, SweepCall, takes_options
@@ -82,7 +79,7 @@ def check(
         TimeoutError: `seconds` ran out before the model was loaded, so there is no result. The
             error is a `RoamcheckError` too.
     """
-    return answer("check", target, options, progress)
+    return ask_locally("check", target, options).answer(progress)
 
 
 @takes_options(HuntCall)
@@ -103,7 +100,7 @@ def hunt(
         progress: Is called now and then with the current counts.
         **options: The command's options, such as `nodes`, `brokers`, `seconds` and `workers`.
     """
-    return cast("HuntVerdict", answer("hunt", target, options, progress))
+    return cast("HuntVerdict", ask_locally("hunt", target, options).answer(progress))
 
 
 @takes_options(SearchCall)
@@ -126,7 +123,14 @@ def search(
         progress: Is called now and then with the current counts.
         **options: The command's options, such as `examples`, `steps`, `seed` and `strategy`.
     """
-    return answer("search", target, options, progress)
+    from roamcheck.checker.questions.samples import Costs
+
+    question = ask_locally("search", target, options)
+    if isinstance(question, Costs):
+        from .costs import compare_costs
+
+        return compare_costs(question, question.load(), progress)
+    return question.answer(progress)
 
 
 def ask(verb: str, targets: Sequence[object], options: Mapping[str, Any]) -> Question:
@@ -136,14 +140,8 @@ def ask(verb: str, targets: Sequence[object], options: Mapping[str, Any]) -> Que
     return question
 
 
-def answer(verb: str, target: object, options: Mapping[str, Any], progress: Listener) -> Result:
-    question = ask(verb, [] if target is None else [target], options)
-    assert isinstance(question, LocalQuestion)
-    if isinstance(question, Costs):
-        from .costs import compare_costs
-
-        return compare_costs(question, question.load(), progress)
-    return question.answer(progress)
+def ask_locally(verb: str, target: object, options: Mapping[str, Any]) -> LocalQuestion:
+    return cast(LocalQuestion, ask(verb, [] if target is None else [target], options))
 
 
 def simulate(
@@ -293,6 +291,7 @@ def sweep(
     for package in ("pyspark", "pyarrow"):
         if find_spec(package) is None:
             raise EngineSetupError(f"{package} is not installed: {install_hint('spark')}")
+    from roamcheck.checker.questions.sweeps import DeviationSweep, Sweep
     from roamcheck.checker.sweeps.grid import as_axis
 
     from .sweeping import DeviationJobs, plan_of, sweep_to_frame

@@ -10,6 +10,7 @@ function takes its static signature from a class that unites the kinds which it 
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
+from functools import cache
 from inspect import Parameter, cleandoc, signature
 from typing import TYPE_CHECKING, Any, ParamSpec, TypeVar
 
@@ -59,18 +60,26 @@ else:
 
 
 def takes_options(call: Callable[P, object]) -> Callable[[Callable[..., R]], Callable[P, R]]:
-    """Return a decorator that spells out `**options`, in the signature and in the docstring."""
+    """Return a decorator that gives a function the options of its verb as its signature."""
 
-    def spell_out(function: Any) -> Any:
-        entry = Entry(function.__name__, PYTHON)
-        declared = signature(function)
-        *own, _ = declared.parameters.values()
-        function.__signature__ = declared.replace(parameters=[*own, *parameters(entry)])
-        lines = (f"    {name}: {text}" for name, text in entry.help().items())
-        function.__doc__ = "\n".join([cleandoc(function.__doc__ or ""), "\nKeyword Args:", *lines])
+    def mark(function: Any) -> Any:
+        function.on_export = cache(lambda: spell_out(function))
         return function
 
-    return spell_out
+    return mark
+
+
+def spell_out(function: Any) -> None:
+    """Put the options in a function's signature and docstring.
+
+    That defines all its kinds, so it waits until the package exports this very function.
+    """
+    entry = Entry(function.__name__, PYTHON)
+    declared = signature(function)
+    *own, _ = declared.parameters.values()
+    function.__signature__ = declared.replace(parameters=[*own, *parameters(entry)])
+    lines = (f"    {name}: {text}" for name, text in entry.help().items())
+    function.__doc__ = "\n".join([cleandoc(function.__doc__ or ""), "\nKeyword Args:", *lines])
 
 
 def parameters(entry: Entry) -> Iterator[Parameter]:

@@ -171,7 +171,8 @@ def axis(question: Sweep, name: str) -> tuple[Any, ...]:
     if isinstance(question, ProtocolAxes) and question.params and name in question.params:
         given = as_axis(name, question.params[name])
     else:
-        given = as_axis(name, getattr(question, name)) if name in question.asked.given else []
+        value = getattr(question, name)
+        given = as_axis(name, value) if name in question.asked.given else []
     values: list[Any] = []
     for value in given:
         is_every = name in EVERY_VALUE and value == EVERY_VALUE[name][0]

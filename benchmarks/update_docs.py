@@ -41,6 +41,7 @@ GENERATORS: dict[str, Callable[..., str]] = {
     "file": transcripts.source_file,
     "payment": asyncio_tutorial.transcript,
     "help": transcripts.command_help,
+    "keywords": transcripts.keyword_table,
     "readings": verdicts.readings_table,
     "verdicts": verdicts.verdict_table,
     "worlds": verdicts.world_comparison,

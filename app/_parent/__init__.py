@@ -152,7 +152,10 @@ def __getattr__(name: str) -> Any:
     """Import a public name on first use, which keeps `import roamcheck` fast."""
     if name not in _MODULES:
         raise AttributeError(f"module 'roamcheck' has no attribute {name!r}")
-    return getattr(import_module(_MODULES[name]), name)
+    value = getattr(import_module(_MODULES[name]), name)
+    if hasattr(value, "on_export"):  # see app/keywords.py
+        value.on_export()
+    return value
 
 
 def __dir__() -> list[str]:

@@ -81,11 +81,10 @@ def sweep(models: tuple[str, ...], **flags: Any) -> None:
     Exit code: 0 all hold, 1 violation, 2 bad input, 3 undecided, 130 interrupted (finished jobs are
     kept).
     """
-    if (out := flags["out"]) is None:
-        raise click.UsageError("Missing option '--out'")
-    require_extra(out, on_spark=flags["master"] != NO_SPARK)
     question = ask("sweep", models, flags)
     assert isinstance(question, Sweep)
+    out = str(question.out)
+    require_extra(out, on_spark=question.master != NO_SPARK)
     if isinstance(question, DeviationSweep):
         from .sweep_deviations import sweep_deviations
 

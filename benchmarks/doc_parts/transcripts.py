@@ -11,6 +11,8 @@ from unittest.mock import patch
 
 import click
 
+from roamcheck.checker.questions.entries import KINDS, Entry
+from roamcheck.checker.questions.question import PYTHON
 from roamcheck.app.cli import commands
 from support.commands import roamcheck
 
@@ -87,9 +89,21 @@ def command_help() -> str:
         subcommands = sorted(command.commands) if isinstance(command, click.Group) else []
         for path in [[name], *([name, subcommand] for subcommand in subcommands)]:
             heading = f"{'#' * (len(path) + 1)} {' '.join(path)}"
-            body = help_without_repeats(" ".join(path), run(*path, "--help"), first_shown)
+            text = run(*path, "--help-all" if name in KINDS else "--help")
+            body = help_without_repeats(" ".join(path), text, first_shown)
             sections.append(f"{heading}\n\n{body}")
     return "\n\n".join(sections)
+
+
+def keyword_table() -> str:
+    """Return a row for each keyword, or several if the functions describe it differently."""
+    functions: dict[tuple[str, str], list[str]] = {}
+    for verb in ("check", "hunt", "search", "sweep"):
+        for described in Entry(verb, PYTHON).help().items():
+            functions.setdefault(described, []).append(verb)
+    by_name = sorted(functions.items(), key=lambda item: item[0][0])
+    rows = (f"| `{name}` | {', '.join(verbs)} | {text} |" for (name, text), verbs in by_name)
+    return "\n".join(["| Keyword | Of | Meaning |", "|---|---|---|", *rows])
 
 
 def help_without_repeats(command: str, text: str, first_shown: dict[str, str]) -> str:
@@ -104,7 +118,7 @@ def help_without_repeats(command: str, text: str, first_shown: dict[str, str]) -
         if owner == command:
             continue
         text = text.replace(option[0], "", 1)
-        if name != "-h":
+        if name not in ("-h", "--help-all"):
             links.append(f"[`{name}`](#{owner.replace(' ', '-')})")
     block = f"```text\n{EMPTY_HELP_GROUP.sub('', text)}\n```"
     return f"{block}\n\nAlso: {', '.join(links)}." if links else block

@@ -130,6 +130,8 @@ def kind_for(entry: Entry, targets: Sequence[Any], given: Mapping[str, Any]) -> 
         in_python = 'missing model: pass one, or sizes such as brokers="2-3"'
         raise UsageError(MISSING_MODEL[verb] if entry.door == COMMAND else in_python)
     if verb == "sweep":
+        if entry.door == COMMAND and "out" not in given:
+            raise UsageError("Missing option '--out': name a folder for the results")
         return sweep_kind(targets, given)
     if verb == "hunt":
         return "GraphHunt" if targets else "Hunt"

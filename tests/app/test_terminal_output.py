@@ -90,7 +90,7 @@ def test_progress_line_is_erased_before_a_note_and_leaves_piped_output_alone(mon
 
 
 def test_check_help_lists_every_visible_option_once_with_model_options_first():
-    listed = re.findall(r"(?m)^  (--[\w-]+)", roamcheck("check", "--help").stdout)
+    listed = re.findall(r"(?m)^  (--[\w-]+)", roamcheck("check", "--help-all").stdout)
     options = [param for param in check_command.check.params if isinstance(param, click.Option)]
     assert sorted(listed) == sorted(option.opts[0] for option in options if not option.hidden)
     assert listed[0] == "--set"

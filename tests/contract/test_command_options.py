@@ -1,4 +1,4 @@
-"""Every option of every command is applied, refused or warned about, for both kinds of input.
+"""Every option of the commands that ask no question is applied, refused or warned about.
 
 The cases come from click's option lists. A new option needs an example in `VALUES`, and must then
 change what each form of its command does, unless `FORMS` lists it as refused or warned about.
@@ -14,8 +14,9 @@ import click
 import pytest
 
 from roamcheck.app.cli import COMMANDS, commands
+from roamcheck.checker.questions.entries import KINDS
 from support.commands import roamcheck
-from support.contract import ENGINE, FOLDER, MODELS, MUTANT, SAMPLER, SPARK_ENGINE, observe
+from support.contract import FOLDER, MODELS, MUTANT, observe
 
 
 def examples(text):
@@ -27,37 +28,28 @@ VALUES = examples(f"""
     --world ideal --protocol modular --readings amended --reading on-return=reroute --in-flight lost
     --bounce atomic --client-links queued --radio silent --notice together --losses 1 --repeats 1
     --periods 1 --property delivered --mutant {MUTANT} --set events=2 --json out.json --debug
-    --engine reference --master local[1] --conf spark.app.name=x --partitions 3 --workers 2
-    --no-reduction --without partial-order --fingerprint-bits 128 --max-memory 1G --checkpoint saved
-    --resume --max-states 3 --max-depth 1 --first --traces elsewhere --tell none --open --counts
-    --cost --enumerate --brokers 3 --components 2 --subscribers 2 --publishers 2 --filters 2
-    --events 2 --moves 2 --overlay heartbeat --kinds publisher-move --leaders one --unordered
-    --where 'two migrations concurrent' --at-most 1 --yes --strategy random --guide z3
-    --reach 'a PUB is in flight on the link that falls'
-    --no-targets --examples 7 --steps 2 --seed 5 --seconds 9
-    --database examples --compare 0 --generate 2 --budget 2 --speed 9 --speeds 9 --runs 2 --seeds 2
+    --master local[1] --conf spark.app.name=x --max-memory 1G --resume --max-states 3 --max-depth 1
+    --traces elsewhere --tell none --open --enumerate --brokers 3 --components 2 --subscribers 2
+    --publishers 2 --filters 2 --events 2 --moves 2 --overlay heartbeat --kinds publisher-move
+    --leaders one --unordered --where 'two migrations concurrent' --at-most 1 --yes --seed 5
+    --reach 'a PUB is in flight on the link that falls' --speed 9 --speeds 9 --runs 2 --seeds 2
     --latency 3-9s --finds-out 70-80s --loss 0.9 --log log --logs logs --out other --figures figures
     --protocols aodv --step 1 --interactive --to mermaid --model MODEL --of MODEL --trace run.jsonl
     --port 1 --no-browser --times 2 --spread 9ms --fault delay=1ms --peers PEERS --tasks --for 9
     --timeout 0.000001 --audit 9 --strict --stubs --secret-file SECRET --html report.html
     --steps-only --pages --variant alg6 --example cafe --plot plot.svg --all-scenarios
-    --deviations 1 --concurrent-moves 2 --pending 1 --regressions --nodes 3
+    --seconds 9
 """)
 PROTOCOL = "protocol readings reading mutant"
 ASSUMPTIONS = "in-flight bounce client-links radio notice repeats periods"
 SCENARIO_ONLY = f"{PROTOCOL} {ASSUMPTIONS}"
-CONFIG = f"protocol readings reading {ASSUMPTIONS} world losses property"
 BOUNDS = "brokers components subscribers publishers filters events moves overlay kinds leaders"
 BOUNDS += " unordered where"
-OVERLAP = "concurrent-moves pending"
-NOT_IN_SCOPES = "components publishers moves overlay leaders where set enumerate"
-SAMPLING, SPARK = "seeds seed strategy examples steps", "master conf partitions"
 COMMAND, CHECKER = "roamcheck.app.commands", "roamcheck.checker"
 SESSION = f"{CHECKER}.cluster.session.spark_session"
 ENUMERATOR = {f"{CHECKER}.explorer.enumeration.generator.estimate": f"{BOUNDS} yes"}
 ENUMERATE = "--enumerate --brokers 2 --moves 0"
 SHORT = "--set lasts=10 --set publishes=8"
-TUNING = "workers no-reduction without fingerprint-bits max-memory debug"
 
 
 @dataclass
@@ -72,7 +64,6 @@ class Form:
     needs: dict = field(default_factory=dict)  # further arguments -> options that depend on them
     required: str = ""  # options in `line` without which it is refused
     values: str = ""  # examples that replace those in VALUES
-    slow: bool = False
 
 
 def forms_for_both_inputs(line, scenario=None, network=None, **shared):
@@ -98,120 +89,6 @@ NODES = f"{CHECKER}.pubsub.system.ScenarioDeployment.node_configs"
 SERVER = "roamcheck.app.pages.server.serve"
 FORMS = [
     *forms_for_both_inputs(
-        "check MODEL",
-        refused=f"enumerate periods deviations {BOUNDS} {OVERLAP}",
-        warned="at-most yes",
-        reaches={
-            ENGINE: TUNING,
-            SPARK_ENGINE: SPARK,
-            f"{CHECKER}.core.check.Check": "strict audit",
-            f"{CHECKER}.core.support.time_limit.TimeLimit": "seconds",
-        },
-        needs={"--checkpoint saved": "resume", "--json -": "engine"},
-        scenario={
-            "needs": {
-                "--engine spark": SPARK,
-                "--client-links queued": "cost",
-                "--mutant tr19-1-l13-to-sender": "first",
-                **LOSSY,
-            }
-        },
-        network={"refused": "cost", "needs": {"--engine spark": SPARK}},
-    ),
-    Form(
-        f"check {ENUMERATE}",
-        required="enumerate",
-        refused=f"engine checkpoint resume max-memory debug counts cost first set periods"
-        f" strict audit deviations {SPARK} {OVERLAP}",
-        warned="tell open pages",
-        reaches={
-            **ENUMERATOR,
-            f"{CHECKER}.pubsub.config.make_config": CONFIG,
-            f"{CHECKER}.explorer.enumeration.batch.BatchOptions": (
-                "no-reduction without fingerprint-bits"
-            ),
-            f"{CHECKER}.explorer.enumeration.batch.check_scenarios": "workers",
-            f"{COMMAND}.papers.enumerate.TimeLimit": "seconds",
-        },
-        needs={"--radio silent --losses 1": "traces", **CONSISTENT},
-        slow=True,
-    ),
-    Form(
-        "check --brokers 2 --concurrent-moves 1",
-        refused=f"{NOT_IN_SCOPES} engine checkpoint resume fingerprint-bits counts cost"
-        f" losses repeats periods audit deviations {SPARK}",
-        warned="unordered at-most yes",
-        reaches={
-            f"{CHECKER}.scopes.scopes.load_scopes": (
-                f"{SCENARIO_ONLY} world property brokers subscribers filters events kinds {OVERLAP}"
-            ),
-            f"{CHECKER}.scopes.check.check_scopes": "workers no-reduction without max-memory strict",
-            f"{COMMAND}.papers.scopes.HuntOutput": "first",
-            f"{CHECKER}.core.support.time_limit.TimeLimit": "seconds",
-            f"{COMMAND}.papers.scopes.check_sizes": "debug",
-        },
-        slow=True,
-    ),
-    *forms_for_both_inputs(
-        "search MODEL --strategy swarm --examples 30",
-        needs={"--strategy hypothesis --examples 2 --steps 2": "database no-targets"},
-        refused="cost regressions periods generate guide reach nodes",
-        warned="brokers subscribers budget moves kinds",
-        reaches={SAMPLER: "seconds first"},
-        scenario={"needs": LOSSY},
-        network={"warned": "no-targets"},
-    ),
-    Form(
-        "search --brokers 2 --strategy swarm --examples 3",
-        refused="cost regressions guide reach set budget periods nodes",
-        warned="database no-targets compare",
-        reaches={f"{CHECKER}.scopes.ladder.run_hunt": "seconds first"},
-        needs={**LOSSY, "--examples 500 --first": "traces tell"},
-        values="--client-links instant",
-        slow=True,
-    ),
-    Form(
-        "search GRAPHS --nodes 2 --strategy swarm --examples 3",
-        "network",
-        refused=f"{SCENARIO_ONLY} brokers subscribers moves kinds cost regressions guide reach"
-        " generate budget",
-        warned="database no-targets compare",
-        reaches={f"{CHECKER}.hunts.networks.search.GraphSearch": "seconds first"},
-        needs={"--set forgets=True --nodes 4 --examples 50 --first": "traces tell"},
-        values="--set at_most=2 --property in_step",
-        slow=True,
-    ),
-    Form(
-        "sweep GRAPHS --nodes 2 --seeds 1 --master none --out out",
-        "network",
-        refused=f"{SCENARIO_ONLY} {BOUNDS} {OVERLAP} regressions generate enumerate at-most loss"
-        " examples deviations",
-        warned="max-states yes",
-        needs={"--master local[2]": "master conf"},
-        values="--set at_most=2 --property in_step",
-        reaches={
-            SESSION: "master conf",
-            f"{CHECKER}.sweeps.sweep.run_phases": "seeds",
-            f"{CHECKER}.sweeps.local_store.LocalStore.prepare": (
-                "resume nodes seed strategy steps set world property"
-            ),
-        },
-        slow=True,
-    ),
-    Form(
-        f"search MODEL --guide z3 --reach {VALUES['reach']}",
-        required="guide reach",
-        refused="regressions strategy steps compare mutant no-targets database generate set periods"
-        " cost nodes",
-        warned="property first brokers subscribers budget moves kinds",
-        reaches={
-            f"{CHECKER}.explorer.reach.query.reach": f"{SCENARIO_ONLY} world losses examples seed"
-        },
-        needs=LOSSY,
-        values="--seconds 0.000001",
-        slow=True,
-    ),
-    *forms_for_both_inputs(
         "simulate MODEL --runs 10 --moves 0.02",
         refused="speed periods",
         values="--seconds 0.01",
@@ -230,7 +107,6 @@ FORMS = [
         refused=f"{ASSUMPTIONS} world losses property latency finds-out moves loss seconds traces",
         reaches={f"{COMMAND}.papers.radio_simulation.Experiment": "readings reading mutant"},
         values="--set period=2",
-        slow=True,
     ),
     Form(
         f"evaluate C2 --speeds 2 --protocols mft-pubsub --seeds 1 --master none --out out {SHORT}",
@@ -241,82 +117,12 @@ FORMS = [
         },
         needs={"--master local[2]": "master conf"},
         values="--set period=2",
-        slow=True,
-    ),
-    *forms_for_both_inputs(
-        "sweep MODEL --master none --out out",
-        refused=f"{BOUNDS} {OVERLAP} regressions nodes deviations",
-        warned="yes",
-        needs={"--master local[2]": "master conf"},
-        values="--radio silent:1",
-        scenario={
-            "refused": "mutant",
-            "warned": "at-most",
-            "reaches": {
-                SESSION: "master conf",
-                f"{CHECKER}.sweeps.sweep.run_phases": (
-                    f"{CONFIG} {SAMPLING} generate enumerate loss"
-                ),
-            },
-        },
-        network={
-            "refused": "generate enumerate at-most",
-            "reaches": {
-                f"{CHECKER}.sweeps.sweep.run_phases": SAMPLING,
-                SESSION: "master conf",
-                f"{CHECKER}.sweeps.local_store.LocalStore.prepare": "resume",
-            },
-        },
-    ),
-    Form(
-        "sweep --brokers 2-4 --seeds 1 --master none --out out",
-        refused="set loss examples overlay components publishers filters events leaders where"
-        f" {OVERLAP} regressions nodes deviations",
-        warned="max-states unordered yes at-most",
-        needs={"--master local[2]": "master conf"},
-        values="--radio silent:1 --property no-stranded-event --client-links instant",
-        reaches={
-            SESSION: "master conf",
-            f"{CHECKER}.sweeps.sweep.run_phases": (
-                f"{CONFIG} {SAMPLING} {BOUNDS} mutant generate enumerate"
-            ),
-        },
-    ),
-    Form(
-        "sweep --brokers 2 --concurrent-moves 1 --master none --out out",
-        refused=f"{NOT_IN_SCOPES} {SAMPLING} loss generate regressions nodes deviations",
-        warned="unordered yes at-most",
-        needs={"--master local[2]": "master conf"},
-        values="--property no-stranded-event --client-links instant",
-        reaches={
-            SESSION: "master conf",
-            f"{CHECKER}.sweeps.local_store.LocalStore.prepare": (
-                f"{CONFIG} {BOUNDS} {OVERLAP} mutant max-states resume"
-            ),
-        },
-        slow=True,
-    ),
-    Form(
-        "sweep PROGRAMS --deviations 0 --master none --out out",
-        "network",
-        refused=f"{SCENARIO_ONLY} {BOUNDS} {OVERLAP} {SAMPLING} max-states regressions nodes"
-        " generate enumerate at-most yes loss",
-        needs={"--master local[2]": "master conf"},
-        values="--set beats=True --property in_order",
-        reaches={
-            SESSION: "master conf",
-            f"{CHECKER}.sweeps.local_store.LocalStore.prepare": (
-                "resume deviations set world property"
-            ),
-        },
-        slow=True,
     ),
     Form(
         "report SWEEP --master none",
         warned="model",
         reaches={SESSION: "master conf"},
         needs={"--master local[2]": "master conf"},
-        slow=True,
     ),
     Form("replay TRACE", refused="model protocol", values="--model NETWORK"),
     Form("replay TRACE --model MODEL", "network", required="model", refused="protocol"),
@@ -371,28 +177,24 @@ FORMS = [
         values="--property one-next-hop --filters MODEL --mutant rp16-1-l2-not-stored",
         warned="all-scenarios",
         reaches={f"{CHECKER}.proofs.prover.Prover.prove": "reading readings property mutant"},
-        slow=True,
     ),
     Form(
         "prove --filters hot-and-cold",
         warned=f"{PROTOCOL} property timeout all-scenarios",
         values="--filters MODEL",
-        slow=True,
     ),
     Form(
         f"scenarios {ENUMERATE}",
         required="enumerate",
         reaches=ENUMERATOR,
         needs=CONSISTENT,
-        slow=True,
     ),
-    Form("scenarios list", slow=True),
+    Form("scenarios list"),
     Form("scenarios show MODEL"),
     Form("scenarios validate MODEL"),
     Form("list protocols"),
     Form("init model.py"),
 ]
-SLOW_OPTIONS = ("checkpoint", "resume", "enumerate", "generate", "database", "no-targets")
 
 
 def command_of(form):
@@ -401,27 +203,13 @@ def command_of(form):
     return getattr(command, "commands", {}).get(argument, command)
 
 
-def is_slow(form, name):
-    """The fast tier has the refusals, `check`, and the other commands on the network."""
-    if form.slow or name in form.refused.split():
-        return form.slow
-    is_scenario = form.kind == "scenario" and not form.line.startswith("check")
-    return is_scenario or name in (*SLOW_OPTIONS, *SPARK.split())
-
-
 def cases():
     for form in FORMS:
         for param in command_of(form).params:
-            if isinstance(param, click.Option) and not param.is_eager:
+            if isinstance(param, click.Option):
                 name = param.opts[0].removeprefix("--")
                 label = "-".join([*re.findall(r"\w+", form.line)[:3], form.kind, name])
-                yield pytest.param(
-                    form,
-                    name,
-                    param,
-                    id=label,
-                    marks=[pytest.mark.integration] * is_slow(form, name),
-                )
+                yield pytest.param(form, name, param, id=label)
 
 
 @pytest.fixture(autouse=True)
@@ -442,8 +230,6 @@ def disable_blocking(monkeypatch):
 
 def run(stored, kind, line):
     paths = {"MODEL": MODELS[kind], "NETWORK": MODELS["network"], "PEERS": FOLDER / "peers.toml"}
-    paths["GRAPHS"] = FOLDER / "graphs.py"
-    paths["PROGRAMS"] = f"{FOLDER.parents[1] / 'programs' / 'models' / 'gated.py'}:collector"
     paths["SECRET"] = paths["PEERS"]  # any text will do
     paths |= {
         name: stored(name.lower(), kind) for name in ("TRACE", "LOGS", "SWEEP") if name in line
@@ -476,14 +262,14 @@ def assert_refused(result, text):
 
 
 def test_cli_option_test_cases_cover_every_command():
-    top = [commands.get_command(None, name) for name in COMMANDS]
+    top = [commands.get_command(None, name) for name in COMMANDS.keys() - KINDS]
     nested = [sub for command in top for sub in getattr(command, "commands", {}).values()]
     assert {*map(command_of, FORMS)} == {*top, *nested}
 
 
 @pytest.mark.integration
 @pytest.mark.parametrize(("form", "name", "param"), [*cases()])
-@pytest.mark.sample(150)
+@pytest.mark.sample(50)
 def test_no_cli_option_is_silently_ignored(stored, form, name, param):
     assert name in VALUES, f"add an example of --{name} to VALUES"
     option = f" --{name} {(VALUES | examples(form.values))[name]}".rstrip()
@@ -526,7 +312,7 @@ def test_features_for_toml_scenarios_refuse_a_python_model(stored, line):
 def test_probability_has_each_option_of_check_or_refuses_it_by_name(stored):
     check, probability = (commands.get_command(None, name) for name in ("check", "probability"))
     own = {param.opts[0] for param in probability.params}
-    for flag in {param.opts[0] for param in check.params} - own:
+    for flag in {param.opts[0] for param in check.params} - own - {"models"}:
         why = "conflicts with --loss" if flag == "--losses" else "is an option of `check`"
         assert_refused(run(stored, "network", f"probability MODEL {flag}"), f"{flag} {why}")
 

@@ -1,4 +1,4 @@
-"""No keyword of the API or the pytest fixture, and no pytest flag, is silently ignored."""
+"""No pytest flag, and no keyword of the functions that ask no question, is silently ignored."""
 
 import inspect
 import json
@@ -12,11 +12,10 @@ import pytest
 
 from roamcheck.app import api
 from roamcheck.app.testing import engines, fixture, pytest_plugin
-from roamcheck.checker.core.support.options import HUNT_BOUNDS, SCOPE_BOUNDS, EngineKeywords
 from roamcheck.checker.loader import LOAD_OPTIONS, ScenarioOptions
 from roamcheck.nodes.errors import UsageError
 from roamcheck.simulator.timing import Timing
-from support.contract import ENGINE, MODELS, MUTANT, SAMPLER, SPARK_ENGINE, observe
+from support.contract import ENGINE, MODELS, MUTANT, SAMPLER, observe
 
 VALUES = {
     "params": {"events": 2},
@@ -34,77 +33,30 @@ VALUES = {
     "progress": lambda _: Path("seen").touch(),
     "max_states": 3,
     "max_depth": 1,
-    "first": True,
-    "reduce": False,
-    "workers": 2,
-    "fingerprint_bits": 128,
     "max_memory": 1 << 30,
-    "checkpoint": "saved",
-    "resume": True,
-    "master": "local[1]",
-    "conf": {"a": "b"},
-    "partitions": 3,
     "debug": True,
     "strict": True,
     "audit": 9,
-    "deviations": 1,
-    "strategy": "random",
-    "examples": 7,
-    "steps": 2,
     "seed": 5,
-    "seconds": 9,
-    "database": "examples",
-    "targets": False,
-    "compare": 1000,
     "runs": 2,
     "timing": Timing(most=1),
     "keep_runs": True,
-    "regressions": True,
 }
-SIZES = (*HUNT_BOUNDS, *SCOPE_BOUNDS)  # these take the place of a model
-SCOPE = {"brokers": 1, "concurrent_moves": 1}
-SPARK = ("master", "conf", "partitions")
-REFUSED = {
-    "scenario": ("params", "periods", "deviations", "regressions"),
-    "network": (*ScenarioOptions.__annotations__, "deviations", "regressions"),  # it has no program
-}
-BASE = {"search": {"strategy": "swarm", "examples": 30}, "simulate": {"runs": 5}}
+REFUSED = {"scenario": ("params", "periods"), "network": (*ScenarioOptions.__annotations__,)}
+BASE = {"simulate": {"runs": 5}}
 NEEDS = {
-    "resume": {"checkpoint": "saved"},
     "repeats": {"protocol": "mft-pubsub-r", "reading": {"acknowledged-links": "on"}},
     ("losses", "scenario"): {"assumptions": {"radio": "silent"}},
-    **{name: {"engine": "spark"} for name in SPARK},
-    **{
-        name: {"strategy": "hypothesis", "examples": 2, "steps": 2}
-        for name in ("database", "targets")
-    },
 }
 ANALYSIS = "roamcheck.checker.probability.analysis.probability_of"
-REACHES = {
-    **dict.fromkeys(
-        ("first", "reduce", "workers", "fingerprint_bits", "max_memory", "debug"), ENGINE
-    ),
-    **dict.fromkeys(SPARK, SPARK_ENGINE),
-    ("progress", "check"): "roamcheck.app.api.check_system",
-    ("progress", "search"): SAMPLER,
-    ("first", "search"): SAMPLER,
-    ("max_memory", "probability"): ANALYSIS,
-    ("audit", "probability"): ANALYSIS,
-    ("progress", "probability"): ANALYSIS,
-    "checkpoint": ENGINE,
-    "strict": "roamcheck.checker.core.check.Check",
-    "audit": "roamcheck.checker.core.check.Check",
-    "resume": "roamcheck.checker.core.engines.compiled.checkpoint.Checkpoint",
-    ("seconds", "search"): SAMPLER,
-    "seconds": "roamcheck.checker.core.support.time_limit.require_seconds",
-    "targets": "roamcheck.checker.explorer.sampling.hypothesis_guide.guided",
-}
-FUNCTIONS = ("load", "check", "search", "simulate", "probability", "validate", "replay")
+GUIDE = "roamcheck.checker.explorer.sampling.hypothesis_guide.guided"
+REACHES = {(name, "probability"): ANALYSIS for name in ("max_memory", "audit", "progress")}
+FUNCTIONS = ("load", "simulate", "probability", "validate", "replay")
 
 
 def keywords_of(function):
     params = inspect.signature(getattr(api, function)).parameters.values()
-    unpacked = {"load": LOAD_OPTIONS, "check": EngineKeywords.__annotations__}.get(function, ())
+    unpacked = LOAD_OPTIONS if function == "load" else ()
     return sorted({*(p.name for p in params if p.kind is p.KEYWORD_ONLY), *unpacked})
 
 
@@ -122,7 +74,7 @@ def assert_applied_or_refused(function, call, kind, name, error):
         )
         return f"{result}\n{json.dumps(result.to_json())}\n{getattr(result, 'executions', '')}"
 
-    until = REACHES.get((name, function), REACHES.get(name))
+    until = REACHES.get((name, function))
     assert (
         observe(summary, until)
         == observe(summary, until)
@@ -134,15 +86,13 @@ def assert_applied_or_refused(function, call, kind, name, error):
 @pytest.mark.parametrize(
     ("function", "name"),
     [
-        pytest.param(
-            f, k, marks=[pytest.mark.integration] * (k in ("database", "checkpoint", "resume"))
-        )
+        (f, k)
         for f in FUNCTIONS
         for k in keywords_of(f)
         if f != "replay"  # it takes a trace; test_variants.py covers its `protocol`
     ],
 )
-@pytest.mark.sample(40)
+@pytest.mark.sample(15)
 def test_no_api_keyword_argument_is_silently_ignored(kind, function, name):
     def call(**keywords):
         result = getattr(api, function)(MODELS[kind], **keywords)
@@ -167,33 +117,6 @@ def item(request, monkeypatch):
     return request.node
 
 
-@pytest.mark.parametrize("name", sorted({*fixture.KEYWORDS} - {"scenario", "nodes", *SIZES}))
-def test_no_pytest_fixture_keyword_is_silently_ignored(item, kind, name):
-    is_for_search = name in engines.SAMPLING_KEYWORDS
-    base = {"engine": "search", "examples": 3} if is_for_search else {"max_states": 100}
-
-    def call(**keywords):
-        return fixture.Checker(item)(scenario=MODELS[kind], **base | keywords).result
-
-    assert_applied_or_refused("fixture", call, kind, name, pytest.fail.Exception)
-
-
-@pytest.mark.integration
-@pytest.mark.parametrize("name", SCOPE_BOUNDS)
-@pytest.mark.parametrize("function", ["check", "sweep", "fixture"])
-def test_no_bound_of_a_scope_is_silently_ignored(item, function, name):
-    calls = {
-        "check": (api.check, None),
-        "sweep": (api.sweep, "roamcheck.app.sweeping.sweep_to_frame"),
-        "fixture": (lambda **keywords: fixture.Checker(item)(**keywords).result, None),
-    }
-    call, until = calls[function]
-    keyword = {name: ["client-move"] if name == "kinds" else 2}
-    before = observe(partial(call, **SCOPE), until)
-    assert observe(partial(call, **SCOPE), until) == before
-    assert observe(partial(call, **SCOPE | keyword), until) != before
-
-
 def test_pytest_fixture_refuses_unsupported_keyword_arguments(roamcheck, kind):
     for name in sorted(VALUES.keys() - fixture.KEYWORDS):
         with pytest.raises(pytest.fail.Exception, match=f"takes no {name}"):
@@ -211,9 +134,10 @@ FLAGS = {  # an example, the engine that applies it and where it arrives, and an
     "--roamcheck-engine": ("reference", None, None, None),
     "--roamcheck-traces": ("traces", None, None, None),
     "--roamcheck-examples": (7, "search", SAMPLER, "tabled"),
-    "--roamcheck-seed": (5, "search", REACHES["targets"], "tabled"),
+    "--roamcheck-seed": (5, "search", GUIDE, "tabled"),
+    "--roamcheck-strategy": ("swarm", "search", SAMPLER, "tabled"),
     "--roamcheck-max-states": (3, "tabled", ENGINE, "search"),
-    "--roamcheck-strict": (True, "tabled", REACHES["strict"], "search"),
+    "--roamcheck-strict": (True, "tabled", "roamcheck.checker.core.check.Check", "search"),
     "--roamcheck-debug": (True, "tabled", ENGINE, "search"),
 }
 TESTED_ELSEWHERE = ("--roamcheck", "--roamcheck-pages")  # in tests/app/testing/

@@ -156,7 +156,7 @@ def test_what_cannot_have_deviations_is_refused():
         with pytest.raises(UsageError, match="needs a network with a Program"):
             check(target, deviations=1)
     for option in {"max_states": 5}, {"reduce": False}, {"engine": "reference"}, {"audit": 5}:
-        with pytest.raises(UsageError, match="cannot be combined with --deviations"):
+        with pytest.raises(UsageError, match="does not apply to a check by deviations"):
             check(collector(), deviations=1, **option)
     with pytest.raises(UsageError, match="at least 0"):
         check(collector(), deviations=-1)

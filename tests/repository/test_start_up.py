@@ -4,8 +4,9 @@ import subprocess
 import sys
 from pathlib import Path
 
-from roamcheck.app.commands.check import check
 from roamcheck.checker.explorer.enumeration.space import KINDS, ScenarioSize
+from roamcheck.checker.questions.checks import Enumeration
+from roamcheck.checker.questions.question import COMMAND
 from roamcheck.nodes.objects.class_layout import known_adapter
 from roamcheck.nodes.objects.library_adapters import LIBRARY_ADAPTERS
 from roamcheck.spec.readings import NAMED_SETS
@@ -41,11 +42,11 @@ def test_a_check_that_finds_nothing_loads_no_traces_and_no_archive_formats(tmp_p
 
 
 def test_options_that_are_declared_without_their_feature_agree_with_it():
-    options = {option.name: option for option in check.params}
+    options = Enumeration.options(COMMAND)
     assert f"{', '.join(KINDS)}." in options["kinds"].help
     assert f"{', '.join(NAMED_SETS)}." in options["readings"].help
     for name in ScenarioSize.__match_args__:
-        assert options[name].default == str(getattr(ScenarioSize(), name))
+        assert [*options[name].default] == [getattr(ScenarioSize(), name)]
 
 
 def test_each_adapter_that_is_loaded_on_demand_is_found():

@@ -14,7 +14,6 @@ MUTANT = "tr19-1-l14-no-match"
 
 # Where an option must arrive if, by design, it does not change the result.
 ENGINE = "roamcheck.checker.core.engines.auto.explore"
-SPARK_ENGINE = "roamcheck.checker.spark.plugin.SparkOptions"
 SAMPLER = "roamcheck.checker.explorer.sampling.search.Sampler"
 
 VOLATILE = re.compile(

@@ -194,7 +194,7 @@ def test_unwritable_trace_folder_fails_the_test(pytester):
         ),
         (
             'roamcheck("child-above-parent", proto="modular")',
-            "roamcheck(…) takes no proto; it takes scenario, params, world, losses, protocol, ",
+            "roamcheck(…) takes no proto; it takes scenario, properties, world, losses, ",
         ),
         (
             'roamcheck("child-above-parent").holds("deliverd")',
@@ -422,8 +422,8 @@ def test_pytest_summary_counts_tests_that_passed_by_sampling_only(pytester, monk
     properties = {name: PropertyResult(verdict) for name, verdict in verdicts.items()}
     stats = Stats(complete=False, examples=9, sampling=SamplingOptions())
     monkeypatch.setattr(
-        "roamcheck.app.api.search",
-        lambda system, **_: Result(system, "hypothesis", properties, stats),
+        "roamcheck.checker.questions.samples.Sample.examine",
+        lambda _, system, limit: Result(system, "hypothesis", properties, stats),
     )
     pytester.makepyfile(
         "def test_it(roamcheck):\n    roamcheck('child-above-parent', engine='search',"
@@ -453,8 +453,8 @@ def test_strict_mode_passes_a_hunt_of_brokers_and_says_so_only_after_a_caveat(
     properties = {"delivered": PropertyResult(HoldsWithin("9 runs"))}
     stats = Stats(complete=False, examples=9, sampling=SamplingOptions())
     monkeypatch.setattr(
-        "roamcheck.app.testing.engines.run_hunt",
-        lambda system, **_: Result(system, "hypothesis", properties, stats, warnings=warnings),
+        "roamcheck.checker.questions.samples.Hunt.examine",
+        lambda _, system, limit: Result(system, "hypothesis", properties, stats, warnings=warnings),
     )
     pytester.makepyfile("def test_it(roamcheck): roamcheck(brokers='2-3').holds('delivered')")
     result = pytester.runpytest_inprocess(*QUIET, "--roamcheck-strict")

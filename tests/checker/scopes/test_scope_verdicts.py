@@ -259,7 +259,7 @@ def test_an_interrupted_check_claims_nothing(monkeypatch):
         ({"brokers": 2, "moves": 3}, "any number of moves"),
         ({"brokers": 2, "losses": 1}, "a loss is a move"),
         ({"brokers": 2, "pending": 0}, "at least 1"),
-        ({"brokers": 2, "fingerprint_bits": 128}, "--fingerprint-bits does not apply"),
+        ({"brokers": 2, "fingerprint_bits": 128}, "fingerprint_bits does not apply"),
         ({"brokers": 2, "engine": "reference"}, "does not apply"),
         ({"concurrent_moves": 2}, "missing model"),
     ],

@@ -174,8 +174,8 @@ def test_bad_options_and_another_hunt_are_refused(finished, option, text):
     ("keywords", "text"),
     [
         ({}, "brokers="),
-        ({"target": "figure-1b", "brokers": 3}, "only to a hunt"),
-        ({"brokers": 3, "examples": 5}, "do not apply to a hunt"),
+        ({"target": "figure-1b", "brokers": 3}, "is for a hunt"),
+        ({"brokers": 3, "examples": 5}, "does not apply to a hunt"),
         ({"brokers": 3, "seeds": [1, 5]}, "consecutive"),
     ],
 )

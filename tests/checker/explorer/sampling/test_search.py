@@ -19,7 +19,7 @@ import pytest
 from hunt_mutants import bundled_config
 
 from roamcheck import Network, Node, load, search
-from roamcheck.app.commands.search import progress_text
+from roamcheck.app.commands.hunt import progress_text
 from roamcheck.app.testing.deprecated_models import system_of
 from roamcheck.checker.core.results.replay import build_trace
 from roamcheck.checker.core.search import reference
@@ -621,7 +621,7 @@ def test_search_command_exit_code_reflects_the_outcome(
         ),
         (
             ["hunt-far-move", "--guide", "z3", "--reach", "b3 migrates", "--strategy", "swarm"],
-            "--strategy cannot be used with --guide z3",
+            "--strategy does not apply to --guide z3",
         ),
         (["hunt-far-move", "--database", "afile"], "name a writable folder"),
         (["hunt-far-move", "--traces", "afile"], "name a writable folder"),

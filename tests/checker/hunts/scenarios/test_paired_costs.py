@@ -160,7 +160,7 @@ def test_a_limit_on_steps_leaves_no_pair(designs):
 
 
 def test_ctrl_c_keeps_the_pairs_so_far(designs):
-    command = "roamcheck.app.commands.papers.paired_costs"
+    command = "roamcheck.app.costs"
     with (
         patch(f"{command}.PROGRESS_INTERVAL", 0),
         patch(f"{command}.check_interrupt", side_effect=[None, KeyboardInterrupt]),
@@ -175,7 +175,7 @@ def test_ctrl_c_keeps_the_pairs_so_far(designs):
         ("--brokers=3", "add --protocol FILE.py"),
         ("broker-migration", "use check --cost"),
         ("--brokers=3 --radio=silent --losses=1", "--losses does not apply"),
-        ("--brokers=3 --regressions", "--regressions cannot be used"),
+        ("--brokers=3 --regressions", "--regressions does not apply"),
     ],
 )
 def test_what_cannot_be_compared_is_refused(line, reason):

@@ -38,18 +38,6 @@ debug_option = click.option(
 )
 
 
-def add_options(*groups: tuple[Callable[..., Any], ...]) -> Callable[..., Any]:
-    """Return a decorator that adds the given groups of click options, in order."""
-
-    def add(command: Callable[..., Any]) -> Callable[..., Any]:
-        # Click lists options in the reverse of the order in which decorators are applied.
-        for option in reversed([option for group in groups for option in group]):
-            command = option(command)
-        return command
-
-    return add
-
-
 def set_option(command: Callable[..., Any]) -> Callable[..., Any]:
     """Add `--set`, which passes parameters to a Python model."""
     text = "Pass a parameter to the function that builds the network (repeatable)."

@@ -3,11 +3,11 @@
 from importlib.util import find_spec
 from pathlib import Path
 
-import click
-
+from roamcheck.app.flags import flags_of
 from roamcheck.checker.core.storage.files import require_writable_folder
 from roamcheck.checker.core.support.extras import install_hint
 from roamcheck.checker.questions.sweeps import NO_SPARK as NO_SPARK
+from roamcheck.checker.questions.sweeps import Sweep
 from roamcheck.checker.sweeps.locations import parse_location
 from roamcheck.nodes.errors import EngineSetupError, UsageError
 
@@ -15,19 +15,7 @@ from .options import parse_assignments, warn_unused
 
 RESUME_HINT = "finished jobs are kept; pass --resume to continue"
 
-SPARK_OPTIONS = (
-    click.option(
-        "--master",
-        metavar="URL",
-        help=(
-            "Spark master URL, or sc://HOST for Spark Connect (default: spark-submit's, or"
-            f" local[*]); {NO_SPARK} runs in one process without Spark."
-        ),
-    ),
-    click.option(
-        "--conf", multiple=True, metavar="NAME=VALUE", help="A Spark property (repeatable)."
-    ),
-)
+spark_options = flags_of(Sweep, "master", "conf")
 
 
 def require_extra(folder: str, *, on_spark: bool) -> None:

@@ -13,7 +13,6 @@ import click
 from roamcheck.app import report
 from roamcheck.app.figures import draw_sweep_figures
 from roamcheck.app.options import (
-    add_options,
     common_options,
     refuse,
     reject_options,
@@ -21,9 +20,9 @@ from roamcheck.app.options import (
 )
 from roamcheck.app.sweep_options import (
     NO_SPARK,
-    SPARK_OPTIONS,
     local_folder,
     require_extra,
+    spark_options,
     spark_properties,
 )
 from roamcheck.checker.cluster.failures import SparkJobError
@@ -51,7 +50,7 @@ SESSION_DEFAULTS = {
 
 @click.command("report", epilog="Example: roamcheck report sweep.d --html report.html")
 @click.argument("folder", metavar="DIR")
-@add_options(SPARK_OPTIONS)
+@spark_options
 @click.option(
     "--traces",
     metavar="DIR",

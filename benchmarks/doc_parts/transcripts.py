@@ -11,9 +11,9 @@ from unittest.mock import patch
 
 import click
 
+from roamcheck.app.cli import commands
 from roamcheck.checker.questions.entries import KINDS, Entry
 from roamcheck.checker.questions.question import PYTHON
-from roamcheck.app.cli import commands
 from support.commands import roamcheck
 
 from .tables import ROOT

@@ -239,6 +239,7 @@ class Scopes(ScopeSizes, Exhaustive, StoresStates, OfProtocol):
 @record(frozen=True, kw_only=True)
 class Enumeration(GeneratedSizes, StoresStates, OfModel):
     noun = "--enumerate"
+    advice: ClassVar = {"engine": "it always uses --engine tabled"}
     doors = (COMMAND,)
 
     fingerprint_bits: int = like(Check, "fingerprint_bits", 64)

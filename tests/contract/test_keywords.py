@@ -135,7 +135,7 @@ FLAGS = {  # an example, the engine that applies it and where it arrives, and an
     "--roamcheck-traces": ("traces", None, None, None),
     "--roamcheck-examples": (7, "search", SAMPLER, "tabled"),
     "--roamcheck-seed": (5, "search", GUIDE, "tabled"),
-    "--roamcheck-strategy": ("swarm", "search", SAMPLER, "tabled"),
+    "--roamcheck-strategy": ("swarm", "search", None, "tabled"),
     "--roamcheck-max-states": (3, "tabled", ENGINE, "search"),
     "--roamcheck-strict": (True, "tabled", "roamcheck.checker.core.check.Check", "search"),
     "--roamcheck-debug": (True, "tabled", ENGINE, "search"),

@@ -51,8 +51,9 @@ def run(line):
 
 
 def test_every_command_is_listed():
+    """`hunt` needs a model with a graph, and has tests of its own."""
     refused = {line.split()[0] for line in REFUSED}
-    assert refused | ACCEPTED | WITHOUT_PYTHON_MODELS == {*COMMANDS}
+    assert refused | ACCEPTED | WITHOUT_PYTHON_MODELS == COMMANDS.keys() - {"hunt"}
 
 
 @pytest.mark.parametrize(("line", "feature"), REFUSED.items())

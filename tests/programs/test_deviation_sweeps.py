@@ -14,10 +14,11 @@ import pytest
 
 pytest.importorskip("pyarrow")
 
-from roamcheck import replay
+from roamcheck import replay, sweep
 from roamcheck.checker.core.verdicts.deviation import DeviationKind
 from roamcheck.checker.sweeps.answers import ANSWERS
 from roamcheck.checker.sweeps.local_store import LocalStore
+from roamcheck.checker.sweeps.pipeline import sweep_session
 from roamcheck.programs.live.events import EventKey
 from roamcheck.programs.live.planned.execution import End
 from roamcheck.programs.live.planned.plans import Habits, Plan, Point, Take
@@ -167,6 +168,18 @@ def test_a_job_that_dies_is_an_error_until_it_is_resumed(monkeypatch):
     assert "a worker process exited" in died.stderr
     assert "no verdict yet" in roamcheck("report", "out").stdout
     assert roamcheck(*command, "--resume").returncode == 0
+
+
+class TestFromPython:
+    pytestmark = CLUSTER_MARKS
+
+    def test_one_row_has_the_verdict_with_or_without_a_folder(self):
+        with sweep_session("local[1]") as spark:
+            for out in (None, "out"):
+                frame = sweep(TOSSING[0], params={"tosses": 1}, deviations=1, spark=spark, out=out)
+                [row] = frame.collect()
+                assert (row.outcome, row.params) == ("holds", {"tosses": "1"})
+        assert "all 2 executions" in roamcheck("report", "out", "--master=none").stdout
 
 
 @pytest.mark.slow

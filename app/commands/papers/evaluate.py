@@ -14,7 +14,6 @@ import click
 from roamcheck.app import report
 from roamcheck.app.figures import write_figures
 from roamcheck.app.options import (
-    add_options,
     common_options,
     parse_assignments,
     refuse,
@@ -23,9 +22,9 @@ from roamcheck.app.options import (
 from roamcheck.app.sampling_options import SEED
 from roamcheck.app.sweep_options import (
     NO_SPARK,
-    SPARK_OPTIONS,
     local_folder,
     require_extra,
+    spark_options,
     spark_properties,
 )
 from roamcheck.checker.cluster.failures import SparkJobError
@@ -82,7 +81,7 @@ Cell = tuple[str, str, str]  # configuration, speed, protocol
 @SEED
 @click.option("--set", "given", multiple=True, metavar="NAME=VALUE", help="As in `simulate`.")
 @click.option("--reading", multiple=True, metavar="NAME=VALUE", help="As in `simulate`.")
-@add_options(SPARK_OPTIONS)
+@spark_options
 @click.option("--out", required=True, metavar="DIR", help="The output folder: a path or a URI.")
 @click.option("--resume", is_flag=True, help="Continue the evaluation in DIR.")
 @click.option("--figures", metavar="DIR", help="Draw the papers' figures 5 to 9 into DIR.")

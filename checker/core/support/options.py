@@ -8,7 +8,6 @@ from collections.abc import Collection, Iterable, Mapping
 from dataclasses import field
 from pathlib import Path
 
-from roamcheck import native
 from roamcheck.nodes.errors import UsageError
 from roamcheck.nodes.records import record
 
@@ -78,6 +77,8 @@ class EngineOptions:
 
     def validate(self, engine: str) -> None:
         """Raise UsageError for an invalid value, or an option that needs the missing extension."""
+        from roamcheck import native  # loads the extension, which pytest's plugin must not
+
         require_choice("engine", engine, ENGINES)
         require_choice("fingerprint_bits", self.fingerprint_bits, (64, 128))
         for name in ("max_states", "workers", "partitions"):

@@ -379,7 +379,12 @@ def test_unused_plugin_imports_no_heavy_modules(scenario):
             loaded = [name for name in sys.modules if name.split(".")[0] in heavy]
             ours = [name for name in sys.modules if name.startswith("roamcheck.")]
             assert loaded == []
-            assert [name for name in ours if not name.startswith("roamcheck.app")] == []
+            declaring = {"app", "questions"}  # the options are the questions' fields
+            others = {name[10:] for name in ours if declaring.isdisjoint(name.split("."))}
+            assert others == {
+                "checker", "checker.core", "checker.core.support", "checker.core.support.options",
+                "model", "model.worlds", "nodes", "nodes.errors", "nodes.records",
+            }
     """)
     scenario.runpytest_subprocess(*QUIET).assert_outcomes(passed=1)
 

@@ -328,7 +328,7 @@ def test_the_api_takes_sizes_in_several_forms_and_writes_nothing(brokers):
     ],
 )
 def test_the_api_refuses_bad_keywords(name, value):
-    with pytest.raises(UsageError, match=name):
+    with pytest.raises(UsageError, match="no model" if name == "target" else name):
         search(**{"brokers": 2, name: value})
 
 

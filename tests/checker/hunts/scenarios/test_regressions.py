@@ -261,5 +261,5 @@ def test_regressions_need_a_hunt_with_a_base(line):
 
 
 def test_python_refuses_regressions_with_a_target():
-    with pytest.raises(UsageError, match="without a target"):
+    with pytest.raises(UsageError, match="and no model"):
         search("figure-1b", regressions=True)

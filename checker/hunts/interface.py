@@ -179,6 +179,10 @@ class SeedHunter(ABC, Generic[R, F]):
     def guards(self) -> Iterable[Guards]:
         """Return those that outlast a run."""
 
+    @abstractmethod
+    def unjudged(self, run: R) -> Sequence[str]:
+        """Return the properties about which a run says nothing."""
+
     def sifted_run(self, seed: int) -> SiftedRun[R]:
         run = self.run(seed)
         return SiftedRun(run, is_cut_short=bool(run.failures))

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any, Generic
 
@@ -37,6 +37,7 @@ class SeedResult(Result, Generic[F]):
         shrunk_runs: The failing runs that were shrunk.
         inherited_runs: With `regressions`, the failing runs that the base fails too. `failing_runs`
             leaves them out.
+        judged_runs: For each property, the runs that could have shown it to be false.
     """
 
     findings: tuple[F, ...]
@@ -44,6 +45,7 @@ class SeedResult(Result, Generic[F]):
     cut_short_runs: int
     shrunk_runs: int
     inherited_runs: int = 0
+    judged_runs: Mapping[str, int] = field(default_factory=dict)
     notes: tuple[str, ...] = ()  # the last lines of the footer
 
     @property
@@ -60,6 +62,7 @@ class SeedResult(Result, Generic[F]):
             "failing_runs": dict(self.failing_runs),
             "cut_short_runs": self.cut_short_runs,
             "shrunk_runs": self.shrunk_runs,
+            "judged_runs": dict(self.judged_runs),
             "findings": [finding.to_json(FindingFiles()) for finding in self.findings],
         }
 

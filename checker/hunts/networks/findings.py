@@ -124,7 +124,6 @@ class GraphHunter(SeedHunter[GraphRun, GraphFinding]):
         return search_graph(self.hunt, graph, seed, rounds)
 
     def unjudged(self, run: GraphRun) -> list[str]:
-        """Return the properties about which a run says nothing."""
         judged = {NO_EXCEPTION, *run.judged, *(failure.property for failure in run.failures)}
         return [name for name in self.property_names if name not in judged]
 

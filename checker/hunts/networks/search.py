@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
 
@@ -41,7 +41,6 @@ class GraphResult(SeedResult[GraphFinding]):
     slow_path: str | None = None  # why all are, if so
     unfinished_runs: int = 0  # their steps ran out
     unjudged_runs: int = 0  # they ended earlier, but not so that their end could be checked
-    judged_runs: Mapping[str, int] = field(default_factory=dict)  # by property
     unreached_goals: tuple[str, ...] = ()
     thinned: tuple[str, ...] = ()  # the properties that were not called after every step
 
@@ -50,7 +49,6 @@ class GraphResult(SeedResult[GraphFinding]):
             "searched_runs": self.searched_runs,
             "slow_path": self.slow_path,
             "unfinished_runs": self.unfinished_runs,
-            "judged_runs": dict(self.judged_runs),
             "thinned": list(self.thinned),
         }
 
@@ -124,13 +122,11 @@ class GraphSearch(SeedSearch[GraphRun, GraphFinding, GraphResult]):
         declared = declared_properties(system.network)
         self.goals = [name for name, (kind, _) in declared if kind is PropertyKind.REACHABILITY]
         self.reached = Counter[str]()
-        self.not_judging = Counter[str]()  # runs, by property
         self.search_warnings: tuple[str, ...] = ()
 
     def count(self, seed: int, run: GraphRun, is_cut_short: bool) -> None:
         super().count(seed, run, is_cut_short)
         self.reached.update(run.reached)
-        self.not_judging.update(self.graph_hunter.unjudged(run))
         if isinstance(run, SearchedRun):
             self.searched += 1
             # Other graphs would repeat them, with other names.
@@ -158,9 +154,6 @@ class GraphSearch(SeedSearch[GraphRun, GraphFinding, GraphResult]):
                 size += f", {plural(len(run.moves), 'move')}"
             yield Caveat(f"{warning}; the smallest is seed {seed} ({size})")
 
-    def never_judged(self) -> list[str]:
-        return [name for name, runs in self.not_judging.items() if runs == self.runs]
-
     def never_judged_warnings(self) -> Iterator[Caveat]:
         """Leave out what another warning names, and what `first` has given no chance."""
         if self.options.first and self.cut_short:
@@ -179,9 +172,7 @@ class GraphSearch(SeedSearch[GraphRun, GraphFinding, GraphResult]):
         return {} if trace is None else {UNFINISHED_RUN: trace}
 
     def verdict_without_finding(self, name: str, claim: str = "not violated") -> Verdict:
-        if name in self.never_judged():
-            return Unknown(f"never judged in {plural(self.runs, 'run')}")
-        if name not in self.goals:
+        if name not in self.goals or name in self.never_judged():
             return super().verdict_without_finding(name, claim)
         runs = plural(self.runs, "run")
         if not self.reached[name]:
@@ -202,7 +193,6 @@ class GraphSearch(SeedSearch[GraphRun, GraphFinding, GraphResult]):
             slow_path=self.obstacle,
             unfinished_runs=self.unfinished,
             unjudged_runs=self.unjudged,
-            judged_runs={name: self.runs - self.not_judging[name] for name in result},
             unreached_goals=tuple(name for name in self.goals if not self.reached[name]),
             thinned=tuple(sorted(self.thinned)),
         )

@@ -26,6 +26,7 @@ from .blame import BLAMES, Blame, blame_keeper, judge_base, own_failures
 from .causes import cause_by_moves, cause_of
 from .confirmation import BaseOutcome, verdict_of
 from .hunter import Hunter
+from .monitor import AT_REST, NEVER_AT_REST
 from .runs import Run
 from .scenarios import config_of
 from .shrinking import shrink
@@ -107,6 +108,14 @@ class ScenarioHunter(SeedHunter[Run, SeedFinding]):
         if self.hunter.hunt.regressions:
             run = replace(run, failures=own_failures(self.hunter, run))
         return SiftedRun(run, is_cut_short)
+
+    def unjudged(self, run: Run) -> list[str]:
+        if run.has_rested:
+            return []
+        config = self.hunter.hunt.config
+        own = (prop.name for prop in self.hunter.checks.own_at_rest)
+        missed = {*AT_REST, *NEVER_AT_REST, *own} - {each.property for each in run.failures}
+        return [n for n in config.properties if n in missed and not config.not_applicable(n)]
 
     def guards(self) -> list[Guards]:
         return [] if self.hunter.guards is None else [self.hunter.guards]

@@ -53,9 +53,13 @@ class RunningNetwork:
         self.enabled: list[RunStep] = []  # the protocol's steps; none if the network is at rest
         self.positions: dict[RunStep, int] = {}  # in `enabled`
         self.away: list[str] = []  # the clients that have left or lost their broker
+        self.has_rested = False
 
     def run(self) -> Run:
-        return Run(self.setup, self.steps, failures=tuple(self.failures.values()))
+        has_rested = self.has_rested or not (self.enabled or self.is_over)
+        return Run(
+            self.setup, self.steps, has_rested=has_rested, failures=tuple(self.failures.values())
+        )
 
     def take(self, step: RunStep) -> bool:
         """Take a step and check the properties. Return False if the step is not enabled."""
@@ -78,6 +82,7 @@ class RunningNetwork:
             self.monitor.after_step(execution.called, execution.ends, execution.sent)
             if not self.enabled:
                 self.monitor.at_rest()
+                self.has_rested |= action in PROTOCOL_ACTIONS
         except Exception as error:
             if not SCENARIO_SEMANTICS.is_failure(error):
                 raise

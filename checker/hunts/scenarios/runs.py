@@ -50,6 +50,7 @@ class Run(HuntRun):
     setup: Setup
     steps: Sequence[RunStep]
     at_rest: tuple[int, ...] = ()  # of a shrunk run: the positions of the moves that wait for rest
+    has_rested: bool = True  # after some of the protocol's steps, or at its end
 
     @property
     def length(self) -> int:

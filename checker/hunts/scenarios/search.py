@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from typing import Any
 
+from roamcheck.checker.core.verdicts.unreached import Caveat
 from roamcheck.checker.core.verdicts.verdict import NotApplicable, Verdict
 from roamcheck.checker.hunts.search import SeedSearch
 
@@ -26,7 +28,14 @@ class HuntSearch(SeedSearch[Run, SeedFinding, HuntResult]):
         return decisive(self.system.hunt, self.best_first())
 
     def result(self, interrupted: bool) -> HuntResult:
-        return self.result_as(HuntResult, self.system, self.system.config.properties, interrupted)
+        result = self.result_as(HuntResult, self.system, self.system.config.properties, interrupted)
+        if not self.never_judged() or self.failing_runs:
+            return result
+        names = ", ".join(self.never_judged())
+        warning = Caveat(
+            f"no run came to rest, so none has judged {names}; raise --steps or --examples"
+        )
+        return replace(result, warnings=(*result.warnings, warning))
 
     def verdict_without_finding(self, name: str, claim: str = "not violated") -> Verdict:
         config = self.system.config

@@ -19,8 +19,8 @@ from roamcheck.checker.core.system.system import System
 from roamcheck.nodes.errors import UsageError
 
 from .entries import KINDS, Entry
-from .question import COMMAND, SWITCH, Asked, Conflict, NoEffect, Option, Question
-from .released import leniencies
+from .question import COMMAND, PYTHON, SWITCH, Asked, Conflict, NoEffect, Option, Question
+from .released import ONLY_BY_LOAD, leniencies
 
 MISSING_MODEL = {
     "check": "missing MODEL (`roamcheck init` writes one), --brokers 2-3 or --enumerate",
@@ -108,6 +108,8 @@ def conflicts_of(entry: Entry, question: Question, foreign: Sequence[str]) -> It
         usual = f"it is for {' or '.join(owners)}" if len(owners) <= 2 else "leave it out"
         advice = question.advice.get(name, entry.worded(usual))
         yield Conflict([name], f"does not apply to {entry.worded(question.noun)}; {advice}")
+    if entry == ("check", PYTHON) and is_python_or_loaded(question.target):
+        yield ONLY_BY_LOAD
     yield from question.conflicts()
 
 

@@ -1,11 +1,11 @@
-"""Where a release has been more lenient at some door than the fields of a question are."""
+"""Where some door keeps what a release did, although the fields of a question say otherwise."""
 
 from __future__ import annotations
 
 from collections.abc import Mapping
 from typing import NamedTuple
 
-from .question import COMMAND, DOORS, PYTEST, PYTHON
+from .question import COMMAND, DOORS, PYTEST, PYTHON, Conflict
 
 
 class Leniency(NamedTuple):
@@ -45,6 +45,8 @@ LENIENCIES = (
 )
 # Python and pytest do no further work, and start no process, unless they are asked to.
 LIBRARY_DEFAULTS = {"compare": 0, "workers": 1}
+# check() refuses this beside a Python model, whose function often has a parameter of that name.
+ONLY_BY_LOAD = Conflict(["losses"], "of a Python model needs check(load(target, losses=...))")
 # `search` still hunts, but has none of what came with `hunt`, and its help leaves these kinds out.
 NOT_IN_SEARCH = ("strict", "workers")
 UNTAUGHT_BY_SEARCH = ("Hunt", "GraphHunt", "Generation")

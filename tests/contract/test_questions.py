@@ -174,6 +174,11 @@ def test_sizes_beside_a_model_get_a_warning_only_from_the_command(roamcheck):
         roamcheck(NETWORK, brokers=2).holds()
 
 
+def test_check_leaves_the_losses_of_a_python_model_to_load():
+    with pytest.raises(api.UsageError, match=r"check\(load"):
+        api.check(NETWORK, losses=1)
+
+
 def test_both_spellings_of_a_radio_are_the_same_at_every_door(roamcheck):
     digest = api.load(SCENARIO, assumptions={"radio": "silent"}, losses=1).digest()
     assert api.load(SCENARIO, assumptions={"radio": "silent:1"}).digest() == digest

@@ -15,11 +15,11 @@ CHECK_OPTIONS = {
     FOLDER / "programs" / "payment.py": " --deviations 1 --first",
     FOLDER / "programs" / "redis_lock.py": " --deviations 1",
 }
-# The options of `search` that find an example's bug, and those that try its fix.
+# The options of `hunt` that find an example's bug, and those that try its fix.
 HUNT_OPTIONS = {
     FOLDER / "classes" / "routing.py": (
-        "--nodes 2-32 --first",
-        "--nodes 2-32 --set thrifty=false --seconds 20",
+        "--first",
+        "--set thrifty=false --seconds 20",
     ),
 }
 # Examples that are known by a library, whose name their file cannot have without hiding it.

@@ -157,7 +157,7 @@ def init_example(file: str | None, name: str) -> None:
     if source in examples.HUNT_OPTIONS:
         report.say(f"wrote {written}; hunt its bug, and then try the fix:")
         for options in examples.HUNT_OPTIONS[source]:
-            report.say(f"  roamcheck search {quoted} {options}")
+            report.say(f"  roamcheck hunt {quoted} {options}")
         return
     report.say(f"wrote {written}; check it:")
     report.say(f"  roamcheck check {quoted} --strict{examples.CHECK_OPTIONS.get(source, '')}")
@@ -176,7 +176,7 @@ def init_variant(file: str, algorithm: str) -> None:
     option = f"--protocol {shlex.quote(file)}"
     report.say(f"wrote {file}, a variant of {starter_base(module)}; edit, check and hunt it:")
     report.say(f"  roamcheck check {SCENARIO} {option} --strict")
-    report.say(f"  roamcheck search {option} --brokers 2-32 --seconds 60")
+    report.say(f"  roamcheck hunt {option} --seconds 60")
 
 
 def write_new_file(file: str, text: str) -> None:

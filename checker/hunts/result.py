@@ -72,6 +72,10 @@ class SeedResult(Result, Generic[F]):
             total = plural(self.cut_short_runs - self.inherited_runs, "run")
             counts = ", ".join(f"{name} {count:,}" for name, count in self.failing_runs.items())
             lines.append(f"{total} failed ({counts}); {self.shrunk_runs:,} shrunk")
+        runs = self.stats.examples
+        for name, count in self.judged_runs.items():
+            if 0 < count < runs - self.cut_short_runs:
+                lines.append(f"{self.system.label(name)} was judged in {count:,} of {runs:,} runs")
         return [*lines, *self.blame_lines(), *self.notes]
 
     def blame_lines(self) -> list[str]:

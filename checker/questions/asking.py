@@ -126,7 +126,7 @@ def kind_for(entry: Entry, targets: Sequence[Any], given: Mapping[str, Any]) -> 
     if "nodes" in given or (verb == "hunt" and targets):
         if not targets or not any(map(is_python_or_loaded, targets)):
             subject = "--nodes" if "nodes" in given else "a hunt"
-            advice = "for a bundled protocol, use --protocol and --brokers, and no scenario"
+            advice = "for a bundled protocol, use --protocol and --brokers, or `search` a scenario"
             raise UsageError(entry.worded(f"{subject} needs a Python model; {advice}"))
     elif verb != "hunt" and not targets and not given.keys() & {"brokers", "enumerate", "generate"}:
         in_python = 'missing model: pass one, or sizes such as brokers="2-3"'

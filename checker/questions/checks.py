@@ -200,7 +200,7 @@ class Deviations(Exhaustive, OfModel):
 
 @record(frozen=True, kw_only=True)
 class Scopes(ScopeSizes, Exhaustive, StoresStates, OfProtocol):
-    noun = "a check of every small network"
+    noun = "a check of scopes"
     chosen_by = "--brokers and no model"
     advice: ClassVar = {"moves": "it allows any number of moves"}
 

@@ -82,6 +82,9 @@ class HuntVerdict(SeedResult[Any]):
     def summary(self) -> str:
         return f"{super().summary()}, which is not a proof" if self.ok else super().summary()
 
+    def tallies(self) -> str:
+        return "no violation" if self.ok and not self.findings else super().tallies()
+
     def footer(self) -> list[str]:
         if self.exit_code is not ExitCode.UNDECIDED:
             return self.found.footer()

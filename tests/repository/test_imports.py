@@ -59,7 +59,7 @@ IMPORTED_IN = {  # the only places that may import each library
     ),
 }
 LOADER = "checker/loader.py"
-# These hooks name the types of their layer's parts, which in turn call the hooks. So they are outside
+# These hooks name their layer's parts, which in turn call the hooks. So they are outside
 # the layer's order. That is no cycle at run time: they import those parts only inside methods.
 HOOKS = {"model/hooks.py", "checker/explorer/hooks.py", "checker/sweeps/hooks.py"}
 # The parts of checker/core/, from the bottom up. Each may import only those before it.

@@ -1,4 +1,4 @@
-"""`check` with sizes and no scenario: check every small network, and print what that shows."""
+"""`check` with sizes and no scenario: close each scope, and print what that shows."""
 
 from __future__ import annotations
 

@@ -72,7 +72,7 @@ def find_factory(module: ModuleType, file: str, requested: str, params: Collecti
     if not candidates:
         raise ModelError(
             f"{file} has no network: write a function that returns a roamcheck.Network, or name"
-            f" it: {file}:NAME"
+            f" it: {file}:NAME. A variant needs --protocol"
         )
     # Each filter is a preference: it is dropped if no candidate passes it.
     ready = [name for name in candidates if not missing_params(members[name], params)]

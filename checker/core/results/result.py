@@ -544,18 +544,21 @@ class Result:
         title = self.system_heading()[0]
         if not self.is_applicable:
             return f"{title}: NOT APPLICABLE"
+        outcome = display_outcome(self.exit_code, self.passes_strict)
+        summary = f"{title}: {outcome} ({self.tallies()}); {self.stats.coverage()}"
+        if self.stats.time_limit is not None:
+            summary += f"; out of time at {self.stats.time_limit:g} s"
+        return summary
+
+    def tallies(self) -> str:
+        """Return the counts of the verdicts, such as "2 hold, 1 violated"."""
         counts = Counter(self[name].tally for name in self.properties or [NO_EXCEPTION])
         tallies = [
             f"{count} {tally.replace('hold', 'holds') if count == 1 else tally}"
             for tally in TALLIES
             if (count := counts[tally])
         ]
-        verdicts = ", ".join(tallies) or "no property applies"
-        outcome = display_outcome(self.exit_code, self.passes_strict)
-        summary = f"{title}: {outcome} ({verdicts}); {self.stats.coverage()}"
-        if self.stats.time_limit is not None:
-            summary += f"; out of time at {self.stats.time_limit:g} s"
-        return summary
+        return ", ".join(tallies) or "no property applies"
 
     def heading(self) -> list[str]:
         """Return the summary line, followed by what the verdicts assume."""

@@ -66,10 +66,6 @@ class GraphResult(SeedResult[GraphFinding]):
             yield slow_path_note(self.slow_path)
         if self.unjudged_runs:
             yield unjudged_note(plural(self.unjudged_runs, "run"))
-        runs = self.stats.examples
-        for name, count in self.judged_runs.items():
-            if 0 < count < runs - self.cut_short_runs:
-                yield f"{self.system.label(name)} was judged in {count:,} of {runs:,} runs"
         yield from map(thinned_note, self.thinned)
 
 

@@ -128,7 +128,7 @@ def require_graph_parameter(factory: NetworkFactory) -> None:
     takes_any = any(each.kind is Parameter.VAR_KEYWORD for each in parameters.values())
     if GRAPH not in parameters and not takes_any:
         raise UsageError(
-            f"--nodes needs a function with a parameter `{GRAPH}`, such as def"
+            f"a hunt needs a function with a parameter `{GRAPH}`, such as def"
             f" {factory.name}({GRAPH}); it gets {{name: [neighbours]}}"
         )
 

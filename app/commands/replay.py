@@ -32,7 +32,7 @@ from roamcheck.checker.core.traces.stored.recording import Recording
 from roamcheck.checker.core.traces.trace import Trace
 from roamcheck.checker.core.verdicts.verdict import ExitCode
 from roamcheck.checker.core.wording.display import display_violation
-from roamcheck.checker.loader import is_python
+from roamcheck.checker.loader import takes_params
 from roamcheck.nodes.errors import ReplayMismatch, UsageError
 from roamcheck.nodes.quoting import printable
 
@@ -184,7 +184,7 @@ def run_schedule(
 def load_changed(path: str, model: str | None, params: dict[str, str]) -> System:
     """Load `model` as the trace at `path` has recorded it, except for `params`."""
     text = read_text(path)
-    if not is_python(model) or "network" not in read_header(text):
+    if model is None or not takes_params(model) or "network" not in read_header(text):
         raise UsageError("--set needs the trace of a Python network, and --model FILE.py")
     inputs = network_reader.loads(text, path).inputs
     # What the trace records under these names would override the parameter.

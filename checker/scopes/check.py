@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
-from dataclasses import fields, replace
+from dataclasses import replace
 from functools import partial
 from math import factorial
 from time import monotonic
@@ -38,18 +38,6 @@ from roamcheck.spec.properties import delivered
 from .result import ResultOfScopes, ScopeResult, ScopesStats
 from .scopes import STORED_NAME, Scope, ScopesSystem, moves_of
 from .unreached import VariantLines, never_run
-
-SUPPORTED_OPTIONS = (
-    "max_states",
-    "max_depth",
-    "max_memory",
-    "first",
-    "reduce",
-    "strict",
-    "workers",
-)
-INTERNAL_OPTIONS = ("warn_only", "takes_all_cores")  # a command sets them; they have no flag
-NOT_WITH_SIZES = "does not apply to a check of scopes"
 
 
 def check_scopes(
@@ -126,10 +114,6 @@ def check_scopes(
 
 def validate(options: EngineOptions) -> None:
     options.validate("tabled")
-    for option in fields(EngineOptions):
-        is_set = getattr(options, option.name) != getattr(EngineOptions(), option.name)
-        if is_set and option.name not in (*SUPPORTED_OPTIONS, *INTERNAL_OPTIONS):
-            raise UsageError(f"--{option.name.replace('_', '-')} {NOT_WITH_SIZES}")
     if not native.is_built():
         raise UsageError(f"a check of scopes is unavailable: {native.why_missing()}")
 

@@ -248,6 +248,9 @@ class NodePresenter(Presenter):
 
     def with_lines(self, step: TraceStep, changes: Iterable[SlotChange]) -> list[SlotChange]:
         """Return a step's changes, each with the lines of the user's code that have made it."""
+        changes = [*changes]
+        if not any(each.path for each in changes):  # which saves a small check the import
+            return changes
         from roamcheck.checker.core.wording.line_watch import lines_changing
 
         of_node = cache(lambda node: self.changing_lines(step, node))

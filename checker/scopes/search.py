@@ -83,11 +83,10 @@ class ScopeSearch:
         result = ScopeResult(scope)
         self.results.append(result)
         began = monotonic()
-        failed = {*self.failed}
         in_doubt: list[ScopeResult] = []
         try:
             yield from self.attempts(result, in_doubt)
-            if in_doubt and not result.is_closed and self.failed == failed and not self.is_over:
+            if in_doubt and not result.is_closed and not self.failed and not self.is_over:
                 result = self.results[-1] = in_doubt[-1]
         finally:
             result.seconds = monotonic() - began

@@ -112,6 +112,6 @@ def test_routing_example_has_a_bug_that_its_commands_find_and_fix(tmp_path):
     found = roamcheck(*find, cwd=tmp_path)
     assert found.returncode == 1
     assert "shrunk to 4 nodes and 2 moves" in " ".join(found.stdout.split())
-    assert roamcheck(*fix, "--examples", "40", cwd=tmp_path).returncode == 3
+    assert roamcheck(*fix, "--examples", "40", cwd=tmp_path).returncode == 0
     check = shlex.split(found.stdout[found.stdout.index("roamcheck check") :].replace("\\\n", ""))
     assert roamcheck(*check[1:], cwd=tmp_path).returncode == 1

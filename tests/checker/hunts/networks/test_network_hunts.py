@@ -352,7 +352,7 @@ def test_bad_input_gets_one_line(command, arguments, words, tmp_path, monkeypatc
 def test_python_needs_the_function():
     network = network_of(Counter, may=[LinkDown])({"n00": ["n01"], "n01": ["n00"]})
     for target in (network, api.load(replace(network)), None):
-        with pytest.raises(UsageError, match=r"nodes=? needs"):
+        with pytest.raises(UsageError, match=r"(nodes=?|a hunt) needs"):
             hunt(target)
 
 

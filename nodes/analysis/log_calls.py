@@ -31,7 +31,8 @@ class LogCalls:
         """In a method, `this` is its `self`, and `kind` its class."""
         if not isinstance(call.func, ast.Attribute) or call.func.attr not in LOG_METHODS:
             return False
-        owner, method = call.func.value, call.func.attr
+        owner = call.func.value
+        method = call.func.attr
         origins = [self.origin(owner, scope)]
         if isinstance(owner, ast.Attribute) and not is_resolved(origins[0]):
             if assignments := [*self.assignments(owner.attr)]:

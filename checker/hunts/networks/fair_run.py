@@ -38,7 +38,9 @@ class FairRun:
         """Make the run if it is needed. Each rebuild of the model calls this again."""
         graph = sampler.graph
         properties = [*filter(matches_nodes, sampler.model.properties)]
-        self.judged, self.unchecked, self.is_out_of_steps = frozenset(), (), False
+        self.judged = frozenset()
+        self.unchecked = ()
+        self.is_out_of_steps = False
         if sampler.steps or (graph.is_within(start := graph.initial()) and graph.may_stay(start)):
             self.judged = frozenset(prop.name for prop in properties if prop.kind in INVARIANTS)
         of_end = [prop for prop in properties if prop.kind not in INVARIANTS]

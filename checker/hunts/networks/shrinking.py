@@ -384,7 +384,8 @@ def opened_link(move: GraphStep, graph: Graph) -> Link | None:
     """Return the link that a move adds to the graph. A model may have nodes outside it."""
     if move.action not in ("up", "walk"):
         return None
-    who, joins = move.nodes[0], move.nodes[-1]
+    who = move.nodes[0]
+    joins = move.nodes[-1]
     return (who, joins) if who != joins and who in graph and joins in graph else None
 
 

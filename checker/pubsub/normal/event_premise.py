@@ -129,7 +129,8 @@ class EventTest:
         return None if name is None else f"may look for the name {name!r} among events"
 
     def opaque_reaction(self, call: Call) -> Reaction:
-        own, arguments = self.hidden(call.own), self.hidden(call.arguments)
+        own = self.hidden(call.own)
+        arguments = self.hidden(call.arguments)
         if isinstance(own, Broker):
             return self.react(Call(own, call.event, arguments))
         kind = type(own)

@@ -54,7 +54,8 @@ class Premises:
         self.world = world
         self.orbits = Orbits(renamings, recorded.shared.share)
         events = EventTest(world, self.react, aliases or {}, finished, recorded.shared.text_of)
-        ranks, frames = RankTest(world, self.react), FrameTest(world, self.react)
+        ranks = RankTest(world, self.react)
+        frames = FrameTest(world, self.react)
         self.observers = ObserverTests(recorded, world, renamings, events, ranks, frames)
         self.tests: dict[Reduction, Test] = {
             Reduction.FORMER: FormerBrokerTest(recorded),
@@ -103,7 +104,8 @@ class Premises:
             if isinstance(problem, DoubtedPremise):
                 self.doubts.setdefault(reduction, DoubtedPremise(text))
             else:
-                end, failure = index, text
+                end = index
+                failure = text
         self.passed[reduction] = end
         return failure
 

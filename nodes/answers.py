@@ -16,7 +16,7 @@ from .outcomes import (
     Outcome,
     take_bounded,
 )
-from .sends import Close, Send, as_pair, connection_error
+from .sends import IN_RANGE, Close, Send, as_pair, connection_error
 from .values.identity import identity
 from .values.set_order import order_error
 
@@ -83,11 +83,13 @@ def validate_sends(sends: Any, where: HandlerCall | str) -> tuple[Any, ...]:
     if type(sends) is set or type(sends) is frozenset:
         items = tuple(sorted(items, key=identity))
         receivers = [send[0] for send in map(as_pair, items) if isinstance(send, tuple) and send]
-        if len({*receivers}) < len(receivers):
+        if len({*receivers}) < len(receivers) or (IN_RANGE in receivers and receivers[1:]):
             raise order_error(where, "because it returns its sends to one node as a set")
     for send in items:
-        if isinstance(send, Send | Close) and (error := connection_error(send.connection)):
-            raise ModelError(f"{where}: {error}")
+        if isinstance(send, Send | Close):
+            peer = send.to if isinstance(send, Send) else send.other
+            if error := connection_error(send.connection, peer):
+                raise ModelError(f"{where}: {error}")
     for send in map(as_pair, items):
         is_pair = isinstance(send, tuple) and len(send) == 2
         if (is_pair and isinstance(send[0], str)) or isinstance(send, REQUESTS):

@@ -30,7 +30,7 @@ from .outcomes import LATER, HandlerCall, take_bounded
 from .per_thread import PerThread
 from .recording import traced
 from .runtime import PLAIN_RUNTIME, Runtime
-from .sends import Close, Note, Open, ResetTimer, Send, connection_error
+from .sends import IN_RANGE, Close, Note, Open, ResetTimer, Send, connection_error
 from .snapshot import Packet
 from .values.identity import attributes, canonical, is_atomic
 
@@ -100,7 +100,10 @@ class Node:
         return None
 
     def send(self, to: str, message: Any, *, connection: int | None = None) -> None:
-        """Send a copy of `message`, as it is now, on this TCP connection or else on the newest."""
+        """Send a copy of `message`, as it is now, on this TCP connection or else on the newest.
+
+        `to` is a node's name, or `IN_RANGE` for all that are linked to this node now.
+        """
         handler_effects("send").send(to, message, connection)
 
     def broadcast(self, names: Iterable[str], message: Any) -> None:
@@ -108,6 +111,8 @@ class Node:
         effects = handler_effects("broadcast")
         if isinstance(names, set | frozenset) and not effects.observes_send_order:
             names = sorted(set(names), key=str)  # so that the set's order is not a choice
+        elif type(names) is str and names == IN_RANGE:
+            names = [IN_RANGE]
         for to in names:
             if to != effects.name:
                 self.send(to, message)
@@ -164,7 +169,7 @@ class Node:
         Over TCP, this closes the given connection, or else the newest.
         """
         effects = handler_effects("close")
-        if error := connection_error(connection):
+        if error := connection_error(connection, other):
             effects.refuse(error)
         effects.sends.append(Close(other, connection))
 
@@ -248,7 +253,7 @@ class Effects(ABC):
             self.refuse(f"send(to, message) needs a node's name first, got {to!r}")
         if connection is None:
             self.sends.append((to, self.pack(message)))
-        elif error := connection_error(connection):
+        elif error := connection_error(connection, to):
             self.refuse(error)
         else:
             self.sends.append(Send(to, self.pack(message), connection))

@@ -240,7 +240,7 @@ if native.is_built():
     untraced = extension.untraced
 
 
-def record_link_down(sender: str, receiver: str) -> None:
-    """Record that a handler has sent a message over a link that it knows to be down."""
+def record_links_down(sender: str, receivers: Iterable[str]) -> None:
+    """Record that a handler has sent messages over links that it knows to be down."""
     if (recorder := ACTIVE.value) is not None:
-        recorder.disturbed.add((LINK_DOWN, sender, receiver))
+        recorder.disturbed.update((LINK_DOWN, sender, to) for to in receivers)

@@ -3,10 +3,15 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable
-from typing import Any, NamedTuple
+from typing import Any, Final, NamedTuple
 
 from .records import record
 from .values.identity import encode_tuple, encoders, identity
+
+# A plain string passes wherever a name does. No link has this name, so only a send that has found
+# no link needs to test for it.
+IN_RANGE: Final = "<IN_RANGE>"
+"""As a receiver: every other node that has `receive`, and to which the sender is linked now."""
 
 
 @record(frozen=True, slots=True)
@@ -93,8 +98,10 @@ def as_pair(send: Any) -> Any:
     return (send.to, send.message) if isinstance(send, Send) else send
 
 
-def connection_error(connection: object) -> str | None:
+def connection_error(connection: object, peer: str) -> str | None:
     """Return why a value cannot be the `connection` of a send or a close, if it cannot."""
+    if connection is not None and peer == IN_RANGE:
+        return "a connection leads to one peer; name it instead of IN_RANGE"
     if connection is None or (type(connection) is int and connection >= 0):
         return None
     return f"connection must be a number that a handler got as `connection`, not {connection!r}"
@@ -111,20 +118,26 @@ class SendOrder(NamedTuple):
 
         With `across_receivers`, also keep the order of all sends that take effect one by one.
         """
+        # A send to IN_RANGE may share a channel with any other message, so none may pass it.
+        broadcasts = 0
 
-        def queue(send: Any) -> tuple[str, str]:
+        def queue(send: Any) -> tuple[int, str, str]:
             """Return a send's sort key. The sort is stable, so equal keys keep their order."""
+            nonlocal broadcasts
             if isinstance(send, Note):
-                return "note", str(send.to)
+                return 0, "note", str(send.to)
             if isinstance(send, ResetTimer):
-                return "timer", str(send.name)
+                return 0, "timer", str(send.name)
             if isinstance(send, Open | Close):
-                return "link", "" if across_receivers else str(send.other)
+                return 0, "link", "" if across_receivers else str(send.other)
             # A pair and a `Send` may use the same connection, so they keep their order.
             to = as_pair(send)[0]
+            if to == IN_RANGE and (self.is_fifo or self.observed):
+                broadcasts += 1
+                return broadcasts, "", ""
             if to in self.observed:
-                return "observed", "" if across_receivers else to
-            return "channel", to if self.is_fifo else identity(send)
+                return broadcasts, "observed", "" if across_receivers else to
+            return broadcasts, "channel", to if self.is_fifo else identity(send)
 
         return tuple(sorted(sends, key=queue))
 

@@ -62,6 +62,7 @@ if TYPE_CHECKING:
     from roamcheck.nodes.errors import RoamcheckError as RoamcheckError
     from roamcheck.nodes.errors import RoamcheckWarning as RoamcheckWarning
     from roamcheck.nodes.errors import UsageError as UsageError
+    from roamcheck.nodes.interface import IN_RANGE as IN_RANGE
     from roamcheck.nodes.interface import LATER as LATER
     from roamcheck.nodes.interface import Answer as Answer
     from roamcheck.nodes.interface import Close as Close
@@ -83,6 +84,7 @@ _EXPORTS = {
     "roamcheck.nodes.class_node": ("Node",),
     "roamcheck.programs.program": ("Program",),
     "roamcheck.nodes.interface": (
+        "IN_RANGE",
         "LATER",
         "Answer",
         "Close",

@@ -20,7 +20,7 @@ from roamcheck.nodes.errors import ModelError
 from roamcheck.nodes.interface import Close, Note, Open
 from roamcheck.nodes.learned import Learned, RebuildWith
 from roamcheck.nodes.recording import LINK_DOWN, RECEIVER_DOWN, blocked_by
-from roamcheck.nodes.sends import Raised, ResetTimer, Send
+from roamcheck.nodes.sends import IN_RANGE, Raised, ResetTimer, Send
 
 from .channels import is_overdue, payload
 from .layout import HALF_OPEN, ORIGIN, Channel, NodeLayout, SlotName
@@ -211,7 +211,10 @@ class StepExecution:
         layout = self.layout
         channel = node, to
         if not self.values[node].linked(to):
-            self.return_to_sender(node, to, message)
+            if to == IN_RANGE:
+                self.transmit_in_range(node, message)
+            else:
+                self.return_to_sender(node, to, message)
             return
         if not layout.can_receive(to):
             raise ModelError(f"{node} sends {message!r} to {to}, which has no method `receive`")
@@ -227,6 +230,12 @@ class StepExecution:
                 self.append(to, ("receive", node, message))
         elif channel in layout.slot:  # otherwise the message is lost
             self.put_on_channel(channel, message, connection)
+
+    def transmit_in_range(self, node: str, message: Any) -> None:
+        """Give each neighbour its own copy. One that cannot receive, such as a monitor, is deaf."""
+        for peer in sorted(self.values[node].links):
+            if peer != node and self.layout.can_receive(peer):
+                self.transmit(node, peer, message)
 
     def put_on_channel(self, channel: Channel, message: object, connection: int | None) -> None:
         self.appended.setdefault(channel, []).append(message)

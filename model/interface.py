@@ -276,6 +276,8 @@ class Property:
     vacuity_note: str | None = None  # reported if the property holds vacuously
     # Its violations are marked in the states, which can make a cycle close later.
     leaves_marks: bool = False
+    # For EVENTUALLY_ALWAYS: `Network.converges_within`, in microseconds.
+    deadline: int | None = field(default=None, repr=False)
 
 
 @record(frozen=True, slots=True)

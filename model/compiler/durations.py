@@ -32,6 +32,15 @@ def parse_duration(value: Any, name: str, is_maximum: bool = False) -> tuple[int
     )
 
 
+def parse_deadline(value: Any) -> int | None:
+    """Return `converges_within` in microseconds, if it is given. Raises ModelError."""
+    if value is None:
+        return None
+    with suppress(ModelError):
+        return timer_duration((value, value), "converges_within")[1]
+    raise ModelError(f"converges_within must be a finite number of seconds >= 0, got {value!r}")
+
+
 def timer_duration(value: Any, name: str) -> tuple[int, int]:
     """As `parse_duration`. Unlike the latency, of which the tick is a divisor, it may be 0."""
     parts = value if isinstance(value, tuple | list) else (value, value)

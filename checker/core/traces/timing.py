@@ -27,6 +27,7 @@ from roamcheck.model.compiler.durations import MICROSECONDS, model_tick
 from roamcheck.model.interface import Model, State
 
 from .countdowns import Countdowns, ExecutedStep
+from .deadlines import is_disturbance
 from .differences import Constraint, Solution, solve_differences
 from .elapsed import is_tick
 from .trace import Trace, TraceStep
@@ -53,21 +54,32 @@ class Deadline(NamedTuple):
 
 
 def solve(
-    model: Model, steps: Sequence[ExecutedStep], loop_start: int | None = None
+    model: Model,
+    steps: Sequence[ExecutedStep],
+    loop_start: int | None = None,
+    outlasts: int | None = None,
 ) -> Timing | Conflict:
     """Return the earliest times for `steps`, such as `Trace.steps`, or why there are none.
 
     With `loop_start`, `steps[loop_start:]` must be able to repeat forever while time diverges.
+    With `outlasts`, the steps must end more than so many microseconds after their last disturbance.
     """
     if not steps:
         return Timing((), None, lambda *_: ())
-    return Problem(model, steps, loop_start).solve()
+    return Problem(model, steps, loop_start, outlasts).solve()
 
 
 class Problem:
     """The constraints of one execution. A cycle is unrolled until its constraints repeat."""
 
-    def __init__(self, model: Model, steps: Sequence[ExecutedStep], loop_start: int | None) -> None:
+    def __init__(
+        self,
+        model: Model,
+        steps: Sequence[ExecutedStep],
+        loop_start: int | None,
+        outlasts: int | None,
+    ) -> None:
+        self.outlasts = outlasts
         self.steps = steps
         self.loop_start = loop_start
         self.countdowns = Countdowns(model, steps[0].before)
@@ -85,6 +97,9 @@ class Problem:
             if self.prefix == len(events):  # only time passes in the cycle
                 events.append(None)
                 self.suggested.append(ticks[-1])
+        elif outlasts is not None and is_tick(steps[-1].step):  # the end needs a time of its own
+            events.append(None)
+            self.suggested.append(ticks[-1])
         self.count = len(events)
         for event in events:
             self.countdowns.follow(event)
@@ -171,6 +186,13 @@ class Problem:
             if tag in self.lasting and last > self.last_round:  # it is overdue in later rounds
                 yield self.at_least(last, max(first, self.last_round), 0, tag)
 
+    def lateness(self, unit: int) -> Iterator[Constraint]:
+        """Yield the constraint of `outlasts`. The longest gap is a multiple of `unit`."""
+        if self.outlasts is not None:
+            events = enumerate((each.step for each in self.steps if not is_tick(each.step)), 1)
+            disturbed = max((event for event, step in events if is_disturbance(step)), default=0)
+            yield self.at_least(disturbed, self.count, (self.outlasts // unit + 1) * unit)
+
     def solve(self) -> Timing | Conflict:
         by_tag = self.countdowns.by_tag
         bounds = (bound for each in by_tag.values() for bound in (each.low, each.high))
@@ -184,7 +206,8 @@ class Problem:
         seen = {*pending}
         while pending and len(seen) <= MAX_REVISIONS:
             revised = pending[-1]
-            result = solve_differences(self.count + 1, [*self.constraints(revised)], unit)
+            constraints = [*self.constraints(revised), *self.lateness(unit)]
+            result = solve_differences(self.count + 1, constraints, unit)
             if isinstance(result, Solution):
                 return self.timing(result)
             reasons = [each.reason for each in result if each.reason is not None]

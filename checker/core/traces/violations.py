@@ -14,6 +14,7 @@ from roamcheck.model.interface import (
 )
 from roamcheck.nodes.violation import Violation
 
+from .deadlines import LATENESS, late_violations, undisturbed_time
 from .spaces import S, StateSpace
 
 
@@ -31,6 +32,10 @@ def find_violations(
     """
     if loop is None:
         result = finite_violations(space, prop, states)
+        if isinstance(result, str) and prop.deadline is not None:
+            undisturbed = undisturbed_time(space, steps, states)
+            late = late_violations(space, prop, undisturbed, states[-1])
+            result = late or f"{prop.name} is not late at its end, and {result}"
     else:
         from .lassos import lasso_violations
 
@@ -80,7 +85,11 @@ def finite_violations(
 
 
 def is_same_violation(first: Violation | None, second: Violation | None) -> bool:
-    """Compare two violations regardless of the order of their values, which JSON does not keep."""
+    """Compare two violations regardless of the order of their values, which JSON does not keep.
+
+    How late they are is no part of what the property has returned, and is ignored.
+    """
     if first is None or second is None:
         return first is second
-    return first.conjunct == second.conjunct and dict(first.values) == dict(second.values)
+    ours, theirs = (dict(each.values) | {LATENESS: ""} for each in (first, second))
+    return first.conjunct == second.conjunct and ours == theirs

@@ -26,18 +26,18 @@ class ImpossibleTiming(ReplayMismatch):
         self.conflict = conflict
 
 
-def in_real_time(trace: Trace) -> Trace:
+def in_real_time(trace: Trace, outlasts: int | None = None) -> Trace:
     """Return the trace of a widened model with real times, and any other trace as it is.
 
     Raises ImpossibleTiming. A run of ticks remains a step only where no other step follows it: at
-    the end of the trace, and before its cycle.
+    the end of the trace, and before its cycle. For `outlasts`, see `solve`.
     """
     if not trace.is_widened:
         return trace
     from .timing import Timing, solve, with_times
 
     trace = trace.unfolded
-    timing = solve(trace.model, trace.steps, trace.loop_start)
+    timing = solve(trace.model, trace.steps, trace.loop_start, outlasts)
     if not isinstance(timing, Timing):
         raise ImpossibleTiming(timing, sum(not is_tick(step.step) for step in trace.steps))
     return with_times(trace, timing)

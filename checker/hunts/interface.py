@@ -147,6 +147,9 @@ class SeedHunter(ABC, Generic[R, F]):
     """The same seed gives the same run and the same finding, in any process and in any order."""
 
     shrunk_per_kind = SHRUNK_PER_KIND
+    # Whether shrinking, which keeps a run endless, may lose the schedule that made it a cycle.
+    may_lose_cycle = True
+    is_hurried = False  # after Ctrl-C, shrinking may stop as soon as a run can be confirmed
 
     @abstractmethod
     def guarded(self) -> AbstractContextManager[None]:
@@ -192,8 +195,8 @@ class SeedHunter(ABC, Generic[R, F]):
     ) -> F:
         """Return the finding of a run's leading failure. A worker may have `shrunk` it already."""
         finding = self.confirm(self.shrink(run) if shrunk is None else shrunk)
-        # Shrinking keeps a run endless, but may lose the schedule that made it a cycle.
-        if finding.outcome.suspected and (whole := self.confirm(run)).outcome.failed:
+        is_weakened = self.may_lose_cycle and finding.outcome.suspected
+        if is_weakened and (whole := self.confirm(run)).outcome.failed:
             finding = whole
         discovery = Discovery(run_number, run.length)
         return replace(finding, seed=seed, discovery=discovery, found_size=self.size(run))

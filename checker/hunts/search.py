@@ -105,6 +105,7 @@ class SeedSearch(ABC, Generic[R, F, T]):
             self.run_to_limit(between_batches)
         except KeyboardInterrupt:
             # This may be the only failure of a long hunt. Another Ctrl-C leaves just its seed.
+            self.hunter.is_hurried = True
             with suppress(KeyboardInterrupt):
                 self.examine_latest()
             return self.result(interrupted=True)
@@ -134,11 +135,15 @@ class SeedSearch(ABC, Generic[R, F, T]):
         return monotonic() - self.start_time
 
     def is_over(self) -> bool:
-        if self.options.first and any(found.outcome.failed for found in self.decisive()):
+        if self.options.first and any(map(self.is_enough, self.decisive())):
             return True
         if self.options.seconds is not None and self.elapsed >= self.options.seconds:
             return True
         return self.runs == self.max_runs
+
+    def is_enough(self, finding: F) -> bool:
+        """Return whether it ends a hunt for the `first` failure."""
+        return finding.outcome.failed
 
     def run_batch(self) -> None:
         """Run seeds until one is to be examined, or the progress is to be shown.
@@ -169,7 +174,8 @@ class SeedSearch(ABC, Generic[R, F, T]):
         self.failing_runs.update(failure.property for failure in run.failures)
         self.leading[leading.kind()] += 1
         due = self.not_shown(others)
-        if self.leading[leading.kind()] <= self.hunter.shrunk_per_kind:
+        proves_suspicion = (leading.property, True) in self.shown and self.not_shown([leading])
+        if proves_suspicion or self.leading[leading.kind()] <= self.hunter.shrunk_per_kind:
             due.insert(0, leading)
         if due:
             self.unexamined = FailingRun(seed, run, due)

@@ -9,16 +9,18 @@ from typing import Any
 from roamcheck.checker.core.live.sparse import NO_ACCESSES, SparseAction, SparseLayout
 from roamcheck.model.compiler.budget import BudgetCost
 from roamcheck.model.compiler.faults.changes import change_steps, move_input_slot
+from roamcheck.model.compiler.faults.crashes import Crashes
+from roamcheck.model.compiler.faults.disconnects import Disconnects
 from roamcheck.model.compiler.faults.losses import lose
 from roamcheck.model.compiler.layout import HALF_OPEN
 from roamcheck.model.compiler.moves import action_steps, move_label, move_outcomes
-from roamcheck.model.compiler.timers import UntimedTimeouts
+from roamcheck.model.compiler.timers import UntimedTimeouts, expire
 from roamcheck.model.compiler.validation import flatten_moves, require_node
 from roamcheck.model.interface import StepKind
 from roamcheck.model.network import Crash, Inject, LinkDown, LinkUp, Restart, Walk, is_bare
 from roamcheck.model.text import stable_str
 
-# An `GraphStep` without its choices. It is a plain tuple, since a network may list thousands.
+# A `GraphStep` without its choices. It is a plain tuple, since a network may list thousands.
 Key = tuple[str, tuple[str, ...], str]
 MOVE_MAKERS: dict[str, Any] = {
     "up": LinkUp,
@@ -85,6 +87,8 @@ class Actions(dict[Key, list[SparseAction]]):
         factory = layout.factory
         ends: Any = key[1]
         match key[0]:
+            case "deliver" | "lose" | "repeat" if key[2]:
+                return [each._replace(ordinal=int(key[2])) for each in self[key[0], ends, ""]]
             case "deliver":
                 return factory.deliver(ends)
             case "notice":
@@ -93,6 +97,8 @@ class Actions(dict[Key, list[SparseAction]]):
                 return factory.return_message(ends)
             case "relink":
                 return layout.relink(*ends)
+            case "timeout" if layout.clock is not None:
+                return [SparseAction(lambda slots, _: expire(layout, slots, ends[0], key[2]))]
             case "timeout" if key[2]:  # all timers of a node share one action
                 return self["timeout", ends, ""]
             case "timeout":
@@ -105,13 +111,13 @@ class Actions(dict[Key, list[SparseAction]]):
             case "repeat" if layout.duplicates.limit(*ends):
                 return factory.deliver(ends, duplicate=True, cost=layout.duplicates.cost(*ends))
             case "fail" | "recover" if layout.crashes:
-                crashes = layout.faults[0]
+                crashes = layout.fault(Crashes)
                 act = crashes.crash if key[0] == "fail" else crashes.restart
                 may_crash = ends[0] in crashes.crashing_nodes()
                 return [SparseAction(partial(act, factory, *ends))] if may_crash else []
             case "cut" if layout.disconnects.limit(*ends) and self.are_participants(ends):
                 pair = [name for name in layout.nodes if name in ends]  # in the compiler's order
-                return [SparseAction(partial(layout.faults[-1].disconnect, *pair))]
+                return [SparseAction(partial(layout.fault(Disconnects).disconnect, *pair))]
         return self.moves(key)
 
     def are_participants(self, ends: tuple[str, ...]) -> bool:

@@ -10,6 +10,8 @@ from roamcheck.checker.core.results.assembly import make_result
 from roamcheck.checker.core.results.replay import Execution, build_trace, with_violation
 from roamcheck.checker.core.results.result import Result
 from roamcheck.checker.core.system.system import ModelBuilder
+from roamcheck.checker.core.traces.deadlines import is_disturbance
+from roamcheck.checker.core.traces.spaces import ReferenceSpace
 from roamcheck.checker.core.traces.trace import Trace
 from roamcheck.checker.core.verdicts.stats import Stats
 from roamcheck.checker.core.verdicts.verdict import (
@@ -20,8 +22,10 @@ from roamcheck.checker.core.verdicts.verdict import (
     Violated,
 )
 from roamcheck.checker.hunts.interface import Failure
+from roamcheck.model.compiler.durations import MICROSECONDS
 from roamcheck.model.interface import Model
 from roamcheck.nodes.errors import ReplayMismatch
+from roamcheck.nodes.learned import ANY_DELAYS
 
 from .runs import FastRun
 from .translation import executions
@@ -29,18 +33,24 @@ from .translation import executions
 KEPT_CALM_STEPS = 100  # of a run that does not end
 
 
+def with_clock_of(run: FastRun, system: NetworkSystem) -> NetworkSystem:
+    """On the common clock, a wait skips the idle time, so a trace needs no grid of ticks."""
+    return system if run.timing is None else system.with_learned(ANY_DELAYS)
+
+
 def confirm_run(system: NetworkSystem, run: FastRun, strategy: str) -> Result:
     """Return a verdict for each of the run's failures. `system` is that of its graph."""
-    builder = system.builder()
+    builder = with_clock_of(run, system).builder()
     return builder.with_model(partial(confirmed, builder, run, strategy))
 
 
 def trace_of_beginning(system: NetworkSystem, run: FastRun, strategy: str) -> Trace:
     """Return the first steps of a run that does not end. Raises ReplayMismatch."""
+    system = with_clock_of(run, system)
 
     def trace(model: Model) -> Trace:
-        beginning = suspicion(system, model, run)
-        execution = Execution(beginning.steps, beginning.initial)
+        moves_end = max((k for k, step in enumerate(run.steps, 1) if step.is_move), default=0)
+        execution = beginning(system, model, run, moves_end + KEPT_CALM_STEPS)
         return build_trace(system, model, execution, engine=strategy)
 
     return system.builder().with_model(trace)
@@ -66,7 +76,7 @@ def verdict_of(builder: ModelBuilder, model: Model, run: FastRun, failure: Failu
     system = builder.system
     assert isinstance(system, NetworkSystem)
     if failure.is_suspected:
-        return suspicion(system, model, run)
+        return lasting_lapse(system, model, run, failure.property)
     mismatch = ReplayMismatch("the model cannot follow it")
     for execution, loop in executions(system, model, run):
         try:
@@ -81,19 +91,31 @@ def verdict_of(builder: ModelBuilder, model: Model, run: FastRun, failure: Failu
     raise mismatch
 
 
-def suspicion(system: NetworkSystem, model: Model, run: FastRun) -> Suspected:
-    """Return the beginning of a run that has neither come to rest nor repeated a state."""
-    moves_end = max((k for k, step in enumerate(run.steps, 1) if step.is_move), default=0)
-    calm_start = replace(run, steps=run.steps[:moves_end]).length
-    beginning = FastRun(run.graph, run.steps[: moves_end + KEPT_CALM_STEPS])
-    beginning = replace(beginning, start_choices=run.start_choices)
-    execution, _ = next(executions(system, model, beginning))
-    calm_steps = run.length - calm_start
-    return Suspected(
-        f"not settled {calm_steps:,} steps after the last move, but no fair cycle was found",
-        initial=execution.initial,
-        steps=execution.steps,
-        calm_start=calm_start,
-        calm_steps=calm_steps,
-        calm_seconds=0.0,  # the fast path has no clock
-    )
+def beginning(system: NetworkSystem, model: Model, run: FastRun, length: int) -> Execution:
+    execution, _ = next(executions(system, model, replace(run, steps=run.steps[:length])))
+    return execution
+
+
+def lasting_lapse(system: NetworkSystem, model: Model, run: FastRun, name: str) -> Suspected:
+    """Return a suspected run up to a state, well into its calm phase, in which it is false."""
+    timing = run.timing
+    assert timing is not None
+    shown = timing.calm_start + timing.span + timing.respites[name]
+    execution = beginning(system, model, run, sum(step.time <= shown for step in run.steps))
+    trace = build_trace(system, model, execution, engine="").unfolded
+    prop = next(prop for prop in model.properties if prop.name == name)
+    space = ReferenceSpace(model)
+    for length, state in reversed([*enumerate(trace.vectors)]):
+        if violations := space.failing(prop, state):
+            seconds = (timing.end - timing.calm_start) / MICROSECONDS
+            steps = enumerate(trace.steps[:length], 1)
+            return Suspected(
+                f"still false {seconds:,g} s after the last disturbance ({violations[0].conjunct});"
+                " to make that a violation, set converges_within=SECONDS",
+                initial=execution.initial,
+                steps=execution.steps[:length],
+                calm_start=max((k for k, each in steps if is_disturbance(each.step)), default=0),
+                calm_steps=sum(step.time > timing.calm_start for step in run.steps),
+                calm_seconds=seconds,
+            )
+    raise ReplayMismatch(f"{name} holds throughout")

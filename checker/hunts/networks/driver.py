@@ -6,10 +6,11 @@ the rest.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from abc import ABC, abstractmethod
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from random import Random
-from typing import Any
+from typing import Any, Generic, TypeVar
 
 from roamcheck.checker.core.live.sparse import is_channel
 from roamcheck.checker.hunts.plans import plan_digits
@@ -18,8 +19,10 @@ from roamcheck.model.text import stable_str
 
 from .actions import Key, key_serving
 from .running import RunningNetwork
-from .runs import MAX_STEPS, MOVES, REST, FastRun, GraphStep
+from .runs import MESSAGE_FAULTS, MOVES, REST, GraphStep
+from .untimed import UntimedNetwork
 
+N = TypeVar("N", bound=RunningNetwork)
 ACTIONS = sorted(MOVES - {"recover"})  # fairness brings that about
 WEIGHTS = (1, 1, 1, 1, 0.1, 0.1, 4, 4)
 TABLES = {
@@ -59,48 +62,8 @@ def plan_of(strategy: str, seed: int, rng: Random) -> GraphPlan:
     return GraphPlan({action: WEIGHTS[next(remaining)] for action in ACTIONS}, **settings)
 
 
-def random_run(
-    running: RunningNetwork, plan: GraphPlan, rng: Random, max_steps: int = MAX_STEPS
-) -> FastRun:
-    with running.guarding():
-        Driver(running, plan, rng, max_steps).play()
-        running.settle(max_steps)
-    return running.record()
-
-
-def follow(
-    running: RunningNetwork, steps: Iterable[GraphStep], max_steps: int = MAX_STEPS
-) -> FastRun:
-    """Take those of the steps that are enabled, and then end the run fairly."""
-    with running.guarding():
-        for step in steps:
-            if step.action == REST.action:
-                running.drain(max_steps)
-            elif len(running.steps) < max_steps:
-                running.take(step)
-        running.settle(max_steps)
-    return running.record()
-
-
-def improvise(
-    running: RunningNetwork, steps: Iterable[GraphStep], rng: Random, max_steps: int = MAX_STEPS
-) -> FastRun:
-    """As `follow`, for the moves among the steps. The rest is scheduled anew."""
-    driver = Driver(running, replace(UNIFORM, slow=rng.choice((0, 0.2, 0.4))), rng, max_steps)
-    with running.guarding():
-        for step in steps:
-            if step.is_move:
-                driver.advance(rng.choice((0, 0.3, 3, 30)))
-                running.take(step)
-        driver.advance(0)
-        running.settle(max_steps)
-    return running.record()
-
-
-class Driver:
-    def __init__(
-        self, running: RunningNetwork, plan: GraphPlan, rng: Random, max_steps: int
-    ) -> None:
+class Driver(ABC, Generic[N]):
+    def __init__(self, running: N, plan: GraphPlan, rng: Random, max_steps: int) -> None:
         self.running = running
         self.plan = plan
         self.rng = rng
@@ -108,17 +71,30 @@ class Driver:
         self.names = [*running.layout.nodes]
         self.patience = max(max_steps // PATIENCE, 4 * len(self.names))  # steps, for one wait
         self.speeds: dict[Any, float] = {}  # by slot
-        self.recent = [rng.choice(self.names)]  # the nodes of the moves so far
+        self.recent: list[str] = []  # the nodes of the moves so far
         self.latest: Key = ("", (), "")
         # The moves that `may` writes out, by action and by their first node.
         self.listed: dict[str, dict[tuple[str, ...], list[Key]]] = {}
         self.acting = [name for name in self.names if running.layout.has_handler(name, "act")]
+
+    @abstractmethod
+    def advance(self, pace: float) -> None:
+        """Take the network's own steps until a move is due."""
+
+    @abstractmethod
+    def follow(self, steps: Sequence[GraphStep]) -> None:
+        """Take those of the steps that are enabled."""
+
+    @abstractmethod
+    def improvise(self, steps: Sequence[GraphStep]) -> None:
+        """As `follow`, for the moves among the steps. The rest is scheduled anew."""
 
     def is_over(self) -> bool:
         return self.running.has_ended or len(self.running.steps) >= self.max_steps
 
     def play(self) -> None:
         running, rng = self.running, self.rng
+        self.recent.append(rng.choice(self.names))
         for key in running.actions.optional:
             self.listed.setdefault(key[0], {}).setdefault(key[1][:1], []).append(key)
         budgets = self.budgets()
@@ -160,8 +136,69 @@ class Driver:
             self.latest = key
         return is_taken
 
+    def offer(self, action: str, name: str) -> Key | None:
+        """Return a step for one of the node's timers or actions."""
+        options = self.running.offered(action, name)
+        return (action, (name,), stable_str(self.rng.choice(options))) if options else None
+
+    def node(self) -> str:
+        """Moves at random places seldom meet, so most are aimed."""
+        rng = self.rng
+        if rng.random() >= self.plan.aim:
+            return rng.choice(self.names)
+        if (pending := self.running.pending()) and rng.random() < 0.5:
+            slot: tuple[str, ...] = rng.choice(pending)
+            return rng.choice([name for name in slot[-2:] if name])
+        return rng.choice(self.recent[-4:])
+
+    def propose(self, action: str) -> Key | None:
+        """Return a step of the environment that is likely to be enabled."""
+        running, rng = self.running, self.rng
+        if action in MESSAGE_FAULTS:
+            channels = [*filter(is_channel, running.pending())]
+            return (action, rng.choice(channels), "") if channels else None
+        who = self.node()
+        if action == "act":
+            return self.offer(action, who if who in self.acting else rng.choice(self.acting))
+        key = (action, self.nodes_for(action, who), "")
+        is_free = action in ("fail", "cut") or action in running.actions.bare
+        if is_free or key in running.actions.optional:
+            return key
+        by_node = self.listed[action]
+        return rng.choice(by_node.get(key[1][:1]) or rng.choice([*by_node.values()]))
+
+    def nodes_for(self, action: str, who: str) -> tuple[str, ...]:
+        rng, state = self.rng, self.running.state
+        if action in ("up", "down") and self.latest[0] in ("up", "down") and rng.random() < 0.2:
+            return tuple(rng.sample(self.latest[1], 2))  # a link flaps
+        if action == "up":
+            return who, self.node()
+        if action in ("down", "cut", "walk"):
+            peer = rng.choice(sorted(state[who].links - {who}) or [who])
+            return (who, peer, self.node()) if action == "walk" else (who, peer)
+        if action == "restart":
+            return (rng.choice([name for name in self.names if not state[name].up] or [who]),)
+        return (who,)
+
+
+class UntimedDriver(Driver[UntimedNetwork]):
+    def follow(self, steps: Sequence[GraphStep]) -> None:
+        for step in steps:
+            if step.action == REST.action:
+                self.running.drain(self.max_steps)
+            elif not self.is_over():
+                self.running.take(step)
+
+    def improvise(self, steps: Sequence[GraphStep]) -> None:
+        self.plan = replace(self.plan, slow=self.rng.choice((0, 0.2, 0.4)))
+        for step in steps:
+            if step.is_move:
+                self.advance(self.rng.choice((0, 0.3, 3, 30)))
+                self.running.take(step)
+        self.advance(0)
+
     def advance(self, pace: float) -> None:
-        """Take the network's own steps until a move is due; with no `pace`, until it rests."""
+        """With no `pace`, go on until the network rests."""
         running, random = self.running, self.rng.random
         timer_share = self.plan.timers
         timeouts = self.rng.randrange(1 + int(2 * timer_share * len(running.timed)))
@@ -197,47 +234,3 @@ class Driver:
             if slot not in stuck and (speed == 1 or random() < speed):
                 return slot
         return None
-
-    def offer(self, action: str, name: str) -> Key | None:
-        """Return a step for one of the node's timers or actions."""
-        options = self.running.offered(action, name)
-        return (action, (name,), stable_str(self.rng.choice(options))) if options else None
-
-    def node(self) -> str:
-        """Moves at random places seldom meet, so most are aimed."""
-        rng = self.rng
-        if rng.random() >= self.plan.aim:
-            return rng.choice(self.names)
-        if (pending := self.running.pending()) and rng.random() < 0.5:
-            slot: tuple[str, ...] = rng.choice(pending)
-            return rng.choice([name for name in slot[-2:] if name])
-        return rng.choice(self.recent[-4:])
-
-    def propose(self, action: str) -> Key | None:
-        """Return a step of the environment that is likely to be enabled."""
-        running, rng = self.running, self.rng
-        if action in ("lose", "repeat"):
-            channels = [*filter(is_channel, running.pending())]
-            return (action, rng.choice(channels), "") if channels else None
-        who = self.node()
-        if action == "act":
-            return self.offer(action, who if who in self.acting else rng.choice(self.acting))
-        key = (action, self.nodes_for(action, who), "")
-        is_free = action in ("fail", "cut") or action in running.actions.bare
-        if is_free or key in running.actions.optional:
-            return key
-        by_node = self.listed[action]
-        return rng.choice(by_node.get(key[1][:1]) or rng.choice([*by_node.values()]))
-
-    def nodes_for(self, action: str, who: str) -> tuple[str, ...]:
-        rng, state = self.rng, self.running.state
-        if action in ("up", "down") and self.latest[0] in ("up", "down") and rng.random() < 0.2:
-            return tuple(rng.sample(self.latest[1], 2))  # a link flaps
-        if action == "up":
-            return who, self.node()
-        if action in ("down", "cut", "walk"):
-            peer = rng.choice(sorted(state[who].links - {who}) or [who])
-            return (who, peer, self.node()) if action == "walk" else (who, peer)
-        if action == "restart":
-            return (rng.choice([name for name in self.names if not state[name].up] or [who]),)
-        return (who,)

@@ -12,6 +12,7 @@ from typing import Any, TypeAlias
 from roamcheck.checker.core.networks.system import NetworkSystem
 from roamcheck.checker.core.storage.filenames import safe_stem
 from roamcheck.checker.core.support.text import plural
+from roamcheck.checker.core.traces.elapsed import is_tick
 from roamcheck.checker.core.traces.trace import Trace
 from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
 from roamcheck.checker.core.verdicts.unreached import Caveat
@@ -27,8 +28,9 @@ from .hunter import FastHunter
 from .long_runs import LONGEST_RUN_SIZES, MOST_ROUNDS, rounds_of
 from .runs import FastRun, Graph
 from .searches import SearchedRun, result_of_failures, search_graph, shrink_by_searches
-from .shrinking import SMALL, shrink
+from .shrinking import SMALL, Shrinker
 from .system import GraphSystem, sample_graph, with_size
+from .timed.shrinking import TimedShrinker
 
 GraphRun: TypeAlias = FastRun | SearchedRun
 
@@ -75,6 +77,7 @@ class GraphFinding(Finding):
 
 class GraphHunter(SeedHunter[GraphRun, GraphFinding]):
     shrunk_per_kind = SHRUNK_PER_KIND
+    may_lose_cycle = False
 
     def __init__(self, system: GraphSystem) -> None:
         self.system = system
@@ -82,7 +85,9 @@ class GraphHunter(SeedHunter[GraphRun, GraphFinding]):
         self.fast = FastHunter(self.hunt, self.hunt.system(sample_graph(self.hunt.nodes[0])))
         self.property_names = system.property_names()
         least = min(max(self.hunt.nodes[0], SMALLEST_NODES[0]), SMALLEST_NODES[-1])
-        self.smallest = range(least + 1)
+        # A clock starves no timer.
+        self.smallest = range(least + 1 if system.network.latency is None else 0)
+        self.shrinker: Shrinker | None = None  # the latest, which an interrupt may have stopped
 
     def guarded(self) -> AbstractContextManager[None]:
         """Each run and each search verifies the guards by itself."""
@@ -132,7 +137,11 @@ class GraphHunter(SeedHunter[GraphRun, GraphFinding]):
         sizes = nodes if nodes[0] <= MAX_REQUIRED_NODES else range(2, nodes.stop)
         if isinstance(run, SearchedRun):
             return shrink_by_searches(self.hunt, run, sizes)
-        return shrink(self.fast.with_rounds(run.rounds), run, sizes)
+        if not self.is_hurried or self.shrinker is None or self.shrinker.original != run:
+            kind = Shrinker if run.timing is None else TimedShrinker
+            self.shrinker = kind(self.fast.with_rounds(run.rounds), run, sizes[0])
+        self.shrinker.is_hurried = self.is_hurried
+        return self.shrinker.result()
 
     def trace_unfinished(self, run: FastRun) -> Trace | None:
         """Return how a run that does not end begins, unless its graph is too large to compile.
@@ -142,10 +151,10 @@ class GraphHunter(SeedHunter[GraphRun, GraphFinding]):
         if len(run.graph) > SMALL:
             return None
         ends = [0, *(end for end, step in enumerate(run.steps, 1) if step.is_move)]
-        limit = self.fast.max_steps
         fast = self.fast.with_rounds(run.rounds)
-        shorter = (fast.follow(run.graph, run.steps[:end], limit) for end in ends[:-1])
-        run = next((each for each in shorter if each.is_out_of_steps), run)
+        shorter = (fast.follow(run.graph, run.steps[:end], None) for end in ends[:-1])
+        if run.timing is None:  # on a clock, each would take seconds
+            run = next((each for each in shorter if each.is_out_of_steps), run)
         return trace_of_beginning(self.hunt.system(run.graph), run, self.hunt.strategy)
 
     def confirm(self, run: GraphRun) -> GraphFinding:
@@ -170,7 +179,7 @@ class GraphHunter(SeedHunter[GraphRun, GraphFinding]):
 
 def moves_of(trace: Trace | None) -> list[str]:
     """Return the action of each step that the environment takes."""
-    steps = () if trace is None else (each.step for each in trace.steps)
+    steps = () if trace is None else (each.step for each in trace.steps if not is_tick(each.step))
     return [move_name(step) for step in steps if step.kind is not StepKind.PROTOCOL]
 
 

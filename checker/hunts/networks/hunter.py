@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from copy import copy
 from dataclasses import replace
 from random import Random
+from typing import Any
 
 from roamcheck.checker.core.networks.system import NetworkSystem
 from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
@@ -13,12 +14,16 @@ from roamcheck.checker.hunts.interface import Failure
 from roamcheck.nodes.errors import RoamcheckError
 from roamcheck.nodes.violation import Violation
 
-from . import driver
+from .driver import UNIFORM, Driver, GraphPlan, UntimedDriver, plan_of
 from .graphs import draw_graph
 from .hunt import NetworkHunt
 from .long_runs import USUAL_ROUNDS
 from .network import Launcher, RunningNetwork
-from .runs import MAX_STEPS, FastRun, Graph, GraphStep
+from .runs import FastRun, Graph, GraphStep
+from .timed.convergence import Patience
+from .timed.driver import TimedDriver
+from .timed.running import TimedNetwork
+from .untimed import UntimedNetwork
 
 
 class FastHunter:
@@ -30,14 +35,22 @@ class FastHunter:
 
     def __init__(self, hunt: NetworkHunt, sample: NetworkSystem) -> None:
         self.hunt = hunt
-        self.max_steps = hunt.max_steps or MAX_STEPS
         self.launcher = Launcher(sample)
         self.rounds = USUAL_ROUNDS
+        self.patience: Patience | None = None
 
     def with_rounds(self, rounds: int) -> FastHunter:
         """Return a hunter whose runs all last so long, as the shrinking of a late failure needs."""
         hunter = copy(self)
         hunter.rounds = rounds
+        return hunter
+
+    def looking_for(self, name: str, patience: Patience) -> FastHunter:
+        """Return a hunter whose runs judge only this property, and end as soon as they may."""
+        hunter = copy(self)
+        hunter.patience = patience
+        hunter.launcher = copy(self.launcher)
+        hunter.launcher.selected = (name,)
         return hunter
 
     def run(self, seed: int, sizes: range) -> FastRun:
@@ -47,26 +60,36 @@ class FastHunter:
         running = self.try_start(graph, rng)
         return FastRun(graph, ()) if running is None else self.random_run(running, seed, rng)
 
-    def follow(self, graph: Graph, steps: Sequence[GraphStep], max_steps: int) -> FastRun:
+    def follow(self, graph: Graph, steps: Sequence[GraphStep], max_steps: int | None) -> FastRun:
         """Take those of the steps that are enabled, and then end fairly."""
         running = self.try_start(graph, Random(0))
         if running is None:
             return FastRun(graph, ())
-        return with_kinds(driver.follow(running, steps, max_steps))
+        return self.drive(running, lambda driver: driver.follow(steps), Random(0), max_steps)
 
     def improvise(
-        self, graph: Graph, steps: Sequence[GraphStep], seed: int, max_steps: int
+        self, graph: Graph, steps: Sequence[GraphStep], seed: int, max_steps: int | None
     ) -> FastRun:
         """Make the moves among the steps, under a schedule that the seed draws."""
         rng = Random(seed)
         running = self.try_start(graph, rng)
         if running is None:
             return FastRun(graph, ())
-        return with_kinds(driver.improvise(running, steps, rng, max_steps))
+        return self.drive(running, lambda driver: driver.improvise(steps), rng, max_steps)
 
     def random_run(self, running: RunningNetwork, seed: int, rng: Random) -> FastRun:
-        plan = driver.plan_of(self.hunt.strategy, seed, rng)
-        return with_kinds(driver.random_run(running, plan, rng, self.max_steps))
+        return self.drive(running, Driver.play, rng, None, plan_of(self.hunt.strategy, seed, rng))
+
+    def drive(
+        self,
+        running: RunningNetwork,
+        act: Callable[[Driver[Any]], None],
+        rng: Random,
+        max_steps: int | None,
+        plan: GraphPlan = UNIFORM,
+    ) -> FastRun:
+        most = self.hunt.max_steps or running.default_steps
+        return with_kinds(driven_run(running, act, plan, rng, min(most, max_steps or most)))
 
     def try_start(self, graph: Graph, rng: Random) -> RunningNetwork | None:
         try:
@@ -77,7 +100,24 @@ class FastHunter:
         except RoamcheckError:  # such as a move or a property that names a deleted node
             return None
         running.rounds = self.rounds
+        if isinstance(running, TimedNetwork):
+            running.patience = self.patience
         return running
+
+
+def driven_run(
+    running: RunningNetwork,
+    act: Callable[[Driver[Any]], None],
+    plan: GraphPlan,
+    rng: Random,
+    max_steps: int,
+) -> FastRun:
+    """Let the network's driver `act`, and then end the run fairly."""
+    kind: type[Driver[Any]] = UntimedDriver if isinstance(running, UntimedNetwork) else TimedDriver
+    with running.guarding():
+        act(kind(running, plan, rng, max_steps))
+        running.settle(max_steps)
+    return running.record()
 
 
 def with_kinds(run: FastRun) -> FastRun:

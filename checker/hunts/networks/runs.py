@@ -8,6 +8,7 @@ from __future__ import annotations
 import re
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
+from enum import Enum
 from typing import NamedTuple
 
 from roamcheck.checker.hunts.interface import HuntRun
@@ -16,6 +17,7 @@ from .long_runs import USUAL_ROUNDS
 
 Graph = dict[str, list[str]]  # the sorted neighbours of each node; a link is listed at both ends
 MAX_STEPS = 20_000
+WORD = re.compile(r"\w+")
 
 # The actions, and the nodes that their steps name.
 MOVES = frozenset({
@@ -29,12 +31,14 @@ MOVES = frozenset({
     "cut",  # the budget of `disconnects`: both ends
     "lose", "repeat",  # the sender, the receiver
 })  # fmt: skip
+MESSAGE_FAULTS = ("lose", "repeat")
 # The others, which are the network's own work:
 #
-#   deliver          the sender, the receiver
+#   deliver          the sender, the receiver; on a clock, the detail may number the message
 #   notice, return   the node that notices a failed link or gets a message back, its peer
 #   relink           the node that dials or hangs up
 #   timeout          the node; the detail is the timer
+WAIT = "wait"  # only time passes
 
 
 class GraphStep(NamedTuple):
@@ -42,6 +46,7 @@ class GraphStep(NamedTuple):
     nodes: tuple[str, ...] = ()
     detail: str = ""
     choices: tuple[int, ...] = ()  # where the step branches; those that are missing are random
+    time: int = 0  # in microseconds, on a clock
 
     @property
     def is_move(self) -> bool:
@@ -51,11 +56,34 @@ class GraphStep(NamedTuple):
     def renamed(self, names: Mapping[str, str]) -> GraphStep:
         """Return the step for other nodes. A timer or a message may name them too."""
         nodes = tuple(names.get(name, name) for name in self.nodes)
-        detail = re.sub(r"\w+", lambda word: names.get(word[0], word[0]), self.detail)
-        return self._replace(nodes=nodes, detail=detail)
+        detail = self.detail and WORD.sub(lambda word: names.get(word[0], word[0]), self.detail)
+        return GraphStep(self.action, nodes, detail, self.choices, self.time)
 
 
 REST = GraphStep("rest")  # no step of the model: the run waits until nothing is pending
+
+
+class Ending(Enum):
+    """How a run on the clock has passed."""
+
+    REST = "came to rest"
+    CYCLE = "repeated a state"
+    HELD = "held for 8 rounds of the longest timer or more"
+    BRIEF = "held for fewer than 8 rounds of the longest timer"
+
+
+@dataclass(frozen=True, kw_only=True)
+class Timing:
+    """The times of a run on the clock, in microseconds; see `timed/convergence.py`."""
+
+    ending: Ending | None
+    calm_start: int
+    end: int
+    held: int  # for so long before the end, no property was false
+    round: int  # the longest timer
+    span: int
+    periods: frozenset[int]  # of all timers
+    respites: Mapping[str, int]  # by property, the longest that it has held before a lapse
 
 
 @dataclass(frozen=True)
@@ -73,6 +101,8 @@ class FastRun(HuntRun):
     reached: frozenset[str] = frozenset()  # the properties of `sometimes` that held
     thinned: frozenset[str] = frozenset()  # the properties that were not called after every step
     start_choices: tuple[int, ...] = ()  # as `GraphStep.choices`, for the calls of `start`
+    timing: Timing | None = None
+    convergence: float | None = None  # in seconds, the least `converges_within` that it meets
 
     @property
     def moves(self) -> list[GraphStep]:

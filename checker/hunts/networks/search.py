@@ -5,22 +5,24 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from pathlib import Path
-from typing import Any
+from typing import Any, NamedTuple
 
 from roamcheck.checker.core.support.text import plural
+from roamcheck.checker.core.traces.elapsed import format_seconds
 from roamcheck.checker.core.traces.trace import Trace
 from roamcheck.checker.core.verdicts.unreached import Caveat
 from roamcheck.checker.core.verdicts.verdict import Unknown, Verdict
 from roamcheck.checker.hunts.result import SeedResult
 from roamcheck.checker.hunts.search import SeedSearch
+from roamcheck.model.compiler.durations import format_microseconds
 from roamcheck.model.compiler.predicates.properties import declared_properties
 from roamcheck.model.interface import PropertyKind
 from roamcheck.nodes.errors import ReplayMismatch
 
 from .findings import GraphFinding, GraphHunter, GraphRun
-from .runs import FastRun
+from .runs import Ending, FastRun
 from .searches import SearchedRun
 from .system import GraphSystem
 
@@ -33,6 +35,12 @@ NEEDS = {  # what a run must do to judge a property
 }
 
 
+class Convergence(NamedTuple):
+    seconds: float
+    seed: int
+    nodes: int
+
+
 @dataclass(frozen=True, repr=False, kw_only=True)
 class GraphResult(SeedResult[GraphFinding]):
     """The result for a user's network. The system of each trace is that of its graph."""
@@ -43,13 +51,18 @@ class GraphResult(SeedResult[GraphFinding]):
     unjudged_runs: int = 0  # they ended earlier, but not so that their end could be checked
     unreached_goals: tuple[str, ...] = ()
     thinned: tuple[str, ...] = ()  # the properties that were not called after every step
+    endings: Mapping[Ending, int] = field(default_factory=dict)  # of the runs on the clock
+    slowest_convergence: Convergence | None = None
 
     def outcome_json(self, paths: Mapping[str, Path] | None = None) -> dict[str, Any]:
+        slowest = self.slowest_convergence
         return super().outcome_json(paths) | {
             "searched_runs": self.searched_runs,
             "slow_path": self.slow_path,
             "unfinished_runs": self.unfinished_runs,
             "thinned": list(self.thinned),
+            "endings": {ending.name.lower(): runs for ending, runs in self.endings.items()},
+            "slowest_convergence": slowest and slowest._asdict(),
         }
 
     def explain(self, name: str, expectation: str) -> str:
@@ -62,6 +75,14 @@ class GraphResult(SeedResult[GraphFinding]):
         return [*super().footer(), *self.limits()]
 
     def limits(self) -> Iterator[str]:
+        if self.endings:
+            counts = (f"{plural(runs, 'run')} {each.value}" for each, runs in self.endings.items())
+            yield ", ".join(counts)
+        if (slowest := self.slowest_convergence) is not None:
+            yield (
+                f"slowest convergence: {format_seconds(slowest.seconds)} after a disturbance"
+                f" (seed {slowest.seed}, {plural(slowest.nodes, 'node')})"
+            )
         if self.slow_path is not None:
             yield slow_path_note(self.slow_path)
         if self.unjudged_runs:
@@ -96,6 +117,13 @@ def never_judged_warning(system: GraphSystem, name: str) -> Caveat:
     return Caveat(text)
 
 
+def brief_note(runs: str, timer: int) -> str:
+    return (
+        f"{runs} ended before a timer of {format_microseconds(timer)} had run out, so a later"
+        " failure can hide; shorten that timer in the model"
+    )
+
+
 def thinned_note(name: str) -> str:
     return f"in large networks, {name} is not called after every step; a brief violation can hide"
 
@@ -119,6 +147,15 @@ class GraphSearch(SeedSearch[GraphRun, GraphFinding, GraphResult]):
         self.goals = [name for name, (kind, _) in declared if kind is PropertyKind.REACHABILITY]
         self.reached = Counter[str]()
         self.search_warnings: tuple[str, ...] = ()
+        self.endings = Counter[Ending]()
+        self.slowest: Convergence | None = None
+        self.longest_timer = 0  # of the runs that have held only briefly
+        self.longest_hold = 0
+
+    def is_enough(self, finding: GraphFinding) -> bool:
+        """On a clock, a growing number may keep every run from being more than suspected."""
+        is_timed = self.system.learned.has_common_clock
+        return finding.outcome.failed or (is_timed and finding.outcome.suspected)
 
     def count(self, seed: int, run: GraphRun, is_cut_short: bool) -> None:
         super().count(seed, run, is_cut_short)
@@ -129,10 +166,23 @@ class GraphSearch(SeedSearch[GraphRun, GraphFinding, GraphResult]):
             self.search_warnings = self.search_warnings or run.warnings
         else:
             self.thinned |= run.thinned
+            self.count_times(seed, run)
         if run.is_out_of_steps:
             self.count_unfinished(seed, run)
         elif run.unchecked:
             self.unjudged += 1
+
+    def count_times(self, seed: int, run: FastRun) -> None:
+        timing = run.timing
+        if timing is None or timing.ending is None:
+            return
+        self.endings[timing.ending] += 1
+        self.longest_hold = max(self.longest_hold, timing.held)
+        if timing.ending is Ending.BRIEF:
+            self.longest_timer = max(self.longest_timer, *timing.periods, 0)
+        seconds = run.convergence
+        if seconds is not None and (self.slowest is None or seconds > self.slowest.seconds):
+            self.slowest = Convergence(seconds, seed, len(run.graph))
 
     def count_unfinished(self, seed: int, run: GraphRun) -> None:
         self.unfinished += 1
@@ -142,6 +192,8 @@ class GraphSearch(SeedSearch[GraphRun, GraphFinding, GraphResult]):
 
     def unfinished_warnings(self) -> Iterator[Caveat]:
         """A protocol may be meant to run for ever, so warn only if a property needs an end."""
+        if self.longest_hold < self.longest_timer:
+            yield Caveat(brief_note("every run", self.longest_timer))
         if self.restless is not None:
             seed, run = self.restless
             warning = unfinished_warning(self.system, plural(self.unfinished, "run"), run.unchecked)
@@ -191,4 +243,6 @@ class GraphSearch(SeedSearch[GraphRun, GraphFinding, GraphResult]):
             unjudged_runs=self.unjudged,
             unreached_goals=tuple(name for name in self.goals if not self.reached[name]),
             thinned=tuple(sorted(self.thinned)),
+            endings={each: self.endings[each] for each in Ending if self.endings[each]},
+            slowest_convergence=self.slowest,
         )

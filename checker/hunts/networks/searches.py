@@ -56,6 +56,7 @@ class SearchedRun(HuntRun):
     is_out_of_steps: bool
     rounds: int
     reached: frozenset[str]
+    convergence: None = None
 
     def __getstate__(self) -> dict[str, object]:
         return vars(self) | {"result": None}  # which holds the user's code

@@ -12,17 +12,26 @@ The budgets count steps, not seconds, so the result is the same on every machine
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from itertools import count, pairwise
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from itertools import count
 from random import Random
 from typing import NamedTuple, Protocol, TypeVar
-
-import networkx as nx
 
 from roamcheck.checker.core.support.interrupts import check_interrupt
 from roamcheck.checker.hunts.sizes import blocks
 
-from .graphs import draw_graph, literal, named, node_names
+from .graph_edits import (
+    Edited,
+    Link,
+    contractions,
+    deletions,
+    editable,
+    fewer_links,
+    graph_size,
+    is_drawable,
+    links_of,
+)
+from .graphs import draw_graph, literal
 from .runs import REST, FastRun, Graph, GraphStep
 
 EDIT_BUDGET = 100_000  # only a failure that needs a large network uses it up
@@ -38,34 +47,20 @@ SEARCH_BUDGET = 300_000
 COMPILE_COST = 30  # likewise, for each pair of nodes
 GRAPHS_PER_SIZE = 4  # that are drawn for `search`
 T = TypeVar("T")
-Link = tuple[str, str]
 
 
 class Runner(Protocol):
     """Makes runs. That on a graph which the model's function refuses has no failure."""
 
-    max_steps: int
-
     def run(self, seed: int, sizes: range) -> FastRun: ...
 
-    def follow(self, graph: Graph, steps: Sequence[GraphStep], max_steps: int) -> FastRun: ...
-
-    def improvise(
-        self, graph: Graph, steps: Sequence[GraphStep], seed: int, max_steps: int
+    def follow(
+        self, graph: Graph, steps: Sequence[GraphStep], max_steps: int | None
     ) -> FastRun: ...
 
-
-def shrink(runner: Runner, run: FastRun, sizes: range) -> FastRun:
-    """Return a small run whose leading failure is of the same kind. `sizes` are the hunt's."""
-    shrinker = Shrinker(runner, run, sizes[0])
-    if len(run.graph) > SMALL:
-        shrinker.hunt(range(sizes[0], SMALL + 1), SHORT_HUNT_BUDGET)
-    shrinker.edit_network()
-    while shrinker.hunt_below():
-        shrinker.edit_network()
-    shrinker.budget = FINAL_BUDGET
-    shrinker.apply([fewer_steps])
-    return shrinker.best
+    def improvise(
+        self, graph: Graph, steps: Sequence[GraphStep], seed: int, max_steps: int | None
+    ) -> FastRun: ...
 
 
 def shrink_searched(
@@ -106,113 +101,6 @@ def shrink_searched(
     return best, found
 
 
-# ---- edits of graphs -----------------------------------------------------------------------------
-# Each yields candidates. It reads the `current` graph anew for each, since the last may be adopted.
-
-
-class Edited(NamedTuple):
-    graph: Graph
-    names: Mapping[str, str]  # the new name of each node that is not deleted
-
-
-def deletions(
-    current: Callable[[], Graph], importance: Callable[[], Mapping[str, int]] = dict
-) -> Iterator[Edited]:
-    """Delete nodes, the least important first."""
-
-    def ranked() -> list[str]:
-        ranks = importance()
-        return sorted(current(), key=lambda name: -ranks.get(name, -1))
-
-    for block in blocks(ranked):
-        graph = current()
-        if len(block) < len(graph):
-            bypassed = without_nodes(graph, block)
-            yield bypassed
-            pruned = without_nodes(graph, dead_ends(graph, block))
-            if current() is graph and len(bypassed.graph) < len(pruned.graph) < len(graph):
-                yield pruned
-
-
-def without_nodes(graph: Graph, gone: Sequence[str]) -> Edited:
-    """Delete nodes. If the graph falls apart, link their former neighbours."""
-    rest = editable(graph)
-    rest.remove_nodes_from(gone)
-    stranded = sorted({other for name in gone for other in graph[name]}.difference(gone))
-    parts = nx.connected_components(rest)
-    ends = sorted(min(part.intersection(stranded) or part) for part in parts)
-    rest.add_edges_from(pairwise(ends))
-    return renumbered(rest)
-
-
-def dead_ends(graph: Graph, names: Iterable[str]) -> list[str]:
-    """Return those of the nodes that the others do not need in order to stay connected."""
-    unneeded = set(names)
-    kept = sorted(graph.keys() - unneeded)
-    towards_root = dict(nx.bfs_predecessors(editable(graph), kept[0], sort_neighbors=sorted))
-    for name in kept[1:]:
-        while (name := towards_root[name]) in unneeded:
-            unneeded.remove(name)
-    return sorted(unneeded)
-
-
-def contractions(
-    current: Callable[[], Graph], later: Callable[[], list[Link]] = list
-) -> Iterator[Edited]:
-    """Merge the ends of a link, or of one that comes up `later`. Either end may keep its rank."""
-
-    def pairs() -> list[Link]:
-        links = [*links_of(current()), *later()]
-        return sorted({pair for u, v in links for pair in ((u, v), (v, u)) if u != v})
-
-    for kept, gone in each(pairs):
-        merged = nx.contracted_nodes(editable(current()), kept, gone, self_loops=False)
-        graph, names = renumbered(merged)
-        yield Edited(graph, {**names, gone: names[kept]})
-
-
-def fewer_links(current: Callable[[], Graph]) -> Iterator[Edited]:
-    for block in blocks(lambda: links_of(current())):
-        graph = editable(current())
-        for link in block:
-            graph.remove_edge(*link)
-            if not nx.has_path(graph, *link):
-                graph.add_edge(*link)
-        if graph.number_of_edges() < len(links_of(current())):
-            yield renumbered(graph)
-
-
-def editable(graph: Graph) -> nx.Graph[str]:
-    neighbours: dict[str, Iterable[str]] = {**graph}
-    return nx.Graph(neighbours)
-
-
-def renumbered(graph: nx.Graph[str]) -> Edited:
-    names = dict(zip(sorted(graph), node_names(len(graph)), strict=True))
-    return Edited(named(graph, names), names)
-
-
-def each(current: Callable[[], Sequence[T]]) -> Iterator[T]:
-    """Yield the items of a list that shrinks meanwhile, from its end."""
-    for k in reversed(range(len(current()))):
-        yield from current()[k : k + 1]
-
-
-def links_of(graph: Graph) -> list[Link]:
-    return [(u, v) for u in graph for v in graph[u] if u < v]
-
-
-def graph_size(graph: Graph) -> tuple[int, int]:
-    return len(graph), len(links_of(graph))
-
-
-def is_drawable(graph: Graph, fewest_nodes: int) -> bool:
-    return len(graph) >= fewest_nodes and nx.is_connected(editable(graph))
-
-
-# ---- runs ----------------------------------------------------------------------------------------
-
-
 class Script(NamedTuple):
     graph: Graph
     steps: Sequence[GraphStep]
@@ -220,20 +108,47 @@ class Script(NamedTuple):
 
 def run_size(run: FastRun) -> tuple[int, ...]:
     """Return what shrinking minimizes, the most important first."""
-    return len(run.graph), len(run.moves), len(links_of(run.graph)), run.length
+    # On a clock, a trace also has the waits between its instants.
+    instants = len({step.time for step in run.steps}) if run.timing else 0
+    return len(run.graph), len(run.moves), len(links_of(run.graph)), run.length + instants
 
 
 class Shrinker:
     """Holds the smallest failing run so far, `best`."""
+
+    schedules = SCHEDULES
 
     def __init__(self, runner: Runner, run: FastRun, fewest_nodes: int) -> None:
         assert run.failure is not None
         self.runner = runner
         self.fewest_nodes = fewest_nodes
         self.failure = run.failure
-        self.best = run
+        self.original = self.best = run
+        self.is_hurried = False  # if so, it stops once the graph is small enough to be compiled
+        self.enough_nodes = 0  # edits stop at so few
         self.budget = EDIT_BUDGET
         self.seeds = count()
+
+    def result(self) -> FastRun:
+        """Return a small run whose leading failure is alike. After an interrupt, it goes on."""
+        if len(self.best.graph) > SMALL:
+            self.hunt(range(self.fewest_nodes, SMALL + 1), SHORT_HUNT_BUDGET)
+        self.edit_network()
+        while self.hunt_below():
+            self.edit_network()
+        self.budget = FINAL_BUDGET
+        self.apply([fewer_steps])
+        return self.best
+
+    def is_small_enough(self) -> bool:
+        return len(self.best.graph) <= (SMALL if self.is_hurried else self.enough_nodes)
+
+    def cost(self, run: FastRun) -> int:
+        return run.length + NODE_COST * len(run.graph)
+
+    def importance(self) -> dict[str, int]:
+        """The failure most likely depends on the nodes of the last steps."""
+        return {name: k for k, step in enumerate(self.best.steps) for name in step.nodes}
 
     @property
     def steps(self) -> Sequence[GraphStep]:
@@ -245,7 +160,7 @@ class Shrinker:
         while True:
             self.apply(NETWORK_EDITS)
             before = self.best
-            schedules = SCHEDULES if len(before.graph) <= SMALL else 1
+            schedules = self.schedules if len(before.graph) <= SMALL else 1
             for edit in NETWORK_EDITS:
                 self.try_edit(edit, schedules)
             if run_size(self.best)[:-1] == run_size(before)[:-1]:
@@ -261,18 +176,18 @@ class Shrinker:
 
     def try_edit(self, edit: Edit, schedules: int = 0) -> None:
         for script in edit(self):
-            if self.budget <= 0:
+            if self.budget <= 0 or self.is_small_enough():
                 return
             if is_drawable(script.graph, self.fewest_nodes):
                 for run in self.runs_of(script, schedules):
-                    self.budget -= cost(run)
+                    self.budget -= self.cost(run)
                     if self.adopt(run) or self.budget <= 0:
                         break
 
     def runs_of(self, script: Script, schedules: int) -> Iterator[FastRun]:
         """Yield the script's moves under new `schedules`, or without any, the script itself."""
         # An edit can make a run endless.
-        max_steps = min(2 * self.best.length + 100, self.runner.max_steps)
+        max_steps = 2 * self.best.length + 100
         if not schedules:
             yield self.runner.follow(script.graph, script.steps, max_steps)
         elif REST in script.steps:
@@ -289,11 +204,13 @@ class Shrinker:
 
     def hunt(self, sizes: range, budget: int) -> bool:
         """Return whether a new run with one of these numbers of nodes has been adopted."""
+        if self.is_small_enough():
+            return False
         for _ in range(RUNS_PER_PAIR * max(sizes, default=0) ** 2):
             run = self.runner.run(next(self.seeds), sizes)
             if self.adopt(run):
                 return True
-            budget -= cost(run)
+            budget -= self.cost(run)
             if budget <= 0:
                 break
         return False
@@ -302,16 +219,18 @@ class Shrinker:
         """Make the run the best if it fails alike, and is smaller."""
         check_interrupt()
         run = run.led_by(self.failure.property)
+        if not self.is_alike(run) or run_size(run) >= run_size(self.best):
+            return False
+        self.best = run
+        self.failure = run.failures[0]
+        return True
+
+    def is_alike(self, run: FastRun) -> bool:
+        """A suspicion may become a violation, but not the reverse."""
         failure = run.failure
         if failure is None or failure.kind() != self.failure.kind():
             return False
-        if failure.is_suspected and not self.failure.is_suspected:
-            return False
-        if run_size(run) >= run_size(self.best):
-            return False
-        self.best = run
-        self.failure = failure
-        return True
+        return self.failure.is_suspected or not failure.is_suspected
 
     def edited(self, edited: Edited) -> Script:
         """Return the script for another graph, without the steps of its deleted nodes."""
@@ -328,22 +247,13 @@ class Shrinker:
         return [k for k, step in enumerate(self.steps) if step.is_move]
 
 
-def cost(run: FastRun) -> int:
-    return run.length + NODE_COST * len(run.graph)
-
-
 # ---- edits of runs -------------------------------------------------------------------------------
 
 Edit = Callable[[Shrinker], Iterator[Script]]
 
 
 def delete_nodes(shrinker: Shrinker) -> Iterator[Script]:
-    """The failure most likely depends on the nodes of the last steps."""
-
-    def last_steps() -> dict[str, int]:
-        return {name: k for k, step in enumerate(shrinker.best.steps) for name in step.nodes}
-
-    return map(shrinker.edited, deletions(lambda: shrinker.best.graph, last_steps))
+    return map(shrinker.edited, deletions(lambda: shrinker.best.graph, shrinker.importance))
 
 
 def contract_links(shrinker: Shrinker) -> Iterator[Script]:

@@ -8,12 +8,21 @@ That only orders the search. Whoever gets an execution lets `fire` show the viol
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
+from itertools import accumulate, chain
 from random import Random
 from typing import Any
 
 from roamcheck.checker.core.networks.system import NetworkSystem
 from roamcheck.checker.core.results.replay import Execution
+from roamcheck.checker.core.traces.elapsed import is_tick
 from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
+from roamcheck.model.compiler.channels import Timed
+from roamcheck.model.compiler.faults.common_clock import (
+    FINE_DELAYS,
+    longest_wait,
+    next_wait,
+    time_passed,
+)
 from roamcheck.model.compiler.moves import move_label
 from roamcheck.model.compiler.network_layout import slot_label
 from roamcheck.model.interface import Disabled, Model, State, fire
@@ -21,14 +30,17 @@ from roamcheck.model.network import Inject, action_of
 from roamcheck.model.text import stable_repr
 from roamcheck.nodes.errors import HandlerError, ReplayMismatch
 from roamcheck.nodes.interface import NodeState
+from roamcheck.nodes.learned import RebuildWith
 from roamcheck.nodes.snapshot import is_snapshot, unpack
 
 from .actions import MOVE_MAKERS
 from .network import Launcher
-from .runs import REST, FastRun, GraphStep
+from .runs import REST, WAIT, FastRun, GraphStep
 
 Label = tuple[str, ...]  # an action, and the values of the arguments that say where it happens
 Look = dict[str, str]  # by label, the text of each slot that is not empty
+# The compiled steps for one step of a run, beginning with any waits, and the state after them.
+Way = tuple[tuple[int, ...], State]
 VARIANT_ARGUMENTS = ("way", "which", "move", "message")
 DETOURS = 500  # the steps that are tried beyond one for each step of the run
 CYCLES = 3  # the bits of timer resets may need a cycle to settle, and two to repeat
@@ -45,40 +57,52 @@ def executions(
         yield Execution((0,)), None
         return
     steps = [step for step in run.steps if step != REST]
-    looks = looks_of(system, run, steps)
     if run.loop is None:
         raises = run.failure is not None and run.failure.property == NO_EXCEPTION
-        for execution, _ in Follower(model, steps, looks, raises).paths():
-            yield execution, None
+        for path in Follower(model, steps, Looks(system, run, steps), raises).paths():
+            yield execution_of(path), None
         return
     first = sum(step != REST for step in run.steps[: run.loop])
-    cycle, cycle_looks = steps[first:], looks[first + 1 :]
+    cycle = steps[first:]
     is_closed = False
-    for repeats in range(CYCLES):
-        follower = Follower(model, steps + cycle * repeats, looks + cycle_looks * repeats, False)
-        for execution, states in follower.paths():
-            for loop in range(first, len(states) - 1, len(cycle)):
-                if states[loop] == states[-1]:
+    for repeats in range(CYCLES if run.timing is None else 1):
+        unrolled = steps + cycle * repeats
+        for path in Follower(model, unrolled, Looks(system, run, unrolled), False).paths():
+            lengths = [*accumulate((len(indices) for indices, _ in path[1:]), initial=0)]
+            for loop in range(first, len(path) - 1, len(cycle)):
+                if path[loop][1] == path[-1][1]:
                     is_closed = True
-                    yield execution, loop
+                    yield execution_of(path), lengths[loop]
     if not is_closed:
         raise ReplayMismatch("the cycle does not return to its first state", len(steps))
 
 
-def looks_of(system: NetworkSystem, run: FastRun, steps: Sequence[GraphStep]) -> list[Look]:
-    """Return the first state of a run, and the one after each step."""
-    running = Launcher(system).start(system.network, run.graph, Random(0), run.start_choices)
-    texts = Texts()
+def execution_of(path: Sequence[Way]) -> Execution:
+    initial, *steps = chain.from_iterable(indices for indices, _ in path)
+    return Execution(tuple(steps), initial)
 
-    def look() -> Look:
-        return {slot_label(name): texts.of(value) for name, value in running.state.items()}
 
-    with running.guarding():
-        looks = [look()]
-        for step in steps:
-            running.take(step)
-            looks.append(look())
-    return looks
+class Looks(dict[int, Look]):
+    """The state after so many steps of a run, which is repeated only as far as it is asked for."""
+
+    def __init__(self, system: NetworkSystem, run: FastRun, steps: Sequence[GraphStep]) -> None:
+        launcher = Launcher(system)
+        launcher.selected = (NO_EXCEPTION,)  # another property would only end it early
+        self.running = launcher.start(system.network, run.graph, Random(0), run.start_choices)
+        self.steps = steps
+        self.done = 0
+        self.texts = Texts()
+
+    def __missing__(self, done: int) -> Look:
+        if done < self.done:  # only a detour has a choice here
+            return {}
+        running = self.running
+        with running.guarding():
+            for step in self.steps[self.done : done]:
+                running.take(step)
+            self[done] = {slot_label(name): self.texts.of(value) for name, value in running.slots()}
+        self.done = done
+        return self[done]
 
 
 class Texts:
@@ -95,26 +119,33 @@ class Texts:
     @staticmethod
     def describe(value: Any) -> str:
         if type(value) is tuple:
-            return stable_repr([*map(unpack, value)]) if value else ""
+            return stable_repr([*map(unpacked, value)]) if value else ""
         if not isinstance(value, NodeState):
             return stable_repr(value) if value else ""
         node = value.node
         if is_snapshot(node):
             node = getattr(node.restore(), "__dict__", None)
-        return stable_repr((node, value.links, value.up))
+        timers = [clock for clock in value.clocks if len(clock) > 1]  # without the bits of resets
+        return stable_repr((node, value.links, value.up, timers))
+
+
+def unpacked(item: Any) -> Any:
+    return (unpack(item.item), item.earliest, item.latest) if type(item) is Timed else unpack(item)
 
 
 class Follower:
     """A depth-first search for the compiled steps. With `raises`, the last one must raise."""
 
     def __init__(
-        self, model: Model, steps: Sequence[GraphStep], looks: Sequence[Look], raises: bool
+        self, model: Model, steps: Sequence[GraphStep], looks: Looks, raises: bool
     ) -> None:
         self.model = model
         self.steps = steps
         self.looks = looks
         self.raises = raises
         self.texts = Texts()
+        waits = [(k, longest_wait(step)) for k, step in enumerate(model.steps) if is_tick(step)]
+        self.waits = waits[::-1]  # the longest first
         self.by_label: dict[Label, list[int]] = {}
         for index, step in enumerate(model.steps):
             places = [value for name, value in step.arguments if name not in VARIANT_ARGUMENTS]
@@ -122,11 +153,11 @@ class Follower:
                 places += [name for name, _ in step.arguments if name not in VARIANT_ARGUMENTS]
             self.by_label.setdefault((step.action, *places), []).append(index)
 
-    def paths(self) -> Iterator[tuple[Execution, list[State]]]:
-        """Yield each execution with its states. Raises ReplayMismatch if there is none."""
-        indices: list[int] = []  # of the initial state, and then of each step
-        states: list[State] = []
-        untried = [self.best_last([*enumerate(self.model.initial_states)], 0)]
+    def paths(self) -> Iterator[list[Way]]:
+        """Yield each execution, from its initial state on. Raises ReplayMismatch if none exists."""
+        path: list[Way] = []
+        starts: list[Way] = [((k,), state) for k, state in enumerate(self.model.initial_states)]
+        untried = [self.best_last(starts, 0)]
         visited: set[tuple[int, State]] = set()
         furthest = 0
         is_followed = False
@@ -135,44 +166,70 @@ class Follower:
                 untried.pop()
                 continue
             done = len(untried) - 1
-            index, state = untried[-1].pop()
+            indices, state = untried[-1].pop()
             if (done, state) in visited:
                 continue
             visited.add((done, state))
-            indices[done:] = [index]
-            states[done:] = [state]
+            path[done:] = [(indices, state)]
             furthest = max(furthest, done)
             if done < len(self.steps):
                 untried.append(self.best_last([*self.successors(done, state)], done + 1))
             else:
                 is_followed = True
-                yield Execution(tuple(indices[1:]), indices[0]), [*states]
+                yield [*path]
         if not is_followed:
             step = self.steps[furthest]
             text = f"{step.action}({', '.join(step.nodes)})"
             raise ReplayMismatch(f"step {furthest + 1}, {text}, cannot fire", furthest)
 
-    def successors(self, done: int, state: State) -> Iterator[tuple[int, State]]:
+    def wait(self, state: State, left: int) -> Way | None:
+        """Let so many microseconds pass, unless a deadline comes first."""
+        indices = []
+        while left:
+            deadline = next_wait(state)
+            lengths = ((k, time_passed(deadline, longest)) for k, longest in self.waits)
+            if (fitting := next((each for each in lengths if 0 < each[1] <= left), None)) is None:
+                raise RebuildWith(FINE_DELAYS)
+            index, length = fitting
+            after = fire(self.model, self.model.steps[index], state)
+            if isinstance(after, Disabled):
+                return None
+            state = after
+            indices.append(index)
+            left -= length
+        return tuple(indices), state
+
+    def successors(self, done: int, state: State) -> Iterator[Way]:
+        step = self.steps[done]
+        waited = self.wait(state, step.time - (self.steps[done - 1].time if done else 0))
+        if waited is None:
+            return
+        if step.action == WAIT:
+            yield waited
+            return
+        waits, state = waited
         must_raise = self.raises and done == len(self.steps) - 1
-        for label in labels_of(self.steps[done]):
+        for label in labels_of(step):
             for index in self.by_label.get(label, ()):
                 try:
                     after = fire(self.model, self.model.steps[index], state)
                 except HandlerError:
                     if must_raise:
-                        yield index, state
+                        yield (*waits, index), state
                 else:
                     if not must_raise and not isinstance(after, Disabled):
-                        yield index, after
+                        yield (*waits, index), after
 
-    def best_last(self, options: list[tuple[int, State]], done: int) -> list[tuple[int, State]]:
+    def best_last(self, options: list[Way], done: int) -> list[Way]:
+        if len(options) < 2:
+            return options
         look = self.looks[done]
 
-        def likeness(option: tuple[int, State]) -> int:
+        def likeness(option: Way) -> int:
             slots = zip(self.model.layout.slots, option[1], strict=True)
             return sum(self.texts.of(value) == look.get(slot.name, "") for slot, value in slots)
 
-        return sorted(options, key=likeness, reverse=True)[::-1] if len(options) > 1 else options
+        return sorted(options, key=likeness, reverse=True)[::-1]
 
 
 def labels_of(step: GraphStep) -> list[Label]:

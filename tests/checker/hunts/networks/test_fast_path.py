@@ -29,6 +29,7 @@ from roamcheck.checker.core.networks.system import NetworkSystem
 from roamcheck.checker.core.results.replay import build_trace, with_violation
 from roamcheck.checker.hunts.networks import driver
 from roamcheck.checker.hunts.networks.actions import key_serving
+from roamcheck.checker.hunts.networks.hunter import driven_run
 from roamcheck.checker.hunts.networks.network import SUPPORTED, Launcher, why_not_fast
 from roamcheck.checker.hunts.networks.runs import REST, GraphStep
 from roamcheck.checker.hunts.networks.translation import executions
@@ -147,7 +148,7 @@ def launcher(net):
 def random_run(starter, seed, max_steps=40):
     rng = Random(seed)
     running = starter.start(starter.system.network, LINE, rng)
-    return driver.random_run(running, driver.plan_of("swarm", seed, rng), rng, max_steps)
+    return driven_run(running, driver.Driver.play, driver.plan_of("swarm", seed, rng), rng, max_steps)
 
 
 def plain(value):
@@ -423,7 +424,6 @@ UNSUPPORTED = {
     "transport": "tcp",
     "partitions": 1,
     "capacity": 2,
-    "latency": 1,
     "atomic_handlers": False,
     "concurrent_moves": 1,
 }

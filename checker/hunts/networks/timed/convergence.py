@@ -1,0 +1,75 @@
+"""Judge `eventually_always` in a run that may neither come to rest nor repeat a state.
+
+Periodic timers prevent the one, and a growing sequence number the other. So the run is judged by
+how long its properties have held, or failed to. The unit is a *span*: some rounds of the longest
+timer, and more in a larger network, where news may cross one hop in each round.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import NamedTuple
+
+from roamcheck.checker.core.live.sparse import SparseState
+from roamcheck.checker.hunts.interface import Failure
+from roamcheck.checker.hunts.networks.properties import Part, WatchedProperty
+
+SPAN_ROUNDS = 8
+NODES_PER_ROUND = 4  # a span has one more round for so many nodes
+SUSPECT_SPANS = 16  # a distance vector that counts to 64, by one in each round, stays below this
+# A costly run is suspected sooner, but not before an expiry could have passed through every node.
+FEWEST_SUSPECT_SPANS = NODES_PER_ROUND
+SUSPECT_STEPS = 20_000
+HOLD_STEPS = 300  # for each node and each of a run's `rounds`; a lease may last for an hour
+
+
+class Patience(NamedTuple):
+    """What shrinking puts in place of the usual limits, since it knows what to expect."""
+
+    hold: int  # a run passes once its properties have held for so long
+    spans: int | None = None  # it is suspected after so many, even before its deadline
+
+
+class Lapses:
+    """When the properties were false, since the calm phase began."""
+
+    def __init__(self, properties: Sequence[WatchedProperty]) -> None:
+        self.properties = properties
+        self.is_costly = any(prop.is_costly for prop in properties)
+        self.current: dict[str, Failure] = {}
+        self.unseen: set[Part] = set()  # what has changed since they were called
+        self.called_at = 0  # in steps, as is every position
+        self.restart(0, 0)
+
+    def restart(self, time: int, position: int) -> None:
+        self.calm_time = self.good_time = time  # all have held since `good_time`
+        self.calm_position = self.good_position = position
+        self.times: dict[str, int] = {}  # the last at which each was false
+        self.latest: dict[str, tuple[int, Failure]] = {}  # with its position
+        self.respites: dict[str, int] = {}  # the longest that each has held before a lapse
+
+    def update(self, state: SparseState, time: int, position: int) -> None:
+        for prop in self.properties:
+            name = prop.name
+            if name in self.current and prop.stays_flagged(self.unseen):
+                failure = self.current[name]
+            elif flag := prop.flag(state, self.unseen):
+                failure = self.current[name] = flag
+            else:
+                self.current.pop(name, None)
+                continue
+            self.latest[name] = position, failure
+            respite = time - self.times.get(name, self.calm_time)
+            self.respites[name] = max(respite, self.respites.get(name, 0))
+        self.prolong(time, position)
+        self.unseen = set()
+        self.called_at = position
+
+    def prolong(self, time: int, position: int) -> None:
+        """Note that the current lapses last until this time."""
+        for name in self.current:
+            self.times[name] = self.good_time = time
+            self.good_position = position
+
+    def after(self, position: int) -> list[Failure]:
+        return [failure for at, failure in self.latest.values() if at > position]

@@ -1,0 +1,77 @@
+"""Make the moves of a run at times of the order of the protocol's own durations."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import replace
+from math import inf
+from random import Random
+
+from roamcheck.checker.hunts.networks.actions import Key
+from roamcheck.checker.hunts.networks.driver import Driver, GraphPlan
+from roamcheck.checker.hunts.networks.runs import MESSAGE_FAULTS, GraphStep
+
+from .running import TimedNetwork
+from .schedules import Drawn, Scripted
+
+PAUSE_STEPS = 150  # for each node, between two moves
+LEAST_EAGERNESS = 0.7  # the end of a run costs more than its moves, so most spend their budgets
+BURSTS = (1, 1, 1, 2, 4, 16)  # a route expires only if several updates in a row are lost
+
+
+class TimedDriver(Driver[TimedNetwork]):
+    def __init__(self, running: TimedNetwork, plan: GraphPlan, rng: Random, max_steps: int) -> None:
+        plan = replace(plan, eagerness=max(plan.eagerness, LEAST_EAGERNESS))
+        super().__init__(running, plan, rng, max_steps)
+        self.patience = min(self.patience, PAUSE_STEPS * len(self.names))
+        self.schedule = running.agenda.schedule = Drawn(running.clock, rng)
+
+    def advance(self, pace: float) -> None:
+        running = self.running
+        rng = self.rng
+        limit = min(self.max_steps, len(running.steps) + self.patience)
+        time = running.layout.now
+        if not time and rng.random() < 0.8:  # the protocol builds its tables first
+            time = rng.randint(1, 3) * self.schedule.period() + running.clock.latency[1]
+        if rng.random() < 0.7:
+            time += self.schedule.gap()
+        running.run_until(time, rng.random(), limit)
+        if rng.random() < 0.5:  # the move falls amid whatever happens next
+            steps = len(running.steps) + rng.randrange(2 * len(self.names))
+            running.run_until(inf, inf, min(limit, steps))
+
+    def propose(self, action: str) -> Key | None:
+        """Channels are empty most of the time, so a fault may wait for the next message."""
+        if action not in MESSAGE_FAULTS:
+            return super().propose(action)
+        busy = super().propose(action) if self.rng.random() < 0.5 else None
+        return busy or (action, self.nodes_for("down", self.node()), "")
+
+    def move(self, key: Key) -> bool:
+        if key[0] not in MESSAGE_FAULTS:
+            return super().move(key)
+        if not self.running.actions[key]:
+            return False
+        self.running.armed[key[1]] = [key[0]] * self.rng.choice(BURSTS)
+        return True
+
+    def follow(self, steps: Sequence[GraphStep]) -> None:
+        self.running.agenda.schedule = Scripted(steps)
+        for rank, step in enumerate(steps):
+            if step.is_move:
+                self.make(step, step.time, rank)
+
+    def improvise(self, steps: Sequence[GraphStep]) -> None:
+        for step in steps:
+            if step.action in MESSAGE_FAULTS:  # its message may now arrive sooner
+                self.make(step, step.time - self.running.clock.latency[1], 0)
+            elif step.is_move:
+                self.make(step, step.time, self.rng.random())
+
+    def make(self, move: GraphStep, time: int, rank: float) -> None:
+        running = self.running
+        running.run_until(time, rank, self.max_steps)
+        if move.action in MESSAGE_FAULTS:
+            running.armed.setdefault(move.nodes, []).append(move.action)
+        elif not self.is_over():
+            running.attempt(move[:3], move.choices)

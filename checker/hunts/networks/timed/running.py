@@ -1,0 +1,329 @@
+"""One run on the clock: serve the agenda, watch the deadline, and decide when the run is over."""
+
+from __future__ import annotations
+
+from collections.abc import Hashable
+from dataclasses import replace
+from math import inf
+from typing import Any
+
+from roamcheck.checker.core.live.sparse import SparseState
+from roamcheck.checker.hunts.networks.actions import Key
+from roamcheck.checker.hunts.networks.long_runs import USUAL_ROUNDS
+from roamcheck.checker.hunts.networks.properties import Part
+from roamcheck.checker.hunts.networks.running import RunningNetwork, attributes_form
+from roamcheck.checker.hunts.networks.runs import WAIT, Ending, FastRun, GraphStep, Timing
+from roamcheck.model.compiler.durations import MICROSECONDS
+from roamcheck.model.compiler.faults.common_clock import MARGIN
+
+from .agenda import Agenda, Event
+from .convergence import (
+    FEWEST_SUSPECT_SPANS,
+    HOLD_STEPS,
+    NODES_PER_ROUND,
+    SPAN_ROUNDS,
+    SUSPECT_SPANS,
+    SUSPECT_STEPS,
+    Lapses,
+    Patience,
+)
+
+MAX_TIMED_STEPS = 100_000
+MAX_STEPS_PER_NODE = 5_000  # in a larger network
+
+
+class TimedNetwork(RunningNetwork):
+    def __init__(self, *arguments: Any) -> None:
+        super().__init__(*arguments)
+        layout = self.layout
+        assert layout.clock is not None
+        self.clock = layout.clock
+        self.agenda = Agenda(self.clock)
+        self.lapses = Lapses(self.lasting)
+        self.size = len(layout.nodes)
+        self.default_steps = max(MAX_TIMED_STEPS, MAX_STEPS_PER_NODE * self.size)
+        self.span_rounds = SPAN_ROUNDS + self.size // NODES_PER_ROUND
+        self.patience: Patience | None = None
+        within = layout.net.converges_within
+        self.within = inf if within is None else round(within * MICROSECONDS)
+        self.disturbed = 0  # the time of the last disturbance
+        self.slowest = 0  # the longest after one that a property was false
+        self.is_calm = False  # whether the optional moves are over
+        self.is_detected = False  # whether the nodes have since noticed all of them
+        self.ending: Ending | None = None
+        self.armed: dict[Any, list[str]] = {}  # by channel, the faults of its next messages
+        self.seen: dict[Hashable, int] = {}  # the position of each state that was compared
+        # Most periodic steps change no attribute, and to see that costs less than a property.
+        is_costly = any(prop.is_costly for prop in (*self.exact, *self.lasting))
+        self.compares_nodes = is_costly and not self.is_large
+        self.forms: dict[str, Hashable] = {}
+
+    def start(self, choices: tuple[int, ...]) -> None:
+        super().start(choices)
+        self.judge()
+
+    def record(self) -> FastRun:
+        run = super().record()
+        lapses = self.lapses
+        has_converged = self.lasting and self.judged.issuperset(self.lasting) and not run.failures
+        timing = Timing(
+            ending=None if run.failures else self.ending,
+            calm_start=lapses.calm_time,
+            end=self.layout.now,
+            held=self.layout.now - lapses.good_time,
+            span=self.span_rounds * self.round_time(),
+            round=self.round_time(),
+            periods=frozenset(self.clock.durations),
+            respites=lapses.respites,
+        )
+        thinned = {prop.name for prop in self.lasting if self.is_large and lapses.is_costly}
+        return replace(
+            run,
+            timing=timing,
+            convergence=self.slowest / MICROSECONDS if has_converged else None,
+            rounds=self.rounds,
+            thinned=run.thinned | thinned,
+        )
+
+    # ---- steps -----------------------------------------------------------------------------------
+
+    def take(self, step: GraphStep) -> bool:
+        self.layout.now = step.time
+        return step.action == WAIT or super().take(step)
+
+    def triggers(self, key: Key) -> list[Any]:
+        return [key[2]] if key[0] == "timeout" else super().triggers(key)
+
+    def enter(self, state: SparseState, changed: set[Part]) -> None:
+        step = self.steps[-1]
+        acting = self.layout.acting
+        agenda = self.agenda
+        if step.choices:  # the same state may have another future
+            self.seen.clear()
+        if step.is_move or (agenda.unbounded and step[:3] in agenda.unbounded):
+            self.disturb(step)
+        if acting is None:
+            agenda.review(state)
+            self.forms.clear()
+        else:
+            if agenda.held:
+                agenda.release(changed)
+            if self.compares_nodes and acting not in self.observers:
+                form = attributes_form(state[acting].node)
+                if form == self.forms.get(acting):
+                    changed.remove(acting)
+                self.forms[acting] = form
+        super().enter(state, changed)
+        if self.lasting:
+            lapses = self.lapses
+            lapses.unseen |= changed
+            # A lapse that is known needs no second look before time passes.
+            may_wait = lapses.is_costly and (self.is_large or lapses.current)
+            if not may_wait or acting is None or len(self.steps) >= lapses.called_at + self.size:
+                self.judge()
+
+    def disturb(self, step: GraphStep) -> None:
+        self.disturbed = step.time
+        # A protocol that keeps closing links by itself would otherwise never be judged.
+        if step.is_move or not self.is_detected:
+            self.is_detected = False
+            self.lapses.restart(step.time, len(self.steps))
+            self.seen.clear()
+
+    def serve(self, event: Event) -> None:
+        """Serve the first event of the agenda, whose time has come."""
+        agenda = self.agenda
+        agenda.pop()
+        _, _, _, key, choices, window = event
+        self.is_cut_off = False
+        if not agenda.is_next_in_queue(event, self.state):
+            agenda.hold(event)
+        elif (self.armed and self.strike(key, choices)) or self.attempt(key, choices):
+            # A duplicate stays in flight, and a request may take several steps.
+            if self.layout.acting is None and agenda.is_pending(event, self.state):
+                agenda.add(key, window)
+        elif self.is_cut_off:  # time cannot pass without this step
+            self.give_up()
+        else:
+            agenda.hold(event)
+
+    def strike(self, key: Key, choices: tuple[int, ...]) -> bool:
+        """Lose or duplicate a message that is due, if its channel is armed."""
+        if key[0] != "deliver" or not (faults := self.armed.get(key[1])):
+            return False
+        fault = faults.pop()
+        # On a FIFO channel, the first way to lose a message is to lose the head.
+        return self.attempt((fault, *key[1:]), (0,) if fault == "lose" else choices)
+
+    def run_until(self, time: float, rank: float, max_steps: int) -> None:
+        """Serve the events before this moment. At rest, no time passes."""
+        while not self.has_ended and len(self.steps) < max_steps:
+            event = self.agenda.first(self.state)
+            if event is None:
+                self.rest()
+                return
+            if event[:2] >= (time, rank):
+                self.wait_until(int(time))
+                return
+            self.wait_until(event[0])
+            self.serve(event)
+
+    def rest(self) -> None:
+        """The model is quiescent only once its deferred items have counted down."""
+        if (time := self.agenda.end_of_held()) > self.layout.now:
+            self.wait_until(time)
+            if not self.has_ended:
+                self.steps.append(GraphStep(WAIT, time=time))
+        self.catch_up()
+        if not self.has_ended:
+            self.watch(self.at_rest, None)
+
+    # ---- the deadline ----------------------------------------------------------------------------
+
+    def judge(self) -> None:
+        if not self.has_ended:
+            self.lapses.update(self.state, self.layout.now, len(self.steps))
+            if self.lapses.current and not self.due_moves():
+                self.count_lateness(self.layout.now)
+
+    def wait_until(self, time: int) -> None:
+        now = self.layout.now
+        if time <= now:
+            return
+        lapses = self.lapses
+        if lapses.current and lapses.unseen:
+            is_late = time > self.disturbed + self.within
+            if is_late or not self.is_large or time - now > self.clock.latency[1]:
+                self.judge()
+        if lapses.current and not self.has_ended:
+            lapses.prolong(time, len(self.steps))
+            if self.is_calm or not self.due_moves():  # a calm run has tried them
+                self.count_lateness(time)
+        if not self.has_ended:
+            self.agenda.move_to(time)
+
+    def count_lateness(self, time: int) -> None:
+        """Note that the current lapses last until this time, and end the run if that is late."""
+        if self.agenda.unbounded:  # a disturbance is still to come
+            return
+        self.slowest = max(self.slowest, time - self.disturbed)
+        deadline = self.disturbed + self.within
+        if time > deadline:
+            self.layout.now = max(self.layout.now, min(time, int(deadline) + MARGIN))
+            self.steps.append(GraphStep(WAIT, time=self.layout.now))
+            self.failures += self.lapses.current.values()
+            self.has_ended = True
+
+    # ---- the end ---------------------------------------------------------------------------------
+
+    def settle(self, max_steps: int) -> None:
+        """Go on until the run rests, repeats a state, has held for long, or is suspected."""
+        agenda = self.agenda
+        agenda.schedule.calm_down()
+        self.is_calm = True
+        due = self.due_moves()
+        anchor = None  # states are compared whenever this step has come round
+        anchor_time = -inf
+        while not self.has_ended and len(self.steps) < max_steps:
+            self.is_cut_off = False
+            if due and any(map(self.attempt, due)):
+                due = self.due_moves()
+                continue
+            if self.is_cut_off:
+                return self.give_up()
+            if (event := agenda.first(self.state)) is None:
+                self.rest()
+                self.ending = Ending.REST
+                return self.stop()
+            time = event[0]
+            if time > self.layout.now:
+                if not agenda.unbounded:
+                    self.is_detected = True
+                    self.end_if_decided(compares=anchor_time == self.layout.now)
+                self.wait_until(time)
+            if event[3] == anchor or time - anchor_time > self.round_time():
+                anchor = event[3]
+                anchor_time = time
+            self.serve(event)
+        if not self.has_ended:
+            self.give_up()
+            self.is_out_of_steps = not self.is_complete
+        return None
+
+    def round_time(self) -> int:
+        return max(self.clock.longest, self.clock.latency[1] * self.size)
+
+    def end_if_decided(self, compares: bool) -> None:
+        now = self.layout.now
+        if now < self.agenda.schedule.regular_from:
+            self.seen.clear()
+        elif compares and self.steps and self.steps[-1].time == now:
+            position = self.seen.setdefault(self.form(), len(self.steps))
+            if position < len(self.steps):
+                self.close_cycle(position)
+        if self.has_ended or not (self.has_held() or self.is_suspect()):
+            return
+        self.judge()  # in a large network, the last call may be some steps old
+        if self.has_ended:
+            return
+        if self.has_held():
+            self.close_held()
+        elif self.is_suspect():
+            lapses = self.lapses.after(self.lapses.good_position - 1)
+            self.failures += [replace(failure, is_suspected=True) for failure in lapses]
+            self.has_ended = bool(lapses)
+
+    def has_held(self) -> bool:
+        lapses = self.lapses
+        if lapses.current:
+            return False
+        time = self.layout.now - lapses.good_time
+        if self.patience is not None:
+            return time >= self.patience.hold
+        steps = len(self.steps) - lapses.good_position
+        if self.at_rest:  # it needs the run to end by itself
+            return self.is_overdue(time, steps)
+        if steps >= HOLD_STEPS * self.rounds * self.size:
+            return True
+        rounds = self.span_rounds + self.rounds - USUAL_ROUNDS
+        return bool(self.clock.longest) and time >= rounds * self.round_time()
+
+    def is_suspect(self) -> bool:
+        lapses = self.lapses
+        time = lapses.good_time - lapses.calm_time
+        if self.patience is not None and self.patience.spans is not None:
+            return time >= self.patience.spans * self.span_rounds * self.round_time()
+        steps = lapses.good_position - lapses.calm_position
+        return self.within == inf and self.is_overdue(time, steps)
+
+    def is_overdue(self, time: int, steps: int) -> bool:
+        """Without timers, a protocol has no pace of its own, so only its steps count."""
+        spans = time // (self.span_rounds * self.round_time())
+        if steps >= SUSPECT_STEPS:
+            return spans >= FEWEST_SUSPECT_SPANS
+        return spans >= SUSPECT_SPANS and bool(self.clock.longest)
+
+    def close_cycle(self, position: int) -> None:
+        self.catch_up()
+        self.judge()
+        if not self.has_ended:
+            self.failures += self.lapses.after(position)
+            self.loop = position if self.failures else None
+            self.ending = Ending.CYCLE
+            self.close_settled()
+
+    def has_held_for_span(self) -> bool:
+        return self.layout.now - self.lapses.good_time >= self.span_rounds * self.round_time()
+
+    def close_held(self) -> None:
+        self.ending = Ending.HELD if self.has_held_for_span() else Ending.BRIEF
+        self.close_settled()
+
+    def give_up(self) -> None:
+        """End at a bound. A long run may have held for long enough by then."""
+        self.judge()
+        if self.is_detected and self.has_held_for_span() and not self.at_rest:
+            self.close_held()
+        else:
+            self.close()
+            self.is_complete = bool(self.failures)

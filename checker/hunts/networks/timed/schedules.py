@@ -1,0 +1,107 @@
+"""Pick the moment of each event, always within the range that the model declares for it."""
+
+from __future__ import annotations
+
+from bisect import bisect_left
+from collections.abc import Sequence
+from math import inf
+from random import Random
+from typing import Any
+
+from roamcheck.checker.core.live.tagged_clock import TaggedClock, TimeWindow
+from roamcheck.checker.hunts.networks.actions import Key
+from roamcheck.checker.hunts.networks.runs import MESSAGE_FAULTS, GraphStep
+from roamcheck.model.compiler.faults.common_clock import MARGIN
+
+# A time, the rank among the events of that time, and the choices of the step.
+Moment = tuple[int, float, tuple[int, ...]]
+RESTLESS_SHARE = 0.25  # of the runs, whose delays vary to the end
+
+
+class Punctual:
+    """Everything takes its longest time, in the order of its start. So a state can repeat.
+
+    Work for which the model sets no time has the tag 0, and is done at once.
+    """
+
+    regular_from: float = 0  # from this time on, every event is punctual
+
+    def moment(self, key: Key, window: TimeWindow, earliest: int) -> Moment:
+        return max(earliest, window.latest), inf, ()
+
+    def calm_down(self) -> None:
+        """Note that the moves are over."""
+
+
+class Drawn(Punctual):
+    """Random times. Soon after the last move, most runs keep only the jitter of their timers."""
+
+    def __init__(self, clock: TaggedClock, rng: Random) -> None:
+        self.clock = clock
+        self.rng = rng
+        self.style = rng.choice(("extremes", "by link", "uniform", "uniform"))
+        self.shares: dict[Any, float] = {}  # of the range of delays, by channel
+        self.steady_from = inf
+
+    def calm_down(self) -> None:
+        if self.rng.random() >= RESTLESS_SHARE:
+            self.steady_from = self.clock.layout.now + self.period() + self.crossing_time()
+
+    def moment(self, key: Key, window: TimeWindow, earliest: int) -> Moment:
+        width = window.latest - earliest
+        is_timer = window.timer is not None
+        if earliest >= self.steady_from and not (is_timer and width > 0):
+            return super().moment(key, window, earliest)
+        if not window.tag:
+            earliest += self.gap() if self.rng.random() < 1 / 3 else 0
+        elif width > 0:
+            share = self.rng.random()
+            if self.style == "extremes":
+                share = round(share)
+            elif self.style == "by link" and not is_timer:
+                share = self.shares.setdefault(window.slot, share)
+            earliest += width if share == 1 else rounded(share * width, width)
+        self.regular_from = max(self.regular_from, earliest + 1)
+        return earliest, self.rng.random(), ()
+
+    def crossing_time(self) -> int:
+        return self.clock.latency[1] * len(self.clock.layout.nodes)
+
+    def period(self) -> int:
+        """Draw a timer's duration, mostly by how often it starts. A lease may last for an hour."""
+        durations = self.clock.durations or [self.crossing_time()]
+        return self.rng.choice(durations if self.rng.random() < 0.8 else sorted({*durations}))
+
+    def gap(self) -> int:
+        """Draw a pause of the order of the latency, or of a timer."""
+        scale = self.clock.latency[1] if self.rng.random() < 1 / 3 else self.period()
+        return rounded(self.rng.random() * self.rng.choice((1, 2, 4)) * scale, scale)
+
+
+def rounded(time: float, scale: int) -> int:
+    """Keep two digits of the scale, since a trace waits once for each unit of each digit."""
+    unit: int = 10 ** max(0, len(str(scale)) - 2)
+    if scale > MARGIN:
+        unit = max(unit, MARGIN)
+    return int(time) // unit * unit
+
+
+class Scripted(Punctual):
+    """Each event takes the first moment of an earlier run that fits it, or else is punctual."""
+
+    def __init__(self, steps: Sequence[GraphStep]) -> None:
+        self.moments: dict[Key, list[Moment]] = {}
+        for rank, step in enumerate(steps):
+            action = "deliver" if step.action in MESSAGE_FAULTS else step.action
+            moments = self.moments.setdefault((action, step.nodes, step.detail), [])
+            moments.append((step.time, rank, step.choices))
+        self.regular_from = steps[-1].time if steps else 0
+
+    def moment(self, key: Key, window: TimeWindow, earliest: int) -> Moment:
+        moments = self.moments.get(key, [])
+        index = bisect_left(moments, (earliest,))
+        if index == len(moments) or (window.tag and moments[index][0] > window.latest):
+            return super().moment(key, window, earliest)
+        # A timer that is restarted before its moment needs that moment again.
+        is_kept = window.timer is not None and moments[index][0] > earliest
+        return moments[index] if is_kept else moments.pop(index)

@@ -350,7 +350,7 @@ def print_summary(
     against the model. `verdicts` are the model checker's. `name` is the model as given on the
     command line, and `logs` the folder in which the logs were kept, if any.
     """
-    report.paragraphs([*system.heading(), *system.symmetry_notes()])
+    report.paragraphs([*system.heading(), *system.log_notes()])
     steps = sum(record.steps for record, _ in runs)
     seconds = sum(record.seconds for record, _ in runs)
     nodes = len(runs[0][0].logs) if runs else 0  # a run's record has one log per node

@@ -23,7 +23,7 @@ from roamcheck.checker.core.system.system import ModelBuilder, System, Uses
 from roamcheck.checker.core.verdicts.audit_report import Audit
 from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION, summarize
 from roamcheck.checker.core.verdicts.stats import Stats
-from roamcheck.checker.core.verdicts.unreached import Caveat
+from roamcheck.checker.core.verdicts.unreached import Caveat, unjudged_deadline_warnings
 from roamcheck.checker.core.verdicts.verdict import Holds, NotApplicable, Progress
 from roamcheck.model.compiler.layout import Channel, NodeLayout
 from roamcheck.model.interface import Model, Property, PropertyKind
@@ -361,6 +361,7 @@ class Run:
             bounded=False,  # the bounds cover the executions that leave a constraint
         )
         yield from self.builder.review().warnings(model, exploration)
+        yield from unjudged_deadline_warnings(self.properties.values(), "`probability`")
         if self.audit is not None and self.audit.disagreement is not None:
             yield Caveat("\n".join([f"{DISAGREES}, so nothing is known", *self.audit.lines()]))
         if search.exception is not None:

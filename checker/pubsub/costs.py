@@ -24,7 +24,8 @@ from typing import Any, NamedTuple, Union, cast, get_args, get_origin
 
 from roamcheck.checker.core.engines.memoized.engine import MemoizedSearch
 from roamcheck.checker.core.engines.memoized.memo_tables import Row
-from roamcheck.checker.core.liveness.graph import Adjacency, cyclic_sccs
+from roamcheck.checker.core.liveness.graph import Adjacency
+from roamcheck.checker.core.liveness.sccs import cyclic_sccs
 from roamcheck.checker.core.search.reference import PROGRESS_INTERVAL
 from roamcheck.checker.core.verdicts.verdict import Progress
 from roamcheck.model.interface import Slot, State, Step, fire

@@ -23,6 +23,7 @@ from roamcheck.nodes.violation import Violation
 from .fairness import Fairness
 from .properties import UNREACHED, ExploredGraph, Path, ShortestPaths
 from .region import Edge, FairRegion
+from .sccs import cyclic_sccs
 
 Transition: TypeAlias = tuple[int, int, int]  # source, step and target
 PRUNED = (
@@ -62,49 +63,6 @@ class Adjacency:
             if 5 * len(alive) > 4 * before:
                 break
         return alive
-
-
-def cyclic_sccs(
-    states: Iterable[int], successors: Callable[[int], Sequence[int]]
-) -> list[frozenset[int]]:
-    """Return the SCCs that contain a cycle, ordered by their least states.
-
-    This is Tarjan's algorithm without recursion; importing networkx would take longer than most
-    checks do.
-    """
-    sccs = []
-    stack: list[int] = []  # the visited states whose SCC is not complete yet
-    low: dict[int, int] = {}  # by state: the least position in `stack` that it is known to reach
-    done = 1 << 62  # the `low` of a state whose SCC is complete; it never lowers another
-    for root in states:
-        if root in low:
-            continue
-        low[root] = 0
-        stack.append(root)
-        # The call stack: a state, its position in `stack`, its successors, and those not yet tried.
-        calls = [(root, 0, targets := successors(root), iter(targets))]
-        while calls:
-            state, position, targets, remaining = calls[-1]
-            for target in remaining:
-                if target not in low:
-                    low[target] = len(stack)
-                    calls.append((target, len(stack), more := successors(target), iter(more)))
-                    stack.append(target)
-                    break
-                if low[target] < low[state]:
-                    low[state] = low[target]
-            else:
-                calls.pop()
-                if low[state] < position:
-                    parent = calls[-1][0]
-                    low[parent] = min(low[parent], low[state])
-                    continue
-                # `state` is the root of an SCC. Alone, it is cyclic only if it has a self-loop.
-                if len(stack) > position + 1 or state in targets:
-                    sccs.append(frozenset(stack[position:]))
-                while len(stack) > position:
-                    low[stack.pop()] = done
-    return sorted(sccs, key=min)
 
 
 class Search(Protocol):
@@ -158,6 +116,15 @@ class ListGraph(ExploredGraph):
 
     def between(self, first: int, end: int) -> frozenset[int]:
         return frozenset(s for s in range(first, min(end, self.count)) if s in self.states)
+
+    def subset(self, states: Iterable[int]) -> frozenset[int]:
+        return frozenset(states)
+
+    def transitions(self, state: int) -> Iterable[tuple[int, int]]:
+        return self.edges(state)
+
+    def vector(self, state: int) -> State:
+        return self.search.state(self.search.states[state])
 
     def failing(self, predicate: Predicate, among: frozenset[int]) -> frozenset[int]:
         evaluate = self.search.evaluate

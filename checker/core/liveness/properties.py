@@ -2,6 +2,7 @@
 
 * Termination fails on a fair cycle without environment steps.
 * ◇□P fails in a terminal state without P, or on a fair cycle that visits a state without P.
+  With a deadline, it also fails in an overdue state without P; see `lateness.py`.
 * P leads to Q fails if, from a state with P, a path without Q ends or stays in a fair cycle.
 
 The reductions use only the set operations of `ExploredGraph`, so all engines share them.
@@ -15,16 +16,19 @@ from collections.abc import Callable, Container, Iterable, Sequence
 from dataclasses import field, replace
 from functools import cache, partial
 from math import inf
-from typing import Any, TypeAlias
+from typing import TYPE_CHECKING, Any, TypeAlias
 
 from roamcheck.checker.core.verdicts.findings import Findings
 from roamcheck.checker.core.verdicts.verdict import Counterexample, nontermination
-from roamcheck.model.interface import Model, Predicate, Property, PropertyKind, state_after
+from roamcheck.model.interface import Model, Predicate, Property, PropertyKind, State, state_after
 from roamcheck.nodes.records import record
 from roamcheck.nodes.violation import Violation
 
 from .fairness import Fairness
 from .region import VISIT, FairRegion
+
+if TYPE_CHECKING:
+    from .lateness import UndisturbedPaths
 
 States: TypeAlias = Any  # a set or a boolean array; both support &, | and ^
 Path: TypeAlias = tuple[int, tuple[int, ...]]  # an initial state's index, and steps
@@ -55,6 +59,16 @@ class ExploredGraph(ABC):
     @abstractmethod
     def between(self, first: int, end: int) -> States:
         """Return the states whose ids are in [first, end)."""
+
+    @abstractmethod
+    def subset(self, states: Iterable[int]) -> States: ...
+
+    @abstractmethod
+    def transitions(self, state: int) -> Iterable[tuple[int, int]]:
+        """Return the step and target of each edge of a state."""
+
+    @abstractmethod
+    def vector(self, state: int) -> State: ...
 
     @abstractmethod
     def failing(self, predicate: Predicate, among: States) -> States:
@@ -111,6 +125,7 @@ def check_liveness(
     result = LivenessResult()
     # RUN and TERMINATION properties both require termination, so they share one search.
     refute_termination = cache(lambda: Refutation(graph).never_terminates())
+    undisturbed = cache(lambda: undisturbed_paths(graph))
     for prop in graph.model.properties:
         if prop.name in skipped:
             continue
@@ -118,6 +133,8 @@ def check_liveness(
             refutation = refute_termination()
         elif prop.kind is PropertyKind.EVENTUALLY_ALWAYS:
             refutation = Refutation(graph).fails_forever(prop)
+            if prop.deadline is not None and prop.predicates:
+                refutation.misses_deadline(prop.predicates, prop.deadline, undisturbed())
         elif prop.kind is PropertyKind.LEADS_TO:
             refutation = Refutation(graph)
             # The predicates alternate: a premise, then its goal.
@@ -137,6 +154,13 @@ def check_liveness(
     if is_constrained and not result.counterexamples and not graph.members(graph.terminal):
         result.has_fair_execution = bool(graph.fair_region(graph.states, graph.states).sccs)
     return result
+
+
+def undisturbed_paths(graph: ExploredGraph) -> UndisturbedPaths:
+    from .lateness import UndisturbedPaths  # few checks need it
+
+    count = len(graph.members(graph.states))  # those of a network are the first so many
+    return UndisturbedPaths(graph.model, count, graph.transitions, graph.vector)
 
 
 def is_satisfiable(graph: ExploredGraph, predicates: Sequence[Predicate]) -> bool:
@@ -159,7 +183,7 @@ class Refutation:
     def __init__(self, graph: ExploredGraph) -> None:
         self.graph = graph
         self.best: Counterexample | None = None
-        self.lower_bound = inf  # on the length of any lasso
+        self.lower_bound = inf  # on the length of any lasso or late path
 
     @property
     def bound(self) -> int:
@@ -197,6 +221,21 @@ class Refutation:
             self.add(finite_counterexample(graph.model, graph.path(state), prop.predicates))
         self.add_lasso(graph.fair_region(graph.states, failing), failing)
         return self
+
+    def misses_deadline(
+        self, predicates: Sequence[Predicate], deadline: int, paths: UndisturbedPaths
+    ) -> None:
+        """Refute "eventually always P" by an overdue state in which P is false."""
+        graph = self.graph
+        if paths.tick and deadline // paths.tick >= self.bound:
+            return  # its ticks alone would be more steps than `best` has
+        overdue = graph.subset(paths.overdue(deadline))
+        late = [s for p in predicates for s in graph.members(graph.failing(p, overdue))[:1]]
+        if late:
+            start, steps = paths.path_into(min(late), deadline)
+            initial, stem = graph.path(start)
+            self.add(finite_counterexample(graph.model, (initial, (*stem, *steps)), predicates))
+            self.lower_bound = min(self.lower_bound, graph.depth(min(late)))
 
     def misses_goal(self, premise: Predicate, goal: Predicate) -> None:
         """Refute `premise` leads to `goal` by a terminal state or a fair cycle without the goal."""

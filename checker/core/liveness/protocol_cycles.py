@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from roamcheck.model.interface import StepKind
 
-from .graph import Search, cyclic_sccs
+from .graph import Search
+from .sccs import cyclic_sccs
 
 
 def count_cycles(search: Search) -> tuple[list[int], int, int]:

@@ -8,7 +8,8 @@ from roamcheck.checker.core.verdicts.verdict import RECURRENCE_KINDS, Counterexa
 from roamcheck.model.interface import Property, PropertyKind, StepKind
 from roamcheck.nodes.violation import Violation
 
-from .graph import Search, cyclic_sccs
+from .graph import Search
+from .sccs import cyclic_sccs
 
 
 def check_recurrence(search: Search) -> dict[str, Counterexample]:

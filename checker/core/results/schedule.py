@@ -21,9 +21,9 @@ from enum import StrEnum
 from heapq import heappop, heappush
 from typing import Any
 
-from roamcheck.checker.core.liveness.graph import cyclic_sccs
+from roamcheck.checker.core.liveness.sccs import cyclic_sccs
 from roamcheck.checker.core.system.system import System
-from roamcheck.checker.core.traces.elapsed import tick_seconds
+from roamcheck.checker.core.traces.elapsed import LATENESS, tick_seconds
 from roamcheck.checker.core.traces.lassos import is_recurrent, why_unfair
 from roamcheck.checker.core.traces.spaces import ReferenceSpace
 from roamcheck.checker.core.traces.stored.recording import RecordedStep, Recording
@@ -351,7 +351,9 @@ class ScheduleSearch:
         Changed code may have work left there, such as one more message. That alone must not make
         a violation at rest disappear, so the execution goes on, without any further fault.
         """
-        if self.kind not in FINAL_KINDS:
+        violation = self.header.violation
+        was_late = violation is not None and LATENESS in dict(violation.values)  # and not at rest
+        if self.kind not in FINAL_KINDS or was_late:
             return []
 
         def is_due(step: Step) -> bool:

@@ -99,6 +99,10 @@ class System(ABC):
         """Return the line that says why a declared symmetry is not used, if that is so."""
         return []
 
+    def log_notes(self) -> list[str]:
+        """Return a line for each declaration that `run` and `validate` do not use."""
+        return self.symmetry_notes()
+
     def source_files(self) -> list[str]:
         """Return the paths of the user's files from which the model was loaded."""
         return [self.file] if self.file and os.path.isfile(self.file) else []

@@ -14,7 +14,7 @@ from roamcheck.model.interface import (
 )
 from roamcheck.nodes.violation import Violation
 
-from .deadlines import LATENESS, late_violations, undisturbed_time
+from .elapsed import LATENESS
 from .spaces import S, StateSpace
 
 
@@ -33,6 +33,8 @@ def find_violations(
     if loop is None:
         result = finite_violations(space, prop, states)
         if isinstance(result, str) and prop.deadline is not None:
+            from .deadlines import late_violations, undisturbed_time
+
             undisturbed = undisturbed_time(space, steps, states)
             late = late_violations(space, prop, undisturbed, states[-1])
             result = late or f"{prop.name} is not late at its end, and {result}"

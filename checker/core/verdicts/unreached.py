@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from typing import Literal
 
+from roamcheck.model.interface import Property
 from roamcheck.nodes.analysis.origins import short_path
 from roamcheck.nodes.records import record
 
@@ -15,6 +16,12 @@ class Caveat(str):
     """A warning that a `holds` may be vacuous or wrong. Other warnings only inform."""
 
     __slots__ = ()
+
+
+def unjudged_deadline_warnings(properties: Iterable[Property], tool: str) -> Iterator[Caveat]:
+    """Yield a warning if one of the properties has a deadline, for a tool that ignores those."""
+    if any(prop.deadline is not None for prop in properties):
+        yield Caveat(f"converges_within is not judged by {tool}; use a plain `check`")
 
 
 class CaveatForGoals(Caveat):

@@ -11,6 +11,7 @@ from typing import TypeVar
 
 from roamcheck.checker.core.liveness.properties import LIVENESS
 from roamcheck.checker.core.support.interrupts import check_interrupt
+from roamcheck.checker.core.traces.deadlines import late_violations, undisturbed_after
 from roamcheck.checker.core.traces.violations import find_violations
 from roamcheck.checker.core.verdicts.deviation import Deviation
 from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION, summarize
@@ -40,7 +41,8 @@ PROGRESS_INTERVAL = 0.2  # seconds
 class Run:
     """A path through the state graph.
 
-    Safety properties are checked in every state, and liveness properties when a cycle closes.
+    Safety properties are checked in every state, and liveness properties when a cycle closes or
+    their deadline has passed.
     """
 
     def __init__(
@@ -61,6 +63,8 @@ class Run:
         self._liveness = [
             (i, p) for i, p in properties if i in property_indices and p.kind in LIVENESS
         ]
+        self._with_deadline = [(i, p) for i, p in self._liveness if p.deadline is not None]
+        self._undisturbed = 0.0  # microseconds; counted only for a deadline
         # A run whose initial state violates the state constraint takes no steps.
         self._is_admitted = graph.is_within(self.node)
         if self._is_admitted:
@@ -126,6 +130,12 @@ class Run:
         """Append a step. If `is_checked`, evaluate the properties in the new state."""
         if self.graph.has_move_budget and not self.graph.fairness.is_internal[step]:
             self._first_visit.clear()  # a scenario's cycle cannot contain a move
+        if self._with_deadline:
+            model = self.graph.model
+            before = self.graph.state(self.node)
+            self._undisturbed = undisturbed_after(
+                model, self._undisturbed, model.steps[step], before
+            )
         self.steps.append(step)
         self.nodes.append(target)
         if is_checked:
@@ -163,6 +173,9 @@ class Run:
         for property_index, violation in self.graph.violations(node, predecessor).items():
             if property_index in self.property_indices:
                 self.violations[property_index] = violation, None
+        for index, prop in self._with_deadline:
+            if late := late_violations(self.graph, prop, self._undisturbed, node):
+                self.violations.setdefault(index, (late[0], None))
         # Cycles are considered only once the budget of moves and faults is spent.
         if not self._liveness or not node.is_budget_spent or self.violations:
             return

@@ -31,6 +31,7 @@ from roamcheck.checker.core.traces.trace import Trace
 from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
 from roamcheck.checker.core.verdicts.findings import NO_FINDINGS, Findings
 from roamcheck.checker.core.verdicts.stats import Stats
+from roamcheck.checker.core.verdicts.unreached import unjudged_deadline_warnings
 from roamcheck.checker.core.verdicts.verdict import (
     LIVENESS_KINDS,
     Mistimed,
@@ -221,6 +222,10 @@ def search_model(
         sampling=options,
     )
     result = make_result(builder, options.strategy, model, {**undecided, **verdicts}, stats)
+    if live is not None:
+        unrefuted = (prop for prop in model.properties if prop.name not in verdicts)
+        unjudged = unjudged_deadline_warnings(unrefuted, "a search of programs")
+        result = replace(result, warnings=(*result.warnings, *unjudged))
     return with_discoveries(result, sampler)
 
 

@@ -19,7 +19,7 @@ from roamcheck.checker.core.support.text import plural
 from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
 from roamcheck.checker.core.verdicts.findings import NO_COUNTS
 from roamcheck.checker.core.verdicts.stats import Stats
-from roamcheck.checker.core.verdicts.unreached import Caveat
+from roamcheck.checker.core.verdicts.unreached import Caveat, unjudged_deadline_warnings
 from roamcheck.checker.core.verdicts.verdict import (
     LIVENESS_KINDS,
     NO_INITIAL_STATE,
@@ -152,6 +152,8 @@ class Gate:
             return Unknown(f"not reached in {driver.levels()}")
         if (why := driver.obstacle or search.doubts.get(prop.name)) is not None:
             return Unknown(why)
+        if why := next(unjudged_deadline_warnings([prop], "--deviations"), None):
+            return Unknown(str(why))
         if not self.is_complete:
             return HoldsWithin(str(driver.levels()))
         is_declared = prop.name != NO_EXCEPTION

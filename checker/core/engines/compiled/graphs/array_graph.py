@@ -8,7 +8,7 @@ by source. A set of fairness classes for each state or SCC is one sorted array o
 from __future__ import annotations
 
 from bisect import bisect_right
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from functools import cached_property
 from itertools import pairwise
 from typing import Any
@@ -21,7 +21,7 @@ from roamcheck.checker.core.engines.memoized.predicate_memo import PredicateMemo
 from roamcheck.checker.core.liveness.fairness import Fairness
 from roamcheck.checker.core.liveness.properties import UNREACHED, ExploredGraph, Path, ShortestPaths
 from roamcheck.checker.core.liveness.region import FairRegion
-from roamcheck.model.interface import Model, Predicate, Value, step_input
+from roamcheck.model.interface import Model, Predicate, State, Value, step_input
 from roamcheck.nodes.values.identity import ExactTuple
 
 from . import scc
@@ -76,6 +76,17 @@ class ArrayGraph(ExploredGraph):
 
     def between(self, first: int, end: int) -> Mask:
         return self.mask(slice(first, end))
+
+    def subset(self, states: Iterable[int]) -> Mask:
+        return self.mask(np.fromiter(states, np.int64))
+
+    def transitions(self, state: int) -> Iterable[tuple[int, int]]:
+        edges = self.edges
+        span = slice(edges.out[state], edges.out[state + 1])
+        return zip(edges.step[span].tolist(), edges.target[span].tolist(), strict=True)
+
+    def vector(self, state: int) -> State:
+        return ExactTuple(map(self.values.__getitem__, self.rows[state].tolist()))
 
     def failing(self, predicate: Predicate, among: Mask) -> Mask:
         states = np.flatnonzero(among)

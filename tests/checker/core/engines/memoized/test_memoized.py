@@ -11,7 +11,7 @@ from hypothesis import strategies as st
 
 from roamcheck.checker.core.engines import auto, handover
 from roamcheck.checker.core.engines.compiled import engine as compiled
-from roamcheck.checker.core.liveness.graph import cyclic_sccs
+from roamcheck.checker.core.liveness.sccs import cyclic_sccs
 from roamcheck.checker.core.search import reference
 from roamcheck.checker.core.verdicts.verdict import Exploration
 from roamcheck.model.interface import Model, PropertyKind

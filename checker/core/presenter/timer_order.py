@@ -1,0 +1,40 @@
+"""Without a `latency`, an expiry of 14 s can fire before an update of 4 s.
+
+A protocol that is correct in real time then fails, and nothing in the steps of its trace says why.
+"""
+
+from __future__ import annotations
+
+from contextlib import suppress
+
+from roamcheck.checker.core.traces.countdowns import layout_of
+from roamcheck.checker.core.traces.trace import Trace
+from roamcheck.model.compiler.durations import timer_range
+from roamcheck.nodes.errors import HandlerError, ModelError
+from roamcheck.nodes.runtime import PLAIN_RUNTIME, runtime_of
+from roamcheck.nodes.snapshot import node_class
+
+
+def timer_order_notes(trace: Trace) -> list[str]:
+    """Return a note if an untimed trace has several timers, and they differ in length."""
+    layout = layout_of(trace.model)
+    states = trace.vectors
+    timers = set()
+    lengths = set()
+    for name, node in layout.nodes.items():
+        # A program keeps its timers in order, and has notes of its own.
+        if runtime_of(node_class(node)) is not PLAIN_RUNTIME:
+            continue
+        slot = layout.slot[name]
+        for value in {id(state[slot]): state[slot] for state in states}.values():
+            with suppress(HandlerError, ModelError):  # a note must not cost the user a trace
+                for timer, duration in layout.timers(value).items():
+                    timers.add((name, timer))
+                    lengths.add(timer_range(timer, duration))
+    if len(timers) < 2 or len(lengths) < 2:
+        return []
+    instead = " in place of early_timeouts" if layout.net.early_timeouts else ""
+    return [
+        "timers fire in any order here, whatever their lengths; to make the lengths count, give"
+        f" the Network a latency=SECONDS{instead}"
+    ]

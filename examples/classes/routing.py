@@ -70,6 +70,7 @@ def routing(graph=LINE, thrifty=True, at_most=6):
     return Network(
         nodes={name: Router(graph, thrifty) for name in graph},
         links=graph,
+        transport="link",  # there are no connections that could overlap
         may=[LinkUp, LinkDown],  # between any two routers
         at_most=at_most,
         when_quiescent=[shortest_routes],

@@ -9,13 +9,14 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Sequence
 from functools import partial
+from itertools import product
 from typing import Any, NamedTuple, TypeVar
 
 from roamcheck.nodes.built_sets import BuiltOrders, results_in_all_orders
 from roamcheck.nodes.objects.forms import Form
 from roamcheck.nodes.objects.freezing import freeze
 from roamcheck.nodes.outcomes import HandlerCall
-from roamcheck.nodes.sends import Note, as_pair
+from roamcheck.nodes.sends import IN_RANGE, Note, as_pair
 from roamcheck.nodes.values.identity import identity
 
 from .calls import NodeFailure, Script, ScriptedCall, all_choices, member_order, with_orders
@@ -104,11 +105,10 @@ def runs_between(
     `sent` has the (receiver, message) pairs that the node is seen to send. It tells apart the runs
     that end in the same state.
     """
-    seen = Counter(map(identity, sent))
     if known := start.shortcut(calls, end.variants[0]):
         for run in runs(end, start, known.call, only=known.script):
             result = run.result
-            if isinstance(result, Transition) and (not run.choices or messages(result) == seen):
+            if isinstance(result, Transition) and (not run.choices or has_sent(result, sent)):
                 return [((run,), result)]
     paths: list[tuple[tuple[Run, ...], Transition]] = [((), Transition(start, ()))]
     for call in calls:
@@ -119,9 +119,17 @@ def runs_between(
             if isinstance(run.result, Transition)
         ]
     paths = [p for p in paths if end.digest in (p[1].state.digest, p[1].state.unordered_digest)]
-    return [path for path in paths if messages(path[1]) == seen] or paths
+    return [path for path in paths if has_sent(path[1], sent)] or paths
 
 
-def messages(result: Transition) -> Counter[str]:
+def has_sent(result: Transition, sent: Sequence[tuple[str, Any]]) -> bool:
+    """Return whether the result's messages and notes are these, with any nodes in range."""
     sends = ((send.to, send.word) if isinstance(send, Note) else send for send in result.sends)
-    return Counter(identity(send) for send in map(as_pair, sends) if type(send) is tuple)
+    pairs = [send for send in map(as_pair, sends) if type(send) is tuple]
+    seen = Counter((to, identity(message)) for to, message in sent)
+    named = Counter((to, identity(message)) for to, message in pairs if to != IN_RANGE)
+    broadcasts = [identity(message) for to, message in pairs if to == IN_RANGE]
+    in_range = {to for to, _ in seen - named}
+    if broadcasts and not in_range:  # a run without them explains the step better
+        return False
+    return named + Counter(product(in_range, broadcasts)) == seen

@@ -212,7 +212,8 @@ class StepExecution:
         channel = node, to
         if not self.values[node].linked(to):
             if to == IN_RANGE:
-                self.transmit_in_range(node, message)
+                for peer in layout.receivers_in_range(node, self.values[node].links):
+                    self.transmit(node, peer, message)
             else:
                 self.return_to_sender(node, to, message)
             return
@@ -230,12 +231,6 @@ class StepExecution:
                 self.append(to, ("receive", node, message))
         elif channel in layout.slot:  # otherwise the message is lost
             self.put_on_channel(channel, message, connection)
-
-    def transmit_in_range(self, node: str, message: Any) -> None:
-        """Give each neighbour its own copy. One that cannot receive, such as a monitor, is deaf."""
-        for peer in sorted(self.values[node].links):
-            if peer != node and self.layout.can_receive(peer):
-                self.transmit(node, peer, message)
 
     def put_on_channel(self, channel: Channel, message: object, connection: int | None) -> None:
         self.appended.setdefault(channel, []).append(message)

@@ -270,6 +270,10 @@ class NodeLayout(ABC):
         if self.recorder is not None:
             self.recorder.disturbed.add((cause, sender, receiver))
 
+    def receivers_in_range(self, sender: str, links: frozenset[str]) -> list[str]:
+        """Return the nodes that get a copy of a send to IN_RANGE."""
+        return sorted(filter(self.can_receive, links - {sender}))
+
     def on_dropped_dial(self, node: str, peer: str) -> None:
         """Called when an `Open` over TCP has no effect, because of `Network.connections`."""
         return

@@ -4,10 +4,11 @@ from __future__ import annotations
 
 import sys
 from collections import ChainMap
-from collections.abc import Collection, Iterator
+from collections.abc import Collection, Iterable, Iterator
 from contextlib import suppress
 from difflib import SequenceMatcher
 from functools import partial
+from itertools import permutations
 from typing import TYPE_CHECKING, Any, NamedTuple, cast
 from weakref import WeakKeyDictionary
 
@@ -19,7 +20,7 @@ from roamcheck.model.classes.table import (
 )
 from roamcheck.model.compiler.budget import FaultBudget
 from roamcheck.model.compiler.faults.base import node_classes
-from roamcheck.model.network import Crash, Network
+from roamcheck.model.network import Crash, Move, Network, Walk
 from roamcheck.nodes.class_node import Blueprint, Node
 from roamcheck.nodes.errors import ModelError
 from roamcheck.nodes.guards.stubs import Stubs
@@ -104,6 +105,23 @@ class ProgramArguments(ArgumentGuard):
         return super().locate(node, copies, None) if previous is None else previous
 
 
+def out_of_range(network: Network, programs: set[str]) -> dict[str, tuple[str, ...]]:
+    """Return, for each program, the others to which the network never gives it a link."""
+    moves = network.all_moves()
+    if not all(isinstance(move, Move) for move in moves):  # a function may link any two
+        return {}
+    links = network.initial_links()
+    links += [(move.who, move.joins) for move in moves if isinstance(move, Walk) and move.joins]
+    # A malformed link is refused later, by the compiler.
+    linked = {frozenset(map(str, link)) for link in links if isinstance(link, Iterable)}
+    pairs = [*permutations(sorted(programs, key=str), 2)]
+    unlinked = [pair for pair in pairs if frozenset(pair) not in linked]
+    # Over TCP, programs need no links. If they have none, `links` is meant for the other nodes.
+    if network.transport == "tcp" and unlinked == pairs:
+        return {}
+    return {name: tuple(v for u, v in unlinked if u == name) for name in programs}
+
+
 class ProgramNodes(ClassNodes):
     guards: OwningGuards
     table: ProgramTable
@@ -118,6 +136,7 @@ class ProgramNodes(ClassNodes):
             programs=(*sorted(programs, key=str),),
             is_tcp=network.transport == "tcp",
             missing_options=dict(missing_options(network, programs)),
+            out_of_range=out_of_range(network, programs),
         )
         self.precision = Precision(self.surroundings)
         # For properties that read a clock: note which result of each would decide a verdict.

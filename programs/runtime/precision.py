@@ -38,6 +38,8 @@ class Surroundings(NamedTuple):
     is_tcp: bool
     # For each node that crashes only between steps, the options that would crash it within one.
     missing_options: Mapping[str, str] = {}
+    # For each program, the others to which neither `links` nor a move ever links it.
+    out_of_range: Mapping[str, tuple[str, ...]] = {}
 
 
 class Precision(Caveats):

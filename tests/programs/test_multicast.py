@@ -6,10 +6,11 @@ import shutil
 import socket
 import subprocess
 import sys
+from dataclasses import replace
 
 import pytest
 
-from roamcheck import Network, Partition, Program, check
+from roamcheck import LinkUp, Network, Partition, Program, check
 from roamcheck.programs.runtime.precision import Surroundings
 from roamcheck.programs.runtime.sockets import endpoint
 from roamcheck.programs.runtime.sockets.kernel import Kernel
@@ -86,6 +87,26 @@ def test_a_lost_copy_is_reported_and_replays(search, tmp_path, monkeypatch):
     (trace,) = tmp_path.glob("roamcheck-traces/*.both_hear.jsonl")
     replay = roamcheck("replay", trace, "--model", model)
     assert "both_hear is violated" in replay.stdout
+
+
+@pytest.mark.parametrize(
+    ("moves", "expected"), [([], {(1, 0)}), ([LinkUp("b", "sender")], {(1, 0), (1, 1)})]
+)
+def test_a_datagram_follows_the_links(moves, expected):
+    class LateAnnouncer(Announcer):
+        async def main(self):
+            await asyncio.sleep(1)
+            await super().main()
+
+    line = [("sender", "a"), ("a", "b")]
+    assert counts_at_rest(LateAnnouncer(), Member(), Member(), links=line, moves=moves) == expected
+
+
+@pytest.mark.parametrize("links", [None, [], [("sender", "a")]], ids=str)
+def test_links_that_tcp_ignores_fail_a_strict_check(links):
+    network = replace(announcement(), links=links, transport="tcp")
+    assert check(network).ok
+    assert check(network, strict=True).ok == (not links)
 
 
 def test_the_natural_run_waits_for_a_late_member():

@@ -15,6 +15,7 @@ import pytest
 
 from roamcheck import (
     ALL,
+    IN_RANGE,
     LATER,
     Close,
     Crash,
@@ -59,6 +60,24 @@ def run(network, folder, times=1, **pace):
 
 def logged(record, node, key="message"):
     return [line[key] for line in map(json.loads, record.logs[node].splitlines()) if key in line]
+
+
+class Beacon(Node):
+    def start(self):
+        if self.name == "a":
+            self.send(IN_RANGE, "hello")
+
+    def receive(self, sender, message):
+        if message == "hello":
+            self.send(IN_RANGE, "relayed")
+
+
+@pytest.mark.integration
+@pytest.mark.parametrize("transport", ["link", "tcp"])
+def test_a_send_to_those_in_range_follows_the_links(transport, tmp_path):
+    nodes = {name: Beacon() for name in "abc"}
+    (record,) = run(Network(nodes, [("a", "b"), ("b", "c")], transport=transport), tmp_path)
+    assert [logged(record, name) for name in "abc"] == [["relayed"], ["hello"], ["relayed"]]
 
 
 class Relay(Node):

@@ -25,7 +25,7 @@ from roamcheck.model.compiler.predicates.properties import (
 )
 from roamcheck.model.compiler.validation import combination_errors
 from roamcheck.model.interface import Model
-from roamcheck.model.network import Network
+from roamcheck.model.network import DefaultTransport, Network
 from roamcheck.nodes.analysis.annotations import resolved_parameters
 from roamcheck.nodes.analysis.field_reads import node_reads
 from roamcheck.nodes.class_node import Node
@@ -62,7 +62,8 @@ def holding_warnings(
                 yield Caveat(f"{name} may hold by mistake: {problem}")
     if model is not None:
         yield from idle_histories(model, compiler, holding)
-    if any(event == WAITING_RECONNECT for _, event in compiler.events_seen):
+    has_waited = any(event == WAITING_RECONNECT for _, event in compiler.events_seen)
+    if has_waited and isinstance(compiler.net.transport, DefaultTransport):
         yield Caveat(reconnect_warning(compiler.net))
     # One example is enough.
     for node, peer in islice(compiler.deferred_timers.items(), 1):
@@ -76,9 +77,13 @@ def holding_warnings(
 def reconnect_warning(net: Network) -> str:
     """Advise tcp only if the network's other options allow it."""
     gap = "overlapping reconnects were not explored"
+    acceptance = 'an explicit transport="link" accepts that there are none, as on a radio'
     if any(combination_errors(replace(net, transport="tcp"))):
-        return f"{gap}: a link came up again only after both ends had detected that it was down"
-    return f'{gap}; use transport="tcp"'
+        return (
+            f"{gap}: a link came up again only after both ends had detected that it was down;"
+            f" {acceptance}"
+        )
+    return f'{gap}; use transport="tcp" to explore them; {acceptance}'
 
 
 def idle_histories(model: Model, compiler: NetworkCompiler, holding: set[str]) -> Iterator[Caveat]:

@@ -64,6 +64,7 @@ from .sizes import REAL_SIZES
 
 CRASH_NOTICED = crash_noticed("{}", remedy="use partitions")
 ONE_SUBNET = "a broadcast or multicast of {} goes to every program, on any subnet or interface"
+ONE_HOP = "a broadcast or multicast of {} goes to every program in range, on any subnet"
 FIRST_PORT = 50_000
 ASSIGNED_PORTS = 1_000  # a higher one is a port that the program has chosen
 SEPARATE_WRITES = 2  # such as a header, before those that `merge_writes` joins
@@ -91,11 +92,14 @@ class Kernel(selectors._BaseSelectorImpl):
     has_split = False  # whether a write has arrived in two parts, which only one may
     closed_ports: tuple[tuple[int, int], ...] = ()  # (type, port), since a port was last assigned
     probed: tuple[str, ...] = ()  # the nodes for which a "probe" is on its way
+    out_of_range: tuple[str, ...] = ()  # the programs to which this one is never linked
 
     def __init__(self, name: str, network: Surroundings) -> None:
         super().__init__()
         self.name = name
         self.is_tcp = network.is_tcp  # whether the network has connections, which streams need
+        if unlinked := network.out_of_range.get(name):
+            self.out_of_range = unlinked
         # The user's `hosts` are known only after the program's `__init__`; `set_hosts` adds them.
         self.resolver = Resolver(name, network.programs or [name], {})
         self.sockets: dict[int, Socket] = {}  # the open ones, by descriptor
@@ -286,7 +290,7 @@ class Kernel(selectors._BaseSelectorImpl):
                 self._post_to_node(node, datagram)
 
     def post_to_group(self, sock: Socket, host: str, port: int, data: bytes) -> None:
-        """Send a copy to each program. This node's own arrives at once, and is never lost."""
+        """Send a copy to each program in range. This node's own arrives at once, and for sure."""
         group = spelling_of(host)
         datagram = GroupDatagram("datagram", data, sock.port, port, group)
         is_broadcast = not is_multicast(group)
@@ -294,9 +298,16 @@ class Kernel(selectors._BaseSelectorImpl):
             own = self.resolver.address_of(self.name, datagram.ip_version)
             self._receive_datagram(self.name, own, datagram)
         others = [node for node in self.resolver.addresses if node != self.name]
+        if not self.is_tcp:  # the network itself drops the copies for links that are down now
+            others = [node for node in others if node not in self.out_of_range]
         if others and (is_broadcast or sock.multicast_option("hops", group)):
             if CURRENT.value is not None:  # a finalizer may send outside any step
-                self.assume(ONE_SUBNET)
+                self.assume(ONE_SUBNET if self.is_tcp else ONE_HOP)
+                if self.is_tcp and self.out_of_range:
+                    precision_of(CURRENT.value).warnings["range"] = (
+                        'with transport="tcp", a broadcast or multicast also reaches programs that'
+                        ' are not linked; use transport="link", or list no links between programs'
+                    )
             with lasting("send"):  # the copies are one packet, which no crash can divide
                 for node in others:
                     self._post_to_node(node, datagram)

@@ -115,3 +115,14 @@ def test_routing_example_has_a_bug_that_its_commands_find_and_fix(tmp_path):
     assert roamcheck(*fix, "--examples", "40", cwd=tmp_path).returncode == 0
     check = shlex.split(found.stdout[found.stdout.index("roamcheck check") :].replace("\\\n", ""))
     assert roamcheck(*check[1:], cwd=tmp_path).returncode == 1
+
+
+@pytest.mark.integration
+def test_babel_example_starves_only_without_requests(tmp_path):
+    written = roamcheck("init", "--example", "babel", cwd=tmp_path)
+    find, fix = (shlex.split(line)[1:] for line in written.stdout.splitlines()[1:])
+    found = roamcheck(*find, "--nodes", "3-4", cwd=tmp_path)
+    assert found.returncode == 1
+    assert "converged is violated" in found.stdout
+    fixed = roamcheck(*fix, "--nodes", "3-4", "--examples", "10", "--strict", cwd=tmp_path)
+    assert fixed.returncode == 0

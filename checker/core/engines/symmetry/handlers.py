@@ -18,7 +18,7 @@ from roamcheck.model.network import Change
 from roamcheck.model.text import stable_str
 from roamcheck.nodes.errors import HandlerError
 from roamcheck.nodes.interface import NodeState
-from roamcheck.nodes.sends import FIFO, Note, Raised
+from roamcheck.nodes.sends import FIFO, IN_RANGE, Note, Raised
 from roamcheck.nodes.values.identity import identity
 
 from .applicability import SymmetryUnavailable
@@ -144,6 +144,11 @@ class HandlerCheck(Equivariance):
         sends = rename(tuple(sends))
         compiler = self.compiler
         order = compiler.send_orders[node]
+        is_broadcast = any(isinstance(send, tuple) and send[0] == IN_RANGE for send in sends)
+        if is_broadcast and len({*order.observed} - {node}) > 1:
+            raise SymmetryUnavailable(
+                "a monitor or a synchronous link sees that IN_RANGE sends in the order of names"
+            )
         # A monitor can see how its notes interleave with observed sends, so that order is kept.
         is_interleaved = order.observed and any(
             type(send) is Note and send.to in compiler.monitors for send in sends

@@ -8,6 +8,7 @@ from random import Random
 import pytest
 
 from roamcheck import (
+    Crash,
     Inject,
     LinkDown,
     Network,
@@ -148,6 +149,22 @@ def test_only_the_steps_without_a_time_are_disturbances():
     steps = load(network).with_model(lambda model: model.steps)
     timed = {step.action for step in steps if not is_disturbance(step)}
     assert timed == {"deliver", "timeout", "tick", "renew moves"}
+
+
+def test_time_passes_while_a_failing_dial_changes_no_state():
+    class Dialler(Relay):
+        def start(self):
+            self.open("b")
+
+        def opened(self, other, instead_of):
+            self.is_done = True
+
+        def open_failed(self, other):
+            self.is_done = True
+
+    network = replace(chain([1], within=3), nodes={"a": Dialler(1), "b": Beacon()})
+    assert check(network).ok
+    assert check(replace(network, moves=[Crash("b")]))[done].trace.time == 4
 
 
 def test_lateness_is_found_although_no_state_repeats():

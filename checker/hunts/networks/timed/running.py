@@ -30,6 +30,9 @@ from .convergence import (
 
 MAX_TIMED_STEPS = 100_000
 MAX_STEPS_PER_NODE = 5_000  # in a larger network
+# After so many different states, a number probably grows. Only one in so many is then compared.
+EAGER_COMPARISONS = 24
+LAZY_COMPARISONS = 8
 
 
 class TimedNetwork(RunningNetwork):
@@ -53,6 +56,7 @@ class TimedNetwork(RunningNetwork):
         self.ending: Ending | None = None
         self.armed: dict[Any, list[str]] = {}  # by channel, the faults of its next messages
         self.seen: dict[Hashable, int] = {}  # the position of each state that was compared
+        self.chances = 0  # to compare one
         # Most periodic steps change no attribute, and to see that costs less than a property.
         is_costly = any(prop.is_costly for prop in (*self.exact, *self.lasting))
         self.compares_nodes = is_costly and not self.is_large
@@ -258,9 +262,7 @@ class TimedNetwork(RunningNetwork):
         if now < self.agenda.schedule.regular_from:
             self.seen.clear()
         elif compares and self.steps and self.steps[-1].time == now:
-            position = self.seen.setdefault(self.form(), len(self.steps))
-            if position < len(self.steps):
-                self.close_cycle(position)
+            self.look_for_cycle()
         if self.has_ended or not (self.has_held() or self.is_suspect()):
             return
         self.judge()  # in a large network, the last call may be some steps old
@@ -272,6 +274,13 @@ class TimedNetwork(RunningNetwork):
             lapses = self.lapses.after(self.lapses.good_position - 1)
             self.failures += [replace(failure, is_suspected=True) for failure in lapses]
             self.has_ended = bool(lapses)
+
+    def look_for_cycle(self) -> None:
+        self.chances += 1
+        if len(self.seen) < EAGER_COMPARISONS or not self.chances % LAZY_COMPARISONS:
+            position = self.seen.setdefault(self.form(), len(self.steps))
+            if position < len(self.steps):
+                self.close_cycle(position)
 
     def has_held(self) -> bool:
         lapses = self.lapses

@@ -116,8 +116,8 @@ class Actions(dict[Key, list[SparseAction]]):
                 may_crash = ends[0] in crashes.crashing_nodes()
                 return [SparseAction(partial(act, factory, *ends))] if may_crash else []
             case "cut" if layout.disconnects.limit(*ends) and self.are_participants(ends):
-                pair = [name for name in layout.nodes if name in ends]  # in the compiler's order
-                return [SparseAction(partial(layout.fault(Disconnects).disconnect, *pair))]
+                a, b = [name for name in layout.nodes if name in ends]  # in the compiler's order
+                return [SparseAction(partial(layout.fault(Disconnects).disconnect, a, b))]
         return self.moves(key)
 
     def are_participants(self, ends: tuple[str, ...]) -> bool:

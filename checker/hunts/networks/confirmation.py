@@ -11,6 +11,7 @@ from roamcheck.checker.core.results.replay import Execution, build_trace, with_v
 from roamcheck.checker.core.results.result import Result
 from roamcheck.checker.core.system.system import ModelBuilder
 from roamcheck.checker.core.traces.deadlines import is_disturbance
+from roamcheck.checker.core.traces.elapsed import format_seconds
 from roamcheck.checker.core.traces.spaces import ReferenceSpace
 from roamcheck.checker.core.traces.trace import Trace
 from roamcheck.checker.core.verdicts.stats import Stats
@@ -108,9 +109,10 @@ def lasting_lapse(system: NetworkSystem, model: Model, run: FastRun, name: str) 
     for length, state in reversed([*enumerate(trace.vectors)]):
         if violations := space.failing(prop, state):
             seconds = (timing.end - timing.calm_start) / MICROSECONDS
+            rounded = round(seconds) if seconds >= 10 else seconds
             steps = enumerate(trace.steps[:length], 1)
             return Suspected(
-                f"still false {seconds:,g} s after the last disturbance ({violations[0].conjunct});"
+                f"still false {format_seconds(rounded)} after the last disturbance ({violations[0].conjunct});"
                 " to make that a violation, set converges_within=SECONDS",
                 initial=execution.initial,
                 steps=execution.steps[:length],

@@ -25,12 +25,12 @@ from .confirmation import confirm_run, trace_of_beginning
 from .graphs import draw_graph
 from .hunt import GRAPH, NetworkHunt
 from .hunter import FastHunter
-from .long_runs import LONGEST_RUN_SIZES, MOST_ROUNDS, rounds_of
+from .long_runs import FEW_NODES_SIZES, LONGEST_RUN_SIZES, MOST_ROUNDS, has_few_nodes, rounds_of
 from .runs import FastRun, Graph
 from .searches import SearchedRun, result_of_failures, search_graph, shrink_by_searches
 from .shrinking import SMALL, Shrinker
 from .system import GraphSystem, sample_graph, with_size
-from .timed.shrinking import TimedShrinker
+from .timed_shrinking import TimedShrinker
 
 GraphRun: TypeAlias = FastRun | SearchedRun
 
@@ -107,7 +107,10 @@ class GraphHunter(SeedHunter[GraphRun, GraphFinding]):
         return [*self.system.warnings, *self.fast.launcher.set_warnings(), *on_trial]
 
     def run(self, seed: int) -> GraphRun:
-        return self.run_among(self.hunt.nodes, seed)
+        sizes = self.hunt.nodes
+        if self.system.learned.has_common_clock and has_few_nodes(seed):
+            sizes = sizes[:FEW_NODES_SIZES]
+        return self.run_among(sizes, seed)
 
     def run_among(self, sizes: range, seed: int) -> GraphRun:
         rng = Random(seed)

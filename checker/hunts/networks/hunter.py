@@ -14,15 +14,15 @@ from roamcheck.checker.hunts.interface import Failure
 from roamcheck.nodes.errors import RoamcheckError
 from roamcheck.nodes.violation import Violation
 
+from .convergence import Patience
 from .driver import UNIFORM, Driver, GraphPlan, UntimedDriver, plan_of
 from .graphs import draw_graph
 from .hunt import NetworkHunt
 from .long_runs import USUAL_ROUNDS
 from .network import Launcher, RunningNetwork
 from .runs import FastRun, Graph, GraphStep
-from .timed.convergence import Patience
-from .timed.driver import TimedDriver
-from .timed.running import TimedNetwork
+from .timed import TimedNetwork
+from .timed_driver import TimedDriver
 from .untimed import UntimedNetwork
 
 

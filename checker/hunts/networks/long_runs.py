@@ -9,6 +9,12 @@ USUAL_ROUNDS = 3
 MORE_ROUNDS = 40
 MOST_ROUNDS = 300  # a counter of one byte wraps
 LONGEST_RUN_SIZES = 3  # such a run draws from so many of the hunt's lowest sizes
+FEW_NODES_SIZES = 4  # likewise, the runs of `has_few_nodes`
+
+
+def has_few_nodes(seed: int) -> bool:
+    """On a clock, one large run takes seconds, so each 64 seeds begin mostly with small ones."""
+    return seed % 64 < 32 and seed % 16 != 9
 
 
 def rounds_of(seed: int) -> int:

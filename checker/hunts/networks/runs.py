@@ -74,7 +74,7 @@ class Ending(Enum):
 
 @dataclass(frozen=True, kw_only=True)
 class Timing:
-    """The times of a run on the clock, in microseconds; see `timed/convergence.py`."""
+    """The times of a run on the clock, in microseconds; see `convergence.py`."""
 
     ending: Ending | None
     calm_start: int

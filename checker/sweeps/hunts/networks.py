@@ -18,7 +18,9 @@ from roamcheck.checker.hunts.networks.findings import (
     GraphHunter,
     GraphRun,
 )
+from roamcheck.checker.hunts.networks.runs import Ending
 from roamcheck.checker.hunts.networks.search import (
+    brief_note,
     slow_path_note,
     thinned_note,
     unfinished_warning,
@@ -79,6 +81,8 @@ class GraphWorker(SeedWorker[GraphRun, GraphFinding]):
             if (obstacle := hunter.fast.launcher.obstacle) is not None:
                 row["warnings"].append(slow_path_note(obstacle))
             return row
+        if (timing := run.timing) and timing.ending is Ending.BRIEF and timing.held < timing.round:
+            row["warnings"].append(brief_note("some runs", timing.round))
         row["warnings"] += map(thinned_note, sorted(run.thinned))
         return row | {"moves": len(run.moves)}
 

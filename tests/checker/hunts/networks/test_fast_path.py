@@ -32,11 +32,13 @@ from roamcheck.checker.hunts.networks.actions import key_serving
 from roamcheck.checker.hunts.networks.hunter import driven_run
 from roamcheck.checker.hunts.networks.network import SUPPORTED, Launcher, why_not_fast
 from roamcheck.checker.hunts.networks.runs import REST, GraphStep
-from roamcheck.checker.hunts.networks.translation import executions
+from roamcheck.checker.hunts.networks.translation import Follower, Looks, executions
+from roamcheck.model.compiler.channels import Timed
 from roamcheck.model.compiler.network_layout import slot_label
 from roamcheck.model.interface import Disabled, fire
 from roamcheck.nodes.errors import ModelError
 from roamcheck.nodes.interface import NodeState
+from roamcheck.nodes.learned import ANY_DELAYS
 from roamcheck.nodes.snapshot import is_snapshot, unpack
 
 ROOT = Path(__file__).parents[4]
@@ -148,14 +150,18 @@ def launcher(net):
 def random_run(starter, seed, max_steps=40):
     rng = Random(seed)
     running = starter.start(starter.system.network, LINE, rng)
-    return driven_run(running, driver.Driver.play, driver.plan_of("swarm", seed, rng), rng, max_steps)
+    return driven_run(
+        running, driver.Driver.play, driver.plan_of("swarm", seed, rng), rng, max_steps
+    )
 
 
 def plain(value):
+    if type(value) is Timed:
+        return unpack(value.item), value.earliest, value.latest
     if not isinstance(value, NodeState):
-        return [*map(unpack, value)] if type(value) is tuple else value
+        return [*map(plain, value)] if type(value) is tuple else unpack(value)
     node = vars(value.node.restore()) if is_snapshot(value.node) else value.node
-    return node, value.links, value.up
+    return node, value.links, value.up, [clock for clock in value.clocks if clock[1:]]
 
 
 def served_slots(model, state):
@@ -174,19 +180,19 @@ def can_serve(running, slot):
 def compare_with_fire(starter, runs, model):
     names = [slot.name for slot in model.layout.slots]
     for run in runs:
-        execution, _ = next(executions(starter.system, model, run))
         running = starter.start(starter.system.network, LINE, Random(0), run.start_choices)
-        state = model.initial_states[execution.initial]
         steps = [step for step in run.steps if step != REST]
-        for step, index in zip(steps, execution.steps, strict=True):
+        path = next(Follower(model, steps, Looks(starter.system, run, steps), False).paths())
+        for step, (_, state) in zip(steps, path[1:], strict=True):
             assert running.take(step)
-            state = fire(model, model.steps[index], state)
-            mine = {slot_label(name): plain(value) for name, value in running.state.items()}
+            mine = {slot_label(name): plain(value) for name, value in running.slots()}
             theirs = dict(zip(names, map(plain, state), strict=True))
             assert {name: mine.get(name) or None for name in names} == {
                 name: value or None for name, value in theirs.items()
             }
             assert {*map(slot_label, running.pending())} <= {*names}
+        if run.timing:  # each wait has shown that nothing was overdue
+            continue
         servable = {slot_label(slot) for slot in running.pending() if can_serve(running, slot)}
         assert servable == served_slots(model, state)
 
@@ -210,6 +216,29 @@ def test_each_step_agrees_with_fire(actions):
     runs = [random_run(starter, seed, max_steps=24) for seed in range(12)]
     assert {*actions.split()} <= {step.action for run in runs for step in run.steps}
     starter.system.builder().with_model(lambda model: compare_with_fire(starter, runs, model))
+
+
+class Periodic(Busy):
+    def timers(self):
+        return {"beat": (0.5, 0.75)}
+
+    def timeout(self, name):
+        self.log.append(name)
+        if name == "beat":
+            self.broadcast(self.near, 0)
+            self.set_timer("now", 0)
+            self.set_timer("n01", 0.6)
+
+
+@pytest.mark.integration
+@pytest.mark.parametrize("actions", FAULTS)
+def test_each_timed_step_agrees_with_fire(actions):
+    latency = (0.1, 0.3) if "lose" in actions else 0.20025
+    starter = launcher(network(Periodic, latency=latency, **FAULTS[actions]))
+    runs = [random_run(starter, seed, max_steps=60) for seed in range(8)]
+    assert {*actions.split()} <= {step.action for run in runs for step in run.steps}
+    builder = starter.system.with_learned(ANY_DELAYS).builder()
+    builder.with_model(lambda model: compare_with_fire(starter, runs, model))
 
 
 @pytest.mark.parametrize("kind", [Frozen, Unsorted])

@@ -9,7 +9,7 @@ from roamcheck.checker.hunts.interface import Failure
 from roamcheck.checker.hunts.networks import shrinking
 from roamcheck.checker.hunts.networks.graphs import draw_graph, literal, node_names
 from roamcheck.checker.hunts.networks.runs import FastRun, GraphStep
-from roamcheck.checker.hunts.networks.shrinking import graph_size, shrink, shrink_searched
+from roamcheck.checker.hunts.networks.shrinking import Shrinker, graph_size, shrink_searched
 from roamcheck.nodes.violation import Violation
 
 FAILURE = Failure("safe", Violation("broken"))
@@ -42,7 +42,7 @@ class Rule:
 
 
 def shrunk(runner, steps=(), sizes=SIZES):
-    return shrink(runner, runner.follow(GRID, steps, 0), sizes)
+    return Shrinker(runner, runner.follow(GRID, steps, 0), sizes[0]).result()
 
 
 def failing_if(condition):

@@ -13,17 +13,16 @@ from dataclasses import replace
 from itertools import chain
 from random import Random
 
-from roamcheck.checker.hunts.networks.graph_edits import merged_into
-from roamcheck.checker.hunts.networks.hunter import FastHunter
-from roamcheck.checker.hunts.networks.runs import FastRun
-from roamcheck.checker.hunts.networks.shrinking import (
+from .convergence import Patience
+from .graph_edits import merged_into
+from .hunter import FastHunter
+from .runs import FastRun
+from .shrinking import (
     NETWORK_EDITS,
     Script,
     Shrinker,
     drop_moves,
 )
-
-from .convergence import Patience
 
 FEW_NODES = 6
 QUICK_SPANS = (1, 4)

@@ -11,11 +11,11 @@ from heapq import heappop, heappush
 from itertools import count
 from typing import Any
 
-from roamcheck.checker.core.live.sparse import SparseState
+from roamcheck.checker.core.live.sparse import SparseLayout, SparseState
 from roamcheck.checker.core.live.tagged_clock import TaggedClock, TimeWindow
-from roamcheck.checker.hunts.networks.actions import Key, key_serving
 from roamcheck.model.compiler.faults.time import is_timed_queue
 
+from .actions import Key, key_serving
 from .schedules import Punctual
 
 # The time, the rank, a serial number, the step with its choices, and what it serves. It is a plain
@@ -28,7 +28,7 @@ INSTANT_EVENTS = 100  # for each node; after so many at one time, delays of 0 wo
 class Agenda:
     def __init__(self, clock: TaggedClock) -> None:
         self.clock = clock
-        self.layout = clock.layout
+        self.layout: SparseLayout = clock.layout
         self.schedule = PUNCTUAL
         self.heap: list[Event] = []
         self.serials = count()

@@ -9,9 +9,10 @@ from random import Random
 from typing import Any
 
 from roamcheck.checker.core.live.tagged_clock import TaggedClock, TimeWindow
-from roamcheck.checker.hunts.networks.actions import Key
-from roamcheck.checker.hunts.networks.runs import MESSAGE_FAULTS, GraphStep
 from roamcheck.model.compiler.faults.common_clock import MARGIN
+
+from .actions import Key
+from .runs import MESSAGE_FAULTS, GraphStep
 
 # A time, the rank among the events of that time, and the choices of the step.
 Moment = tuple[int, float, tuple[int, ...]]

@@ -1,8 +1,8 @@
 """Judge `eventually_always` in a run that may neither come to rest nor repeat a state.
 
 Periodic timers prevent the one, and a growing sequence number the other. So the run is judged by
-how long its properties have held, or failed to. The unit is a *span*: some rounds of the longest
-timer, and more in a larger network, where news may cross one hop in each round.
+how long its properties have held, or failed to. A *round* is the duration of the longest timer. A
+*span* is some rounds, and more in a larger network, where news may cross one hop in each.
 """
 
 from __future__ import annotations
@@ -12,14 +12,13 @@ from typing import NamedTuple
 
 from roamcheck.checker.core.live.sparse import SparseState
 from roamcheck.checker.hunts.interface import Failure
-from roamcheck.checker.hunts.networks.properties import Part, WatchedProperty
+
+from .properties import Part, WatchedProperty
 
 SPAN_ROUNDS = 8
 NODES_PER_ROUND = 4  # a span has one more round for so many nodes
 SUSPECT_SPANS = 16  # a distance vector that counts to 64, by one in each round, stays below this
-# A costly run is suspected sooner, but not before an expiry could have passed through every node.
-FEWEST_SUSPECT_SPANS = NODES_PER_ROUND
-SUSPECT_STEPS = 20_000
+SUSPECT_STEPS = 25_000  # a costly run may be suspected sooner
 HOLD_STEPS = 300  # for each node and each of a run's `rounds`; a lease may last for an hour
 
 

@@ -39,6 +39,8 @@ def print_hunt(
     for hunt in hunts:
         if "network" in hunt:
             hunt["judged_runs"] = counts.judged_runs(hunt["number"], hunt["properties"])
+            slowest = counts.slowest.get(hunt["number"])
+            hunt["slowest_convergence"] = None if slowest is None else slowest._asdict()
             never = [name for name, runs in hunt["judged_runs"].items() if not runs]
             if never and counts.completed[hunt["number"]]:
                 warnings.append(never_judged_text(hunt["label"], never))

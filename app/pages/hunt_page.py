@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from math import ceil
+from math import ceil, floor, log10
 
 from roamcheck.checker.core.support.html import escape
 from roamcheck.checker.core.support.text import plural
@@ -21,6 +21,10 @@ from .sweep_page import document, errors, note, text_table
 WIDTH, HEIGHT = 500, 230  # of a plot, in pixels
 LEFT, RIGHT, TOP, BOTTOM = 34, 466, 10, 186  # of the area within its axes
 MAX_COUNT_TICKS = 6
+CONVERGENCE_NOTE = (
+    "A run's time is the least converges_within that it meets."
+    " Runs that failed, were suspected or were not judged are left out."
+)
 
 
 def render_hunt(location: str, summary: Row, traces: Traces) -> str:
@@ -37,6 +41,7 @@ def render_hunt(location: str, summary: Row, traces: Traces) -> str:
         "What broke": "".join(cause_lists(broken, traces, opens_first=True)),
         "Costs": "".join(cost_section(summary)),
         "Other causes" if broken else "Causes": "".join(cause_lists(others, traces, not broken)),
+        "Convergence": convergence_section(summary),
         "When to stop": when_to_stop(summary),
     }
     for title, columns, rows, remark in hunt_overview.tables(summary):
@@ -95,7 +100,9 @@ def example(cause: Row, traces: Traces) -> Iterator[str]:
         if reading.name in names:
             yield note(f"{reading.name} ({reading.source}): {reading.question}")
     yield note(cause["description"])
-    if cause["suspected"]:
+    if cause["suspected"] and "network" in cause:
+        yield "<p>The run did not settle, but no fair cycle shows that it never would.</p>"
+    elif cause["suspected"]:
         yield "<p>The network did not come to rest, but no fair cycle was found.</p>"
     elif cause["mutant"]:
         yield f"<p>Fails: {escape(cause['conjunct'])}. A mutant's trace is not stored.</p>"
@@ -127,13 +134,8 @@ def plot(hunt: Discoveries) -> str:
     def y(count: int) -> float:
         return BOTTOM - (BOTTOM - TOP) * count / counts[-1]
 
-    parts = [draw_text("seeds", Box((LEFT + RIGHT) / 2, BOTTOM + 34, 0, 0))]
-    for position, label in x.ticks():
-        parts.append(f'<path d="M{position:.1f} {TOP}V{BOTTOM}"/>')
-        parts.append(draw_text(f"{float(label):,.0f}", Box(position, BOTTOM + 14, 0, 0)))
-    for count in counts:
-        parts.append(f'<path d="M{LEFT} {y(count):.1f}H{RIGHT}"/>')
-        parts.append(draw_text(str(count), Box(LEFT - 16, y(count), 0, 0)))
+    columns = {position: f"{float(label):,.0f}" for position, label in x.ticks()}
+    parts = [*grid("seeds", columns, {y(count): str(count) for count in counts})]
     for name, curve in (("causes", hunt.causes), ("kinds", hunt.kinds)):
         points = coordinates((x(seeds), y(count)) for seeds, count in curve.corners())
         parts.append(f'<polyline class="{name}" points="{points}"/>')
@@ -142,5 +144,60 @@ def plot(hunt: Discoveries) -> str:
         '<span class="causes">causes, in the shrunk seeds</span> '
         '<span class="kinds">kinds of failure, in all seeds</span></figcaption>'
         f'<svg viewBox="0 0 {WIDTH} {HEIGHT}" role="img" aria-label="causes found against seeds">'
+        f"{''.join(parts)}</svg></figure>"
+    )
+
+
+def grid(unit: str, columns: dict[float, str], rows: dict[float, str]) -> Iterator[str]:
+    """Yield a plot's lines with their labels, which are given by position."""
+    yield draw_text(unit, Box((LEFT + RIGHT) / 2, BOTTOM + 34, 0, 0))
+    for x, label in columns.items():
+        yield f'<path d="M{x:.1f} {TOP}V{BOTTOM}"/>'
+        yield draw_text(label, Box(x, BOTTOM + 14, 0, 0))
+    for y, label in rows.items():
+        yield f'<path d="M{LEFT} {y:.1f}H{RIGHT}"/>'
+        yield draw_text(label, Box(LEFT - 16, y, 0, 0))
+
+
+def convergence_section(summary: Row) -> str:
+    plots = "".join(convergence_plot(hunt) for hunt in summary["hunts"] if hunt.get("convergence"))
+    return plots and f'<div class="plots">{plots}</div>{note(CONVERGENCE_NOTE)}'
+
+
+def round_ticks(highest: float) -> list[float]:
+    """Return round numbers from 0 to at least `highest`: 23 gives 0, 5, …, 25."""
+    least = highest / MAX_COUNT_TICKS
+    power = 10.0 ** floor(log10(least))
+    stride = next(factor * power for factor in (1, 2, 5, 10) if factor * power >= least)
+    return [count * stride for count in range(ceil(highest / stride) + 1)]
+
+
+def convergence_plot(hunt: Row) -> str:
+    """Return the slowest and the median time of convergence against the number of nodes."""
+    rows = hunt["convergence"]
+    sizes = round_ticks(max(rows[-1]["nodes"], MAX_COUNT_TICKS))  # so that they are whole
+    times = round_ticks(hunt["slowest_convergence"]["seconds"] or 1)
+
+    def x(nodes: float) -> float:
+        return LEFT + (RIGHT - LEFT) * nodes / sizes[-1]
+
+    def y(seconds: float) -> float:
+        return BOTTOM - (BOTTOM - TOP) * seconds / times[-1]
+
+    parts = [*grid("nodes", {x(n): f"{n:g}" for n in sizes}, {y(t): f"{t:g}" for t in times})]
+    for name in ("median", "slowest"):
+        points = [(x(row["nodes"]), y(row[name])) for row in rows]
+        parts.append(f'<polyline class="{name}" points="{coordinates(points)}"/>')
+        for row, (left, top) in zip(rows, points, strict=True):
+            title = (
+                f"{plural(row['nodes'], 'node')}, {plural(row['seeds'], 'run')}: median"
+                f" {row['median']:g} s, slowest {row['slowest']:g} s (seed {row['seed']})"
+            )
+            dot = f'class="{name}" cx="{left:.1f}" cy="{top:.1f}" r="3.5"'
+            parts.append(f"<circle {dot}><title>{title}</title></circle>")
+    return (
+        f"<figure><figcaption><b>{escape(hunt['label'])}</b><br>seconds to converge: "
+        '<span class="slowest">slowest</span> <span class="median">median</span></figcaption>'
+        f'<svg viewBox="0 0 {WIDTH} {HEIGHT}" role="img" aria-label="convergence against nodes">'
         f"{''.join(parts)}</svg></figure>"
     )

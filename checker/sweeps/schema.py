@@ -116,6 +116,7 @@ class JobRow(JobIdentity, total=False):
     nodes: Int32
     graph: str  # as JSON
     unjudged: list[str]  # the properties about which a seed says nothing
+    convergence: float | None  # the least `converges_within` that a passing run on a clock meets
 
 
 def _arrow_type(hint: Any) -> pa.DataType:

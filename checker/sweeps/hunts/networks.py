@@ -73,6 +73,7 @@ class GraphWorker(SeedWorker[GraphRun, GraphFinding]):
             run = hunter.run(seed)
         row = seed_columns(run) | {"nodes": len(run.graph), "warnings": hunter.warnings()}
         row["unjudged"] = hunter.unjudged(run)
+        row["convergence"] = run.convergence
         if run.unchecked and run.is_out_of_steps:
             row["warnings"].append(unfinished_warning(hunter.system, "some runs", run.unchecked))
         elif run.unchecked:

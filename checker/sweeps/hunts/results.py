@@ -14,6 +14,7 @@ from roamcheck.checker.core.storage.filenames import safe_stem
 from roamcheck.checker.core.storage.files import write_text
 from roamcheck.checker.core.verdicts.exit_code import ExitCode, worst
 from roamcheck.checker.hunts.interface import SHRUNK_PER_KIND
+from roamcheck.checker.hunts.networks.search import Convergence
 from roamcheck.checker.sweeps.local_store import FINDINGS, LocalStore
 from roamcheck.checker.sweeps.parquet import table_rows
 from roamcheck.checker.sweeps.schema import JOBS, JobRow
@@ -25,7 +26,7 @@ COLUMNS = (
     *("job", "label", "protocol", "mutant", "seed", "outcome", "exit_code", "error", "warnings"),
     *("brokers", "subscribers", "moves", "steps", "shrunk_seed", "scenario", "scenario_text"),
     *("cause_key", "cause_text", "cause_readings", "traces", "verdicts"),
-    *("cause_functions", "base_outcome", "blame", "nodes", "graph", "unjudged"),
+    *("cause_functions", "base_outcome", "blame", "nodes", "graph", "unjudged", "convergence"),
 )
 
 
@@ -61,6 +62,7 @@ class Tally:
     # The seeds that say nothing about a property, by configuration and property.
     unjudged: Counter[tuple[int, str]] = field(default_factory=Counter)
     completed: Counter[int] = field(default_factory=Counter)  # the seeds without an error
+    slowest: dict[int, Convergence] = field(default_factory=dict)  # by configuration
     warnings: set[str] = field(default_factory=set)
     findings: list[JobRow] = field(default_factory=list)
 
@@ -113,6 +115,10 @@ class Tally:
         for number, names in zip(numbers, completed["unjudged"].to_pylist(), strict=True):
             for name in names or ():
                 self.unjudged[number, name] += 1
+        timed = seeds.filter(seeds["convergence"].is_valid())
+        for row in timed.select(["number", "convergence", "seed", "nodes"]).to_pylist():
+            time = Convergence(seconds=row["convergence"], seed=row["seed"], nodes=row["nodes"])
+            self.add_time(row["number"], time)
         for chunk in seeds["warnings"].chunks:
             self.warnings.update(chunk.flatten().unique().to_pylist())
 
@@ -125,6 +131,10 @@ class Tally:
 
     def add_error(self, key: tuple[int, int], error: SeedError) -> None:
         self.errors[key] = min(error, self.errors.get(key, error))
+
+    def add_time(self, number: int, time: Convergence) -> None:
+        known = self.slowest.get(number, time)
+        self.slowest[number] = max(time, known, key=lambda each: (each.seconds, -each.seed))
 
     def merge(self, other: Tally) -> None:
         self.outcomes.update(other.outcomes)
@@ -142,6 +152,8 @@ class Tally:
             self.add_lowest(kind, seeds)
         for key, error in other.errors.items():
             self.add_error(key, error)
+        for number, time in other.slowest.items():
+            self.add_time(number, time)
 
 
 def tally(store: Store) -> Tally:

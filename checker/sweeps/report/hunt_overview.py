@@ -9,6 +9,7 @@ from collections.abc import Iterator
 from typing import NamedTuple
 
 from roamcheck.checker.core.support.text import plural
+from roamcheck.checker.core.traces.elapsed import format_seconds
 from roamcheck.checker.hunts.scenarios.cost_wording import cost_sentence
 from roamcheck.checker.pubsub.coverage.line_tags import describe, parse_citations
 
@@ -110,6 +111,12 @@ def outcome_sentences(summary: Row) -> list[str]:
         outcomes.append(outcome_sentence(hunt, causes))
         if never := hunt.get("never_judged"):
             outcomes.append(f"But {never_judged_text(hunt['label'], never)}.")
+        if slowest := hunt.get("slowest_convergence"):
+            outcomes.append(
+                f"The slowest convergence of {hunt['label']} took"
+                f" {format_seconds(slowest['seconds'])}"
+                f" (seed {slowest['seed']}, {plural(slowest['nodes'], 'node')})."
+            )
         if hunt["cut_short"] and (others := hunt["not_violated"]):
             outcomes.append(
                 f"No seed of {hunt['label']} violates {', '.join(others)}, but a failure cut short"
@@ -128,9 +135,10 @@ def outcome_sentence(hunt: Row, causes: list[Row]) -> str:
     if not hunt["seeds"]:
         return f"{hunt['label']} has run no seed."
     seeds = plural(hunt["seeds"], "seed")
+    suspected = "is suspected of never settling" if "network" in hunt else "does not come to rest"
     phrases = {
         "violated": "violates a property in",
-        "suspected": "does not come to rest in",
+        "suspected": f"{suspected} in",
         "errors": "ends in an error in",
     }
     parts = [f"{phrase} {hunt[key]:,}" for key, phrase in phrases.items() if hunt[key]]
@@ -224,6 +232,8 @@ def cause_extent(cause: Row) -> str:
     nouns = ("node", "broker", "subscriber", "move", "step")
     size = ", ".join(plural(cause[f"{noun}s"], noun) for noun in nouns if f"{noun}s" in cause)
     text = f"{seen}. Seed {cause['seed']} shrinks to {size}."
+    if "network" in cause and cause["why"]:
+        text += f" {cause['property']}: {cause['why']}."
     if evidence := BASE_EVIDENCE.get(cause["base_outcome"]):
         text += f" {cause['base']} {evidence}."
     return f"{text} {functions_sentence(cause)}".rstrip()

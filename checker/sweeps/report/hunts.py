@@ -49,6 +49,7 @@ def summarize_hunt(
         errors = select(database, queries.HUNT_ERRORS)
         pairs = select(database, queries.HUNT_PAIRS)
         unjudged = select(database, queries.HUNT_UNJUDGED)
+        convergence = select(database, queries.HUNT_CONVERGENCE)
         lines = [] if is_brief else select(database, queries.HUNT_LINES)
     for kind in failures:  # SQLite has no Booleans
         kind["suspected"] = bool(kind["suspected"])
@@ -78,6 +79,8 @@ def summarize_hunt(
         never = [row["property"] for row in rows_of(unjudged, number) if row["seeds"] == completed]
         if "network" in entry:
             hunt["never_judged"] = never
+            hunt["convergence"] = rows_of(convergence, number)
+            hunt["slowest_convergence"] = slowest_convergence(hunt["convergence"])
         others = [name for name in entry["properties"] if name not in (*failed, *never)]
         hunt["not_violated"] = others if is_known else None
         hunt["shrunk"] = len(own)  # a seed can be shrunk for several properties
@@ -118,6 +121,13 @@ def seed_counts(sizes: Sequence[Row], unit: str) -> Row:
         # A seed that ended in an error has no size.
         "sizes": [row for row in sizes if row[unit] is not None],
     }
+
+
+def slowest_convergence(sizes: Sequence[Row]) -> Row | None:
+    if not sizes:
+        return None
+    row = max(sizes, key=lambda row: (row["slowest"], -row["seed"]))
+    return {"seconds": row["slowest"], "seed": row["seed"], "nodes": row["nodes"]}
 
 
 def coverage(protocol: str, reached: Sequence[Row]) -> Row | None:
@@ -164,6 +174,7 @@ def cause_row(findings: Sequence[JobRow]) -> Row:
         "text": example["cause_text"],
         "readings": example["cause_readings"],
         "suspected": not violation,
+        "why": None if violation else suspicion(example),
         "properties": sorted(violated | {row["failed_property"] for row in findings}),
         "shrunk": len(findings),
         "first_seed": min(row["shrunk_seed"] for row in findings),
@@ -182,6 +193,12 @@ def cause_row(findings: Sequence[JobRow]) -> Row:
         "scenario_text": example["scenario_text"],
         "trace": violation["trace"] if violation else None,
     }
+
+
+def suspicion(finding: JobRow) -> str | None:
+    """Return why a finding is suspected. It has no trace that could say so."""
+    properties = json.loads(finding.get("result") or "{}").get("properties", {})
+    return cast(str | None, properties.get(finding["failed_property"], {}).get("why"))
 
 
 def example_order(row: JobRow) -> tuple[int, ...]:

@@ -207,6 +207,15 @@ HUNT_PAIRS = "SELECT number, pair FROM pairs WHERE pair IS NOT NULL ORDER BY num
 HUNT_UNJUDGED = """
     SELECT number, item AS property, sum(jobs) AS seeds
     FROM unjudged GROUP BY number, item ORDER BY number, item"""
+# The median is the lower one. Of equally slow seeds, the lowest is named.
+HUNT_CONVERGENCE = """
+    SELECT number, nodes, seeds, min(convergence) FILTER (WHERE 2 * so_far >= seeds) AS median,
+           slowest, min(seed) FILTER (WHERE convergence = slowest) AS seed
+    FROM (SELECT *, sum(jobs) OVER size AS seeds, max(convergence) OVER size AS slowest,
+                 sum(jobs) OVER (size ORDER BY convergence) AS so_far
+          FROM convergence WHERE convergence IS NOT NULL
+          WINDOW size AS (PARTITION BY number, nodes)) AS times
+    GROUP BY number, nodes, seeds, slowest ORDER BY number, nodes"""
 HUNT_LINES = "SELECT DISTINCT number, item AS line FROM passed ORDER BY number, line"
 # A refused variant has the same error in every seed.
 HUNT_ERRORS = f"""

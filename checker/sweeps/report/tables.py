@@ -10,7 +10,8 @@ Besides the tallies, there are:
     explorations   one row per job without a seed
     parameters     one row per exploration and parameter
 
-A hunt has no explorations. Its jobs without a seed are its findings.
+A hunt has no explorations. Its jobs without a seed are its findings. Its times of convergence are
+the one tally that may grow, by a few numbers for each seed, since a median needs them all.
 """
 
 from __future__ import annotations
@@ -81,6 +82,7 @@ BRIEF_HUNT_LAYOUT = Layout(
         *("brokers", "subscribers", "moves", "steps", "shrunk_seed", "scenario", "scenario_text"),
         *("cause_key", "cause_text", "cause_readings", "traces", "pair"),
         *("cause_functions", "base_outcome", "blame", "nodes", "graph", "place"),
+        *("convergence", "result"),
     ),
     {
         "work": Tally(
@@ -92,6 +94,7 @@ BRIEF_HUNT_LAYOUT = Layout(
             fields=("property", "why"),
         ),
         "unjudged": Tally(("number",), items="unjudged"),
+        "convergence": Tally(("number", "nodes", "convergence")),
         "pairs": Tally(("number", "pair")),  # only the first seeds have one
     },
 )

@@ -5,6 +5,8 @@ import json
 import re
 from dataclasses import replace
 from itertools import count
+from pathlib import Path
+from statistics import median_low
 
 import pytest
 
@@ -26,6 +28,11 @@ pytestmark = pytest.mark.integration
 MODEL = str(FOLDER / "graphs.py")
 FAULTY = ("--nodes", "4-8", "--set", "forgets=True")
 SWEEP = ("sweep", MODEL, *FAULTY, "--master=none", "--strategy=swarm")
+TIMED_MODEL = str(Path(__file__).with_name("rumours.py"))
+TIMED_SWEEP = (
+    *("sweep", TIMED_MODEL, "--nodes=2-3", "--seeds=6", "--set=listens=True,False"),
+    *("--master=none", "--strategy=swarm"),
+)
 SEEDS = 30
 UNREPEATABLE = {"seconds": None, "attempt": None}
 CALLS = []
@@ -411,11 +418,37 @@ class TestOnSpark:
     pytestmark = CLUSTER_MARKS
 
     @pytest.mark.slow
-    def test_rows_equal_those_without_spark(self, finished):
+    def test_rows_equal_those_without_spark(self, finished, tmp_path):
         options = {"nodes": "4-8", "seeds": SEEDS, "strategy": "swarm"}
+        roamcheck(*TIMED_SWEEP, "--out", tmp_path / "timed")
         with sweep_session("local[2]") as spark:
             table = api.sweep(MODEL, params={"forgets": [True]}, spark=spark, **options).toArrow()
+            options |= {"nodes": "2-3", "seeds": 6, "params": {"listens": [True, False]}}
+            timed = api.sweep(TIMED_MODEL, spark=spark, **options).toArrow()
         assert by_job(table_rows(table)) == by_job(LocalStore(finished).rows())
+        assert by_job(table_rows(timed)) == by_job(LocalStore(tmp_path / "timed").rows())
+        assert timed["convergence"].drop_null()
+
+
+def test_a_timed_sweep_reports_convergence_and_suspicions(tmp_path):
+    out = tmp_path / "out"
+    swept = roamcheck(*TIMED_SWEEP, "--out", out, "--json", tmp_path / "sweep.json")
+    assert swept.returncode == 3
+    files = "--json", tmp_path / "report.json", "--html", tmp_path / "report.html"
+    text = " ".join(roamcheck("report", out, *files).stdout.split())
+    rows = [row for row in LocalStore(out).rows() if row["convergence"] is not None]
+    worst = max(rows, key=lambda row: (row["convergence"], -row["seed"]))
+    slowest = {"seconds": worst["convergence"], "seed": worst["seed"], "nodes": worst["nodes"]}
+    for name in ("sweep.json", "report.json"):
+        hunts = json.loads((tmp_path / name).read_text())["hunts"]
+        assert [each["slowest_convergence"] for each in hunts] == [slowest, None]
+    times = [[row["convergence"] for row in rows if row["nodes"] == size] for size in (2, 3)]
+    points = [(each["median"], each["slowest"]) for each in hunts[0]["convergence"]]
+    assert points == [(median_low(each), max(each)) for each in times]
+    assert f"(seed {worst['seed']}, {worst['nodes']} nodes)" in text
+    assert "is suspected of never settling in 6 of 6 seeds" in text
+    assert "converges_within=SECONDS" in text
+    assert (tmp_path / "report.html").read_text().count("convergence against nodes") == 1
 
 
 def test_shrinking_keeps_a_node_that_a_property_names():

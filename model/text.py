@@ -22,6 +22,8 @@ def digest_text(value: Any, format_part: Callable[[Any], str] | None = None) -> 
     It is the same in every process and must not change, but does not tell all types apart: use
     `identity` to compare values. `format_part` replaces the recursive call for nested values.
     """
+    if type(value) in SCALARS:
+        return repr(value)
     text = format_part or digest_text
     if isinstance(value, frozenset):
         return f"{{{', '.join(sorted(map(text, value)))}}}"
@@ -36,9 +38,7 @@ def digest_text(value: Any, format_part: Callable[[Any], str] | None = None) -> 
     if isinstance(value, Enum):
         return str(value)
     # A repr that shows a set or a memory address differs between processes.
-    is_stable = type(value) in SCALARS or not (
-        SET in identity(value) or ADDRESS.search(repr(value))
-    )
+    is_stable = not (SET in identity(value) or ADDRESS.search(repr(value)))
     return repr(value) if is_stable else canonical(value).decode()
 
 

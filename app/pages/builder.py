@@ -11,10 +11,12 @@ from abc import ABC, abstractmethod
 from bisect import bisect_left
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
+from functools import cached_property
 from typing import NamedTuple
 
+from roamcheck.checker.core.traces.deadlines import LATENESS
 from roamcheck.checker.core.traces.links import LinkSlots
-from roamcheck.checker.core.traces.trace import Trace, TraceStep
+from roamcheck.checker.core.traces.trace import Fold, Trace, TraceStep
 from roamcheck.checker.core.traces.tracking import TrackedMessage, consume_message
 from roamcheck.checker.explorer.outlook import Lookahead
 from roamcheck.model.interface import Model, Property, PropertyKind, State
@@ -48,6 +50,10 @@ class PagePresenter(ABC):
     def __init__(self, trace: Trace) -> None:
         self.trace = trace
         self.violation_values = dict(trace.violation.values) if trace.violation else {}
+
+    @cached_property
+    def folds(self) -> Sequence[Fold]:
+        return self.trace.system.presenter.natural_folds(self.trace)
 
     @abstractmethod
     def captions(self, messages: list[TrackedMessage]) -> Captions: ...
@@ -129,21 +135,28 @@ def build_view(presenter: PagePresenter, next_steps: Sequence[TraceStep] | None)
         next_rows=next_rows,
     )
     if next_steps is None:
-        view = with_deviations(view, trace, numbers)
+        view = with_deviations(view, trace, presenter.folds, numbers)
     return presenter.annotate(view)
 
 
-def with_deviations(view: TraceView, trace: Trace, numbers: Sequence[int]) -> TraceView:
+def with_deviations(
+    view: TraceView, trace: Trace, folds: Sequence[Fold], numbers: Sequence[int]
+) -> TraceView:
     """Add the trace's deviations and folds. `numbers` has the number of each row's last step."""
 
     def passage(steps: Sequence[int], text: str) -> Passage:
         return Passage(sorted({row_of(numbers, step) for step in steps}), text)
 
+    def folded(fold: Fold) -> Passage:
+        # A range also has the waits of a widened model, which are no steps.
+        rows = range(row_of(numbers, fold.steps[0]), row_of(numbers, fold.steps[-1]) + 1)
+        return Passage(rows, " · ".join(filter(None, [fold.text, " ".join(fold.changes)])))
+
     return replace(
         view,
         deviations_title=trace.deviations_title,
         deviations=tuple(passage(each.steps, each.text) for each in trace.deviation_texts),
-        folds=tuple(passage(*fold) for fold in trace.system.presenter.natural_folds(trace)),
+        folds=tuple(map(folded, folds)),
     )
 
 
@@ -228,6 +241,8 @@ def end_caption(trace: Trace) -> str:
             return "✗ Violated in this quiescent state."
         case PropertyKind.RECURRENT | PropertyKind.STABILIZATION:
             return "↻ This can recur forever."
+    if LATENESS in dict(trace.violation.values):
+        return "✗ The property is false after its deadline."
     return "✗ The execution can end here."
 
 

@@ -270,14 +270,28 @@ class Chart:
         nearby = self.nearby_arrows(index)
         left, right = sorted((self.starts[index][0], self.tips[index][0]))
 
-        def faults(box: Box) -> tuple[bool, bool]:
-            """Far beyond its arrow's ends, or on another arrow, a label seems to be another's."""
+        def is_astray(box: Box) -> bool:
             overhang = max(left - box.x, box.x - right) + box.width / 2
-            is_astray = right - left > GAP and overhang > box.width / 4
-            return is_astray, any(box.is_crossed_by(*segment) for segment in nearby)
+            return right - left > GAP and overhang > box.width / 4
+
+        def best_first(width: float) -> Iterator[Box]:
+            """Far beyond its arrow's ends, or on another arrow, a label seems to be another's.
+
+            This is lazy, since crossings are costly to find, and an early box is mostly taken.
+            """
+            for wants_astray in (False, True):
+                crossed = []
+                for box in self.label_positions(index, width):
+                    if is_astray(box) != wants_astray:
+                        continue
+                    if any(box.is_crossed_by(*segment) for segment in nearby):
+                        crossed.append(box)
+                    else:
+                        yield box
+                yield from crossed
 
         for text in texts:
-            boxes = sorted(self.label_positions(index, scale * text_width(text) + GAP), key=faults)
+            boxes = best_first(scale * text_width(text) + GAP)
             if box := self.space.reserve_first_free(boxes):
                 self.labels[index] = text, box
                 return

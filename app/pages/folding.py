@@ -22,10 +22,11 @@ def folded_view(view: TraceView) -> TraceView:
     def moved(row: int | None) -> int | None:
         return None if row is None else bisect_left(kept, row)
 
+    folded = {row for fold in view.folds for row in fold.rows}
     arrows = []
     for index, arrow in enumerate(view.arrows):
         old = arrow.message
-        if not any(old.sent_at in fold.rows and old.ended_at in fold.rows for fold in view.folds):
+        if old.sent_at not in folded or old.ended_at not in folded:
             message = replace(
                 old,
                 sent_at=bisect_left(kept, old.sent_at),

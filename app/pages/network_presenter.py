@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 from dataclasses import replace
+from functools import cached_property
 from pathlib import Path
 
 from roamcheck.checker.core.presenter.fault_text import is_one_way, timer_deadlines
@@ -16,7 +17,7 @@ from roamcheck.checker.core.traces.elapsed import format_seconds, is_tick
 from roamcheck.checker.core.traces.histories import history_slots
 from roamcheck.checker.core.traces.links import LinkSlots
 from roamcheck.checker.core.traces.queue_changes import queue_changes
-from roamcheck.checker.core.traces.trace import Trace, TraceStep
+from roamcheck.checker.core.traces.trace import Trace, TraceStep, remembering
 from roamcheck.checker.core.traces.tracking import Decoded, TrackedMessage
 from roamcheck.checker.core.verdicts.failures import user_frames
 from roamcheck.checker.core.wording.changes import slot_differences
@@ -40,6 +41,13 @@ class NetworkPagePresenter(PagePresenter):
         presenter = trace.system.presenter
         assert isinstance(presenter, NodePresenter)
         self.presenter = presenter
+        self.field_table = remembering(field_table)
+
+    @cached_property
+    def routine(self) -> set[int]:
+        """The steps of folded rounds. They are too many to run again for their lines of source."""
+        folds = self.folds if self.presenter.has_rounds(self.trace) else ()
+        return {number for fold in folds for number in fold.steps}
 
     def captions(self, messages: list[TrackedMessage]) -> Captions:
         """Return the text above the chart: a title, the outcome and the model's settings."""
@@ -88,7 +96,7 @@ class NetworkPagePresenter(PagePresenter):
             steps=step.count,
             time="" if step.time is None else format_seconds(step.time),
             is_tick=is_tick(step.step),
-            sources=excerpts(step),
+            sources=() if step.number in self.routine else excerpts(step),
         )
         if step.error is None and (line := self.presenter.link_line(step)):
             return replace(row, link=line.nodes, link_label=line.label, is_link_up=line.is_up)
@@ -161,7 +169,7 @@ class NetworkPagePresenter(PagePresenter):
         tables = {}
         for name, value in node_states(self.trace.model, state).items():
             deadlines = timer_deadlines(self.trace.model, value)
-            tables[name] = field_table(value.node)
+            tables[name] = [*self.field_table(value.node)]
             tables[name] += [(f"timer {timer}", [due]) for timer, due in deadlines.items()]
             if not value.up:
                 tables[name].append(("status", ["crashed"]))
@@ -175,6 +183,8 @@ class NetworkPagePresenter(PagePresenter):
 
     def critical_step(self) -> int | None:
         """Return the step that makes the violation unavoidable; None if unknown or for a cycle."""
+        if self.trace.has_plain_clock:  # its short waits give a search too many states
+            return None
         return super().critical_step() if self.trace.loop_start is None else None
 
 
@@ -193,7 +203,7 @@ def along_links(names: tuple[str, ...], links: tuple[tuple[str, str], ...]) -> t
 def describe_outcome(trace: Trace) -> tuple[str, str]:
     """Return the page's headline, and a sentence with the violation's values."""
     if trace.violation is None or trace.property is None:
-        return "", "\n".join(trace.waiting_lines())
+        return "", "\n".join([*trace.unsettled_lines(), *trace.waiting_lines()])
     name = trace.property.replace("_", " ")
     violation = display_violation(trace.violation)
     shown = trace.displayed_violation or violation
@@ -226,7 +236,7 @@ def change_lines(step: TraceStep, presenter: NodePresenter) -> list[str]:
     for name in before:
         if name in histories:
             changes += note_changes(name, step, histories[name])
-        else:
+        elif before[name] is not after[name]:
             changes += slot_differences(name, before[name], after[name])
     if step.error is None:
         changes += presenter.runtime_changes(step)

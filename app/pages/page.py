@@ -202,7 +202,8 @@ def step_items(view: TraceView) -> Iterator[str]:
         fold = folds.get(index)
         if fold is not None and index == fold.rows[0]:
             summary = f"<b>…</b><span><em>{escape(fold.text)}</em></span>"
-            yield f'<li class="folded"><button data-fold="{index}">{summary}</button></li>'
+            button = f'<button data-fold="{index}" title="{escape(fold.text)}">{summary}</button>'
+            yield f'<li class="folded">{button}</li>'
         item = "<li>" if fold is None else '<li class="unfolded">'
         yield f'{item}<button data-step="{index}" title="{title}">{markup}</button></li>'
 

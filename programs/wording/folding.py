@@ -198,7 +198,7 @@ def folded(
         run, texts = zip(*group, strict=True)
         if fold:
             yield from [()] * (len(run) - 1)
-            yield [f"   …  {fold.text}" if isinstance(fold, Fold) else summary(run)]
+            yield fold.lines() if isinstance(fold, Fold) else [summary(run)]
         else:
             yield from texts
 

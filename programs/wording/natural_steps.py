@@ -19,7 +19,7 @@ from itertools import groupby
 from roamcheck.checker.core.presenter.tcp_text import step_end
 from roamcheck.checker.core.support.text import plural
 from roamcheck.checker.core.traces.elapsed import format_seconds, is_tick
-from roamcheck.checker.core.traces.trace import Fold, Trace, TraceStep
+from roamcheck.checker.core.traces.trace import Fold, Trace, TraceStep, numbers_of
 from roamcheck.checker.core.wording.changes import slot_differences
 from roamcheck.nodes.interface import NodeState
 from roamcheck.nodes.values.identity import identity
@@ -50,11 +50,6 @@ def natural_folds(trace: Trace) -> list[Fold]:
         if owner is not None and len(run := [*group]) >= MIN_FOLD:
             folds.append(Fold(numbers_of(run), jobs_text(run)))
     return sorted(folds, key=lambda fold: fold.steps.start)
-
-
-def numbers_of(run: Sequence[TraceStep]) -> range:
-    """Return the numbers of consecutive steps, of which the first may stand for several ticks."""
-    return range(run[0].number - run[0].count + 1, run[-1].number + 1)
 
 
 def idle_rounds(trace: Trace) -> Iterator[Fold]:

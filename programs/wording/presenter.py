@@ -23,7 +23,7 @@ from roamcheck.checker.core.support.collector import gc_disabled
 from roamcheck.checker.core.traces.connection_events import End
 from roamcheck.checker.core.traces.connection_names import ConnectionNames
 from roamcheck.checker.core.traces.links import LinkSlots
-from roamcheck.checker.core.traces.trace import Fold, Trace, TraceStep, note_lines
+from roamcheck.checker.core.traces.trace import UNFOLDING, Fold, Trace, TraceStep, note_lines
 from roamcheck.checker.core.verdicts.deviation import DeviationText
 from roamcheck.checker.core.verdicts.failures import INDENT, Cause
 from roamcheck.checker.core.wording.changes import NodeWording, SlotChange, SourceLine
@@ -267,7 +267,7 @@ class ProgramPresenter(NodePresenter):
             rounds = [*idle_rounds(trace)]
             short = [*CompactSteps(trace).lines(steps, rounds)]
             text = super().join(trace, [*folded(trace, short, rounds)])
-        return "\n".join([text, *note_lines("roamcheck replay --to steps shows each step in full")])
+        return "\n".join([text, *note_lines(UNFOLDING)])
 
     @contextmanager
     def rerunning_trace(self) -> Iterator[None]:
@@ -279,6 +279,11 @@ class ProgramPresenter(NodePresenter):
     def deviation_texts(self, trace: Trace) -> Sequence[DeviationText]:
         with self.rerunning_trace():
             return [*deviation_texts(trace)]
+
+    @override
+    def has_rounds(self, trace: Trace) -> bool:
+        """A program's news may be in a local variable, so `natural_steps.py` has stricter rules."""
+        return False
 
     @override
     def natural_folds(self, trace: Trace) -> Sequence[Fold]:

@@ -124,7 +124,7 @@ def timer_changes(step: TraceStep) -> Iterator[SlotChange]:
     if is_tick(step.step):
         return
     for spec, old, new in zip(step.model.layout.slots, *step.displayed_states, strict=True):
-        if isinstance(old, NodeState) and isinstance(new, NodeState):
+        if old is not new and isinstance(old, NodeState) and isinstance(new, NodeState):
             before, after = timer_deadlines(step.model, old), timer_deadlines(step.model, new)
             # The timer that fires disappears too, but is not cancelled.
             fired = step.consumed if step.action == "timeout" else None

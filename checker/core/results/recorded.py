@@ -192,7 +192,9 @@ def replay_steps(
         if index is None:
             raise mismatch(f"the model has no step {recorded}")
         step = execute_step(presenter, model, recorded.number, index, state)
-        if not is_recorded(recording, step):  # an old label may stand for several steps
+        matches = isinstance(step, TraceStep) and recording.has_state(step.number, step.after)
+        # An old label may stand for several steps.
+        if not matches and not is_recorded(recording, step):
             others = [
                 execute_step(presenter, model, recorded.number, other, state)
                 for other in recording.steps_with_legacy_label(model, recorded)
@@ -209,7 +211,7 @@ def replay_steps(
             raise mismatch(f"{recorded} raises {summarize(step.error)}")
         if not recording.has_message(step):
             raise mismatch(f"{recorded} consumes a different message from the recorded one")
-        if not corrections and not recording.has_state(recorded.number, step.after):
+        if not (matches or corrections or recording.has_state(recorded.number, step.after)):
             if should_raise and step.error is None:
                 raise mismatch(f"{recorded} no longer raises an exception")
             if (correction := recording.correction(step)) is None:

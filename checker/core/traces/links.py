@@ -55,7 +55,8 @@ class LinkSlots:
     def of(model: Model) -> LinkSlots:
         """Return the link slots of a model, cached by its slot labels and node names."""
         labels = tuple(spec.name for spec in model.layout.slots)
-        values = zip(labels, model.initial_states[0], strict=True)
+        slots = zip(labels, model.initial_states[0], strict=True)
+        values = (slot for slot in slots if type(slot[1]) not in (tuple, bool))  # few, so quicker
         nodes = (n for n, v in values if isinstance(v, NodeState) or is_published_node(v))
         return _cached_slots(labels, tuple(nodes))
 

@@ -45,6 +45,16 @@ def reason_lines(
     return []
 
 
+def returned_message(
+    model: Model, prop: Property, violation: Violation, states: Sequence[State], loop: int | None
+) -> str:
+    """Return the text that the property returns in place of False, if it does."""
+    for predicate, state in false_predicates(model, prop, violation, states, loop):
+        found = ReferenceSpace(model).evaluate(predicate, state)
+        return found.conjunct if found and found.describes_failure else ""
+    return ""
+
+
 def false_predicates(
     model: Model, prop: Property, violation: Violation, states: Sequence[State], loop: int | None
 ) -> Iterator[tuple[Predicate, State]]:

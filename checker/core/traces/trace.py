@@ -15,7 +15,7 @@ from dataclasses import field, replace
 from functools import partial
 from pathlib import Path
 from textwrap import wrap
-from typing import TYPE_CHECKING, Any, NamedTuple, Protocol
+from typing import TYPE_CHECKING, Any, NamedTuple, Protocol, TypeVar
 
 from roamcheck.checker.core.storage.filenames import TraceFiles
 from roamcheck.checker.core.storage.files import write_text
@@ -34,7 +34,7 @@ from roamcheck.checker.core.wording.published import message_data, message_kind
 from roamcheck.checker.core.wording.readable import fold, readable
 from roamcheck.model.compiler.durations import model_tick
 from roamcheck.model.compiler.execution import Event
-from roamcheck.model.interface import Model, PropertyKind, State, Step, Value
+from roamcheck.model.interface import Model, Property, PropertyKind, State, Step, Value
 from roamcheck.model.network import TERMINATES
 from roamcheck.model.text import stable_str
 from roamcheck.nodes.errors import HandlerError, ModelError
@@ -55,12 +55,14 @@ if TYPE_CHECKING:
     from .connection_names import ConnectionNames
     from .tracking import Decoded, TrackedMessage
 
+T = TypeVar("T")
+
 # Why a lasso violates these kinds of property. The stored violation says only that it is infinite.
 CYCLE_FAILURES = {
     PropertyKind.EVENTUALLY_ALWAYS: "it is false",
     PropertyKind.LEADS_TO: "the goal is never reached",
 }
-
+UNFOLDING = "roamcheck replay --to steps shows each step in full"
 
 SUSPECTED_KINDS = {*CYCLE_FAILURES, PropertyKind.TERMINATION}
 HANGS = {
@@ -82,6 +84,21 @@ def note_lines(note: str) -> list[str]:
         break_long_words=False,
         break_on_hyphens=False,
     )
+
+
+def remembering(describe: Callable[[Any], T]) -> Callable[[Any], T]:
+    """Describe each object once: a step leaves most slots as they are.
+
+    Equality would not do, since 1 equals True.
+    """
+    known: dict[int, tuple[Any, T]] = {}  # with the object, whose address must stay taken
+
+    def described(value: Any) -> T:
+        if id(value) not in known:
+            known[id(value)] = value, describe(value)
+        return known[id(value)][1]
+
+    return described
 
 
 def live_node(node: Any) -> Any:
@@ -489,6 +506,8 @@ class Trace:
         with self.system.imports():
             values = self.readable_values(shown)
             is_lasso = self.loop_start is not None
+            is_late = prop and prop.deadline is not None and not shown.describes_failure
+            repeats_name = text.replace(" ", "_") == self.property  # the text would add nothing
             if (
                 prop
                 and prop.kind in CYCLE_FAILURES
@@ -504,7 +523,11 @@ class Trace:
                     if is_lasso
                     else f"{text}, and {failure}"
                 )
-            elif names and text.replace(" ", "_") == self.property:  # the text would add nothing
+                if is_lasso and (message := self.message_in_cycle(prop)):
+                    text += f": {message}"
+                if is_lasso and self.has_plain_clock:
+                    values = ()  # the cycle's first steps, which are the same in any round
+            elif names and (is_late or repeats_name):
                 text = f"it is false{for_nodes(names)}"
             elif not (
                 self.is_witness or self.violation.describes_failure or self.property == NO_EXCEPTION
@@ -513,6 +536,44 @@ class Trace:
         if cause := self.exit_cause:
             text += f", after {cause.summary}"
         return Violation(text, values)
+
+    @builtins.property
+    def has_plain_clock(self) -> bool:
+        """Whether its nodes are no programs, and their time skips ahead, as in a timed hunt."""
+        return self.system.learned.has_common_clock and self.system.presenter.has_rounds(self)
+
+    def message_in_cycle(self, prop: Property) -> str:
+        """Return the text that a user's property returns in the cycle, which files do not store."""
+        if self.violation is None or self.model.is_scenario:
+            return ""
+        from .reasons import returned_message
+
+        trace = self.unfolded
+        return returned_message(self.model, prop, self.violation, trace.vectors, trace.loop_start)
+
+    def unsettled_lines(self) -> list[str]:
+        """Return what is still false at the end of a run that violates nothing, as a suspicion."""
+        if self.time is None or not self.has_plain_clock:
+            return []
+        from .spaces import ReferenceSpace
+
+        space = ReferenceSpace(self.model)
+        lines = []
+        for prop in self.model.properties:
+            if prop.kind is not PropertyKind.EVENTUALLY_ALWAYS:
+                continue
+            violations = []
+            with suppress(ModelError), self.system.imports():
+                violations = space.failing(prop, self.vectors[-1])
+            for violation in violations[:1]:
+                nodes = self.system.presenter.nodes(self.model, self.vectors[-1])
+                names = [name for name, _ in violation.values if name in nodes]
+                line = f"{prop.name} is false{for_nodes(names)} at t = {format_seconds(self.time)}"
+                if violation.describes_failure:
+                    line += f": {violation.conjunct}"
+                reasons = replace(self, property=prop.name, violation=violation).reason_lines()
+                lines += [line, *(f"     {reason}" for reason in reasons)]
+        return lines
 
     def readable_values(self, violation: Violation) -> tuple[tuple[str, str], ...]:
         """Return the violation's values, with the readable text of each that is a node."""
@@ -572,7 +633,7 @@ class Trace:
     def conclusion(self) -> list[str]:
         """Return the lines that state the violation, with its values or traceback."""
         if (violation := self.displayed_violation) is None:
-            return [f"   {line}" for line in self.waiting_lines()]
+            return [f"   {line}" for line in (*self.unsettled_lines(), *self.waiting_lines())]
         error = self.steps[-1].error if self.steps else None
         first, *rest = violation.conjunct.rstrip("\n").split("\n")
         return [
@@ -639,11 +700,20 @@ class TraceSource(Protocol):
     def stored_name(self, name: str) -> str: ...
 
 
+def numbers_of(run: Sequence[TraceStep]) -> range:
+    """Return the numbers of consecutive steps, of which the first may stand for several ticks."""
+    return range(run[0].number - run[0].count + 1, run[-1].number + 1)
+
+
 class Fold(NamedTuple):
     """Consecutive steps that are shown as one line."""
 
     steps: range  # their numbers
     text: str
+    changes: tuple[str, ...] = ()  # what they do in all
+
+    def lines(self) -> list[str]:
+        return [f"   …  {self.text}", *(INDENT + change for change in self.changes)]
 
 
 class Presenter(ABC):
@@ -698,8 +768,12 @@ class Presenter(ABC):
         """Return a sentence for each of `trace.deviations` that its steps reach."""
         return ()
 
+    def has_rounds(self, trace: Trace) -> bool:
+        """Return whether the trace is one of plain nodes on a clock, as `news.py` requires."""
+        return False
+
     def natural_folds(self, trace: Trace) -> Sequence[Fold]:
-        """Return the runs of steps that a reader of a trace with deviations can skip."""
+        """Return the runs of steps that the reader of a page can skip."""
         return ()
 
     def advised_deviations(self, trace: Trace) -> int | None:

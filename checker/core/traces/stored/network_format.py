@@ -14,7 +14,7 @@ from __future__ import annotations
 
 import json
 import sys
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from dataclasses import is_dataclass
 from enum import Enum
 from functools import partial
@@ -25,7 +25,7 @@ from roamcheck import __version__
 from roamcheck.checker.core.storage import jsonlines
 from roamcheck.checker.core.support.hash_seed import RANDOM, sample_hash
 from roamcheck.checker.core.traces.links import LinkSlots
-from roamcheck.checker.core.traces.trace import Trace
+from roamcheck.checker.core.traces.trace import Trace, remembering
 from roamcheck.model.compiler.layout import without_origin
 from roamcheck.model.formats import NETWORK_TRACE, NETWORK_TRACE_1, NETWORK_TRACE_2
 from roamcheck.model.interface import Model, State
@@ -37,6 +37,8 @@ from roamcheck.nodes.violation import Violation
 if TYPE_CHECKING:
     from roamcheck.checker.core.verdicts.deviation import Deviation
 
+SlotText = Callable[[Any], str]
+
 PYTHON = f"{sys.version_info.major}.{sys.version_info.minor}"
 VERSION_2_KEYS = frozenset({"lanes", "clocks", "horizon_ticks"})
 
@@ -45,9 +47,9 @@ def short_hash(data: bytes) -> str:
     return sha256(data).hexdigest()[:16]
 
 
-def state_digest(state: State) -> str:
+def state_digest(state: State, slot_text: SlotText | None = None) -> str:
     """Return the hash that identifies a state in trace files. It ignores a NamedTuple's class."""
-    return short_hash(stored_text(without_origin(state)).encode())
+    return short_hash(digest_text(without_origin(state), slot_text or stored_text).encode())
 
 
 def stored_text(value: Any) -> str:
@@ -64,10 +66,12 @@ def exact_digest(state: State) -> str:
     return short_hash(canonical(without_origin(state)))
 
 
-def portable_digest(state: State, sorts_classes: bool = True) -> str:
+def portable_digest(
+    state: State, sorts_classes: bool = True, slot_text: SlotText | None = None
+) -> str:
     """Return a coarser digest of the state, which is the same in every version of Python."""
     # An unordered channel is sorted by exact digests, so the order within a slot is left out.
-    text = partial(portable_text, sorts_classes=sorts_classes)
+    text = slot_text or partial(portable_text, sorts_classes=sorts_classes)
     slots = [
         sorted(map(text, value)) if type(value) is tuple else text(value)
         for value in without_origin(state)
@@ -104,6 +108,8 @@ def dumps(trace: Trace, inputs: Mapping[str, Any]) -> str:
     if not is_exact and inputs.get("hash_seed") == RANDOM:
         inputs = {**inputs, "sample_hash": sample_hash()}
     exact_format = NETWORK_TRACE_1 if VERSION_2_KEYS.isdisjoint(inputs) else NETWORK_TRACE_2
+    stored = remembering(stored_text)
+    portable = remembering(partial(portable_text, sorts_classes=True))
     header = {
         "format": exact_format if is_exact else NETWORK_TRACE,
         **inputs,
@@ -118,7 +124,7 @@ def dumps(trace: Trace, inputs: Mapping[str, Any]) -> str:
         "digest": state_digest(trace.vectors[0]),
         "exact_digests": [*map(exact_digest, trace.vectors)] if is_exact else [],
         "python": PYTHON,
-        "portable_digests": [*map(portable_digest, trace.vectors)],
+        "portable_digests": [portable_digest(state, slot_text=portable) for state in trace.vectors],
     }
     if trace.deviations is not None:
         header["deviations"] = [*map(deviation_record, trace.deviations)]
@@ -127,7 +133,7 @@ def dumps(trace: Trace, inputs: Mapping[str, Any]) -> str:
             "do": step.action,
             **step.arguments,
             **({"ticks": len(step.ticks)} if step.ticks else {}),
-            "digest": state_digest(step.after),
+            "digest": state_digest(step.after, stored),
         }
         for step in trace.steps
     ]

@@ -1,0 +1,122 @@
+"""Fold the periodic rounds of plain nodes on a clock, for the terminal and for pages.
+
+`traces/news.py` chooses the steps that stay. A fold still says what its steps have changed in all,
+so a reader can follow each node's state through the whole trace.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterator, Sequence
+from itertools import groupby
+
+from roamcheck.checker.core.support.text import plural
+from roamcheck.checker.core.traces.elapsed import format_seconds, is_tick
+from roamcheck.checker.core.traces.links import LinkSlots
+from roamcheck.checker.core.traces.news import ROUTINE_ACTIONS, News, find_news, grouped
+from roamcheck.checker.core.traces.reasons import packed
+from roamcheck.checker.core.traces.trace import Fold, Trace, TraceStep, numbers_of
+from roamcheck.checker.core.verdicts.failures import INDENT
+from roamcheck.checker.core.wording.changes import SlotChange, slot_differences
+from roamcheck.checker.core.wording.paths import diff_paths
+from roamcheck.checker.core.wording.readable import running_timers
+from roamcheck.nodes.interface import NodeState
+from roamcheck.nodes.snapshot import Snapshot
+
+# So many steps, apart from ticks, are quickly read. A trace with no more routine is shown whole. So
+# is such a cycle, in which the lack of news is the failure.
+FEW_STEPS = 10
+MAX_CHANGES = 6  # of one node in a fold; a dict may gain a key in every round
+
+
+def round_folds(trace: Trace) -> list[Fold]:
+    """Return a fold for each run of steps without news. None crosses the start of the cycle."""
+    if len(without_ticks(trace.steps)) <= FEW_STEPS:
+        return []
+    news = find_news(trace)
+    kept = {*news.steps}
+    if trace.loop_start is None:
+        kept.add(trace.length)
+    elif len(cycle := without_ticks(trace.steps[trace.loop_start :])) <= FEW_STEPS:
+        kept.update(step.number for step in cycle)
+    steps = trace.merged_steps
+    cycle_row = trace.cycle_row or 0
+    runs = []
+    for part in (steps[:cycle_row], steps[cycle_row:]):
+        for is_kept, group in groupby(part, lambda step: step.count > 0 and step.number in kept):
+            if not is_kept and without_ticks(run := [*group]):
+                runs.append(run)
+    if sum(len(without_ticks(run)) for run in runs) <= FEW_STEPS:
+        return []
+    return [
+        Fold(numbers_of(run), summary(run), tuple(packed([*net_changes(run, news)], "; ")))
+        for run in runs
+    ]
+
+
+def without_ticks(steps: Sequence[TraceStep]) -> list[TraceStep]:
+    return [step for step in steps if not is_tick(step.step)]
+
+
+def time_after(step: TraceStep) -> str:
+    assert step.time is not None
+    return f"t = {format_seconds(step.time)}"
+
+
+def summary(run: Sequence[TraceStep]) -> str:
+    """Say "no news until t = 18.1 s: 9 timeouts, 12 messages"."""
+    counts = Counter(step.action for step in run)
+    parts = (plural(counts[key], noun) for key, noun in ROUTINE_ACTIONS.items() if counts[key])
+    return f"no news until {time_after(run[-1])}: {', '.join(parts)}"
+
+
+def net_changes(run: Sequence[TraceStep], news: News) -> Iterator[str]:
+    """Yield how far each node has counted, and which of its changes have recurred."""
+    numbers = numbers_of(run)
+    recurring = [change.place for change in news.recurring if change.step in numbers]
+    for spec, old, new in zip(run[0].model.layout.slots, run[0].before, run[-1].after, strict=True):
+        if not isinstance(old, NodeState):
+            continue
+        if texts := [each.description for each in slot_differences(spec.name, old, new)]:
+            if len(texts) > MAX_CHANGES:
+                texts[MAX_CHANGES - 1 :] = [f"and {len(texts) - MAX_CHANGES + 1} more"]
+            yield f"{spec.name}: {', '.join(texts)}"
+        if paths := dict.fromkeys(place.path for place in recurring if place.owner == spec.name):
+            yield f"{spec.name}: repeats its earlier changes of {', '.join(paths)}"
+
+
+def folded_lines(trace: Trace, folds: Sequence[Fold]) -> Iterator[list[str]]:
+    """Yield the lines of each of `trace.merged_steps`. Each step has its time, so ticks go."""
+    fold_of = {number: fold for fold in folds for number in fold.steps}
+    for step in trace.merged_steps:
+        fold = fold_of.get(step.number)
+        if fold is not None:
+            yield fold.lines() if step.count and step.number == fold.steps[-1] else []
+        elif not is_tick(step.step):
+            changes = (INDENT + line for line in change_lines(step))
+            yield [f"{step.label:>4}  {step} ({time_after(step)})", *changes]
+        else:
+            yield [f"{step.label:>4}  {step}"] if step.number == trace.length else []
+
+
+def change_lines(step: TraceStep) -> Iterator[str]:
+    """Yield a step's changes, with one line for a broadcast and one for a timer."""
+    slots = step.model.layout.slots
+    channels = {slots[slot].name for slot in LinkSlots.of(step.model).channels}
+    redundant = [*timer_switches(step)]
+    changes = [change for change in step.displayed_changes if change not in redundant]
+    yield from (str(change) for change in changes if change.slot not in channels)
+    by_channel = grouped((c for c in changes if c.slot in channels), lambda change: change.slot)
+    for alike in grouped(by_channel, lambda sends: tuple(send.description for send in sends)):
+        names = ", ".join(sends[0].slot for sends in alike)
+        yield from (f"{names}: {send.description}" for send in alike[0])
+
+
+def timer_switches(step: TraceStep) -> Iterator[SlotChange]:
+    """Yield that timers start or stop, which the lines on their deadlines say too."""
+    before, after = (step.presenter.nodes(step.model, s) for s in (step.before, step.after))
+    for name, node in before.items():
+        if isinstance(node, Snapshot) and node is not after[name]:
+            old, new = running_timers(node), running_timers(after[name])
+            if old != new:
+                yield from (SlotChange(name, text) for text in diff_paths(old, new))

@@ -14,7 +14,7 @@ from dataclasses import replace
 from functools import cached_property
 from typing import NamedTuple
 
-from roamcheck.checker.core.traces.deadlines import LATENESS
+from roamcheck.checker.core.traces.elapsed import LATENESS
 from roamcheck.checker.core.traces.links import LinkSlots
 from roamcheck.checker.core.traces.trace import Fold, Trace, TraceStep
 from roamcheck.checker.core.traces.tracking import TrackedMessage, consume_message

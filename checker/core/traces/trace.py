@@ -563,7 +563,7 @@ class Trace:
             if prop.kind is not PropertyKind.EVENTUALLY_ALWAYS:
                 continue
             violations = []
-            with suppress(ModelError), self.system.imports():
+            with suppress(Exception), self.system.imports():  # the trace must print in any case
                 violations = space.failing(prop, self.vectors[-1])
             for violation in violations[:1]:
                 nodes = self.system.presenter.nodes(self.model, self.vectors[-1])

@@ -112,8 +112,9 @@ def lasting_lapse(system: NetworkSystem, model: Model, run: FastRun, name: str) 
             rounded = round(seconds) if seconds >= 10 else seconds
             steps = enumerate(trace.steps[:length], 1)
             return Suspected(
-                f"still false {format_seconds(rounded)} after the last disturbance ({violations[0].conjunct});"
-                " to make that a violation, set converges_within=SECONDS",
+                f"still false {format_seconds(rounded)} after the last disturbance"
+                f" ({violations[0].conjunct}); to make that a violation, set"
+                " converges_within=SECONDS",
                 initial=execution.initial,
                 steps=execution.steps[:length],
                 calm_start=max((k for k, each in steps if is_disturbance(each.step)), default=0),

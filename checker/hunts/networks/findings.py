@@ -22,7 +22,6 @@ from roamcheck.nodes.errors import ModelError, RoamcheckError
 from roamcheck.nodes.guards.purity import Guards
 
 from .confirmation import confirm_run, trace_of_beginning
-from .graphs import draw_graph
 from .hunt import GRAPH, NetworkHunt
 from .hunter import FastHunter
 from .long_runs import FEW_NODES_SIZES, LONGEST_RUN_SIZES, MOST_ROUNDS, has_few_nodes, rounds_of
@@ -37,9 +36,6 @@ GraphRun: TypeAlias = FastRun | SearchedRun
 SHRUNK_PER_KIND = 2  # fewer than for a scenario, since each takes seconds
 SMALLEST_NODES = range(3, 7)  # the smallest graphs: up to the hunt's least size, within these
 SEARCHED_SHARE = 1 / 16  # of those; a search costs as much as a hundred runs
-# A least size up to this is what the protocol needs, as for a quorum, and shrinking keeps it.
-# A greater one only asks for large runs.
-MAX_REQUIRED_NODES = 5
 MOVE_LIMIT = "at_most"
 
 
@@ -115,7 +111,7 @@ class GraphHunter(SeedHunter[GraphRun, GraphFinding]):
     def run_among(self, sizes: range, seed: int) -> GraphRun:
         rng = Random(seed)
         rounds = rounds_of(seed)
-        graph = draw_graph(sizes, rng)
+        graph = self.hunt.draw(sizes, rng)
         is_searched = len(graph) in self.smallest and rng.random() < SEARCHED_SHARE
         if not is_searched and self.fast.launcher.obstacle is None:
             try:
@@ -136,8 +132,7 @@ class GraphHunter(SeedHunter[GraphRun, GraphFinding]):
         return [name for name in self.property_names if name not in judged]
 
     def shrink(self, run: GraphRun) -> GraphRun:
-        nodes = self.hunt.nodes
-        sizes = nodes if nodes[0] <= MAX_REQUIRED_NODES else range(2, nodes.stop)
+        sizes = self.hunt.shrunk_sizes()
         if isinstance(run, SearchedRun):
             return shrink_by_searches(self.hunt, run, sizes)
         if not self.is_hurried or self.shrinker is None or self.shrinker.original != run:

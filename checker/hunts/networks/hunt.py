@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from contextlib import nullcontext
 from dataclasses import dataclass, field, replace
+from random import Random
 from typing import Any
 
 from roamcheck.checker.core.loading.factories import build_network
@@ -13,9 +14,13 @@ from roamcheck.checker.core.networks.loading import NetworkFactory
 from roamcheck.checker.core.networks.system import NetworkSystem
 from roamcheck.model.network import Network
 
+from .graphs import draw_graph
 from .runs import Graph
 
 GRAPH = "graph"  # the parameter
+# A least size up to this is what the protocol needs, as for a quorum, and shrinking keeps it.
+# A greater one only asks for large runs.
+MAX_REQUIRED_NODES = 5
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -30,6 +35,12 @@ class NetworkHunt:
     strategy: str = "hypothesis"
     max_steps: int | None = None
     import_context: Project | None = None  # as in `NetworkSystem`
+
+    def draw(self, sizes: range, rng: Random) -> Graph:
+        return draw_graph(sizes, rng)
+
+    def shrunk_sizes(self) -> range:
+        return self.nodes if self.nodes[0] <= MAX_REQUIRED_NODES else range(2, self.nodes.stop)
 
     def arguments(self, graph: Graph) -> dict[str, object]:
         """The function gets a copy, since it may change or keep its argument."""

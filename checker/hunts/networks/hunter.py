@@ -16,7 +16,6 @@ from roamcheck.nodes.violation import Violation
 
 from .convergence import Patience
 from .driver import UNIFORM, Driver, GraphPlan, UntimedDriver, plan_of
-from .graphs import draw_graph
 from .hunt import NetworkHunt
 from .long_runs import USUAL_ROUNDS
 from .network import Launcher, RunningNetwork
@@ -56,7 +55,7 @@ class FastHunter:
     def run(self, seed: int, sizes: range) -> FastRun:
         """Return a random run on a graph with one of these numbers of nodes."""
         rng = Random(seed)
-        graph = draw_graph(sizes, rng)
+        graph = self.hunt.draw(sizes, rng)
         running = self.try_start(graph, rng)
         return FastRun(graph, ()) if running is None else self.random_run(running, seed, rng)
 

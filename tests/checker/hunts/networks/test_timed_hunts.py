@@ -34,7 +34,7 @@ def coast(graph, lit_at=3, wraps_at=10**9, within=None, lease=None):
 
 
 def hunt(examples=2, max_steps=None, **params):
-    options = {"examples": examples, "max_steps": max_steps, "strategy": "swarm"}
+    options = {"examples": examples, "steps": max_steps, "strategy": "swarm"}
     return roamcheck.hunt(coast, nodes=2, params=params, first=True, strict=True, **options)
 
 

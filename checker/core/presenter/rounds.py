@@ -13,7 +13,7 @@ from itertools import groupby
 from roamcheck.checker.core.support.text import plural
 from roamcheck.checker.core.traces.elapsed import format_seconds, is_tick
 from roamcheck.checker.core.traces.links import LinkSlots
-from roamcheck.checker.core.traces.news import ROUTINE_ACTIONS, News, find_news, grouped
+from roamcheck.checker.core.traces.news import ROUTINE_ACTIONS, News, Place, find_news, grouped
 from roamcheck.checker.core.traces.reasons import packed
 from roamcheck.checker.core.traces.trace import Fold, Trace, TraceStep, numbers_of
 from roamcheck.checker.core.verdicts.failures import INDENT
@@ -48,10 +48,7 @@ def round_folds(trace: Trace) -> list[Fold]:
                 runs.append(run)
     if sum(len(without_ticks(run)) for run in runs) <= FEW_STEPS:
         return []
-    return [
-        Fold(numbers_of(run), summary(run), tuple(packed([*net_changes(run, news)], "; ")))
-        for run in runs
-    ]
+    return [fold_of(run, news) for run in runs]
 
 
 def without_ticks(steps: Sequence[TraceStep]) -> list[TraceStep]:
@@ -63,17 +60,23 @@ def time_after(step: TraceStep) -> str:
     return f"t = {format_seconds(step.time)}"
 
 
-def summary(run: Sequence[TraceStep]) -> str:
-    """Say "no news until t = 18.1 s: 9 timeouts, 12 messages"."""
-    counts = Counter(step.action for step in run)
-    parts = (plural(counts[key], noun) for key, noun in ROUTINE_ACTIONS.items() if counts[key])
-    return f"no news until {time_after(run[-1])}: {', '.join(parts)}"
-
-
-def net_changes(run: Sequence[TraceStep], news: News) -> Iterator[str]:
-    """Yield how far each node has counted, and which of its changes have recurred."""
+def fold_of(run: Sequence[TraceStep], news: News) -> Fold:
     numbers = numbers_of(run)
     recurring = [change.place for change in news.recurring if change.step in numbers]
+    title = "earlier changes recur" if recurring else "no news"
+    changes = packed([*net_changes(run, recurring)], "; ")
+    return Fold(numbers, f"{title} {extent(run)}", tuple(changes))
+
+
+def extent(run: Sequence[TraceStep]) -> str:
+    """Say "until t = 18.1 s: 9 timeouts, 12 messages"."""
+    counts = Counter(step.action for step in run)
+    parts = (plural(counts[key], noun) for key, noun in ROUTINE_ACTIONS.items() if counts[key])
+    return f"until {time_after(run[-1])}: {', '.join(parts)}"
+
+
+def net_changes(run: Sequence[TraceStep], recurring: Sequence[Place]) -> Iterator[str]:
+    """Yield how far each node has counted, and which of its changes have recurred."""
     for spec, old, new in zip(run[0].model.layout.slots, run[0].before, run[-1].after, strict=True):
         if not isinstance(old, NodeState):
             continue
@@ -82,14 +85,14 @@ def net_changes(run: Sequence[TraceStep], news: News) -> Iterator[str]:
                 texts[MAX_CHANGES - 1 :] = [f"and {len(texts) - MAX_CHANGES + 1} more"]
             yield f"{spec.name}: {', '.join(texts)}"
         if paths := dict.fromkeys(place.path for place in recurring if place.owner == spec.name):
-            yield f"{spec.name}: repeats its earlier changes of {', '.join(paths)}"
+            yield f"{spec.name}: changes again in {', '.join(paths)}"
 
 
 def folded_lines(trace: Trace, folds: Sequence[Fold]) -> Iterator[list[str]]:
     """Yield the lines of each of `trace.merged_steps`. Each step has its time, so ticks go."""
-    fold_of = {number: fold for fold in folds for number in fold.steps}
+    by_step = {number: fold for fold in folds for number in fold.steps}
     for step in trace.merged_steps:
-        fold = fold_of.get(step.number)
+        fold = by_step.get(step.number)
         if fold is not None:
             yield fold.lines() if step.count and step.number == fold.steps[-1] else []
         elif not is_tick(step.step):

@@ -122,7 +122,8 @@ def test_a_property_that_raises_on_the_way_does_not_cost_the_trace():
 def test_a_fold_says_what_has_counted_and_what_has_recurred():
     text = str(run(network(lambda n: n % 2 == 0)))
     assert "a: number: 3 → 19" in text
-    assert "b: repeats its earlier changes of value" in text
+    assert "earlier changes recur until t = 19.5 s" in text
+    assert "b: changes again in value" in text
 
 
 def test_the_page_has_the_same_folds_and_every_step_can_be_shown():

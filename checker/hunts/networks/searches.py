@@ -7,11 +7,14 @@ misses a cycle that is fair although it starves one.
 
 from __future__ import annotations
 
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass, replace
 from itertools import count
-from typing import NamedTuple
+from random import Random
+from typing import NamedTuple, TypeVar
 
 from roamcheck.checker.core.results.result import PropertyResult, Result
+from roamcheck.checker.core.support.interrupts import check_interrupt
 from roamcheck.checker.core.support.options import DEFAULT_RUN_LENGTH, SamplingOptions
 from roamcheck.checker.core.verdicts.verdict import Reachable, Violated
 from roamcheck.checker.explorer.sampling.search import search_system
@@ -20,17 +23,24 @@ from roamcheck.nodes.errors import ModelError, ReplayMismatch, UsageError
 from roamcheck.nodes.violation import Violation
 
 from .fair_run import FairRun
+from .graph_edits import contractions, deletions, fewer_links, graph_size, is_drawable
+from .graphs import draw_graph
 from .hunt import NetworkHunt
 from .hunter import generalized
 from .long_runs import USUAL_ROUNDS
 from .runs import Graph
-from .shrinking import shrink_searched
+from .shrinking import SMALL
 from .system import system_for
 
 NODES_PER_SEARCH = 24  # a search has as many runs as make up this, so all sizes take alike
 STEPS_PER_NODE = 40
 LONGER = 10  # how many times longer than the others the fair run may be
 STEPS_PER_ROUND = 4  # for each node: a timeout, and a message to each of a few neighbours
+# `search` scans the whole network in each step, so its budget counts steps times nodes.
+SEARCH_BUDGET = 300_000
+COMPILE_COST = 30  # likewise, for each pair of nodes
+GRAPHS_PER_SIZE = 4  # that are drawn for `search`
+T = TypeVar("T")
 
 
 class SearchOrigin(NamedTuple):
@@ -144,3 +154,41 @@ def shrink_by_searches(hunt: NetworkHunt, run: SearchedRun, sizes: range) -> Sea
         return found if is_alike else None, found.length
 
     return shrink_searched(search, run.graph, run, sizes)[1]
+
+
+def shrink_searched(
+    search: Callable[[Graph], tuple[T | None, int]], graph: Graph, found: T, sizes: range
+) -> tuple[Graph, T]:
+    """Shrink a graph on which `search` has `found` a failure, and return the last such pair.
+
+    This serves networks without a fast path, so no steps carry over. `search` returns an alike
+    failure or None, and the number of steps that it has taken.
+    """
+    best = graph
+    budget = SEARCH_BUDGET
+    tried: list[Graph] = []
+
+    def candidates() -> Iterator[Graph]:
+        for size in range(sizes[0], min(len(best), SMALL + 1)):
+            for seed in range(GRAPHS_PER_SIZE):
+                if budget > SEARCH_BUDGET // 2:
+                    yield draw_graph(range(size, size + 1), Random(seed))
+        previous = None
+        while previous is not best:
+            previous = best
+            for edit in (deletions, contractions, fewer_links):
+                yield from (edited.graph for edited in edit(lambda: best))
+
+    for candidate in candidates():
+        if budget <= 0:
+            break
+        is_smaller = graph_size(candidate) < graph_size(best)
+        if is_smaller and is_drawable(candidate, sizes[0]) and candidate not in tried:
+            check_interrupt()
+            tried.append(candidate)
+            failure, steps = search(candidate)
+            budget -= len(candidate) * (steps + COMPILE_COST * len(candidate))
+            if failure is not None:
+                best = candidate
+                found = failure
+    return best, found

@@ -14,8 +14,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from itertools import count
-from random import Random
-from typing import NamedTuple, Protocol, TypeVar
+from typing import NamedTuple, Protocol
 
 from roamcheck.checker.core.support.interrupts import check_interrupt
 from roamcheck.checker.hunts.sizes import blocks
@@ -27,11 +26,10 @@ from .graph_edits import (
     deletions,
     editable,
     fewer_links,
-    graph_size,
     is_drawable,
     links_of,
 )
-from .graphs import draw_graph, literal
+from .graphs import literal
 from .runs import REST, FastRun, Graph, GraphStep
 
 EDIT_BUDGET = 100_000  # only a failure that needs a large network uses it up
@@ -42,11 +40,6 @@ FINAL_BUDGET = 10_000  # for dropping steps
 NODE_COST = 8  # steps, for building a node and for trying its moves that are not enabled
 SMALL = 8  # nodes. A hunt among these costs less than a few edits of a large run.
 SCHEDULES = 12  # new ones for each small candidate, once nothing else helps
-# `search` scans the whole network in each step, so its budget counts steps times nodes.
-SEARCH_BUDGET = 300_000
-COMPILE_COST = 30  # likewise, for each pair of nodes
-GRAPHS_PER_SIZE = 4  # that are drawn for `search`
-T = TypeVar("T")
 
 
 class Runner(Protocol):
@@ -61,44 +54,6 @@ class Runner(Protocol):
     def improvise(
         self, graph: Graph, steps: Sequence[GraphStep], seed: int, max_steps: int | None
     ) -> FastRun: ...
-
-
-def shrink_searched(
-    search: Callable[[Graph], tuple[T | None, int]], graph: Graph, found: T, sizes: range
-) -> tuple[Graph, T]:
-    """Shrink a graph on which `search` has `found` a failure, and return the last such pair.
-
-    This serves networks without a fast path, so no steps carry over. `search` returns an alike
-    failure or None, and the number of steps that it has taken.
-    """
-    best = graph
-    budget = SEARCH_BUDGET
-    tried: list[Graph] = []
-
-    def candidates() -> Iterator[Graph]:
-        for size in range(sizes[0], min(len(best), SMALL + 1)):
-            for seed in range(GRAPHS_PER_SIZE):
-                if budget > SEARCH_BUDGET // 2:
-                    yield draw_graph(range(size, size + 1), Random(seed))
-        previous = None
-        while previous is not best:
-            previous = best
-            for edit in (deletions, contractions, fewer_links):
-                yield from (edited.graph for edited in edit(lambda: best))
-
-    for candidate in candidates():
-        if budget <= 0:
-            break
-        is_smaller = graph_size(candidate) < graph_size(best)
-        if is_smaller and is_drawable(candidate, sizes[0]) and candidate not in tried:
-            check_interrupt()
-            tried.append(candidate)
-            failure, steps = search(candidate)
-            budget -= len(candidate) * (steps + COMPILE_COST * len(candidate))
-            if failure is not None:
-                best = candidate
-                found = failure
-    return best, found
 
 
 class Script(NamedTuple):

@@ -7,9 +7,11 @@ import pytest
 
 from roamcheck.checker.hunts.interface import Failure
 from roamcheck.checker.hunts.networks import shrinking
+from roamcheck.checker.hunts.networks.graph_edits import graph_size
 from roamcheck.checker.hunts.networks.graphs import draw_graph, literal, node_names
 from roamcheck.checker.hunts.networks.runs import FastRun, GraphStep
-from roamcheck.checker.hunts.networks.shrinking import Shrinker, graph_size, shrink_searched
+from roamcheck.checker.hunts.networks.searches import shrink_searched
+from roamcheck.checker.hunts.networks.shrinking import Shrinker
 from roamcheck.nodes.violation import Violation
 
 FAILURE = Failure("safe", Violation("broken"))

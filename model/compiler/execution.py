@@ -46,12 +46,10 @@ class Outcome(NamedTuple):
 class StepExecution:
     """A step in progress: the current values of the slots it reads, and its pending appends."""
 
-    copied: type[dict[SlotName, Any]] = dict  # the class of `values`
-
     def __init__(self, layout: NodeLayout, values: Mapping[SlotName, Any]) -> None:
         """Begin a step on a copy of `values`, the slots that it reads, by name."""
         self.layout = layout
-        self.values = self.copied(values)
+        self.values = layout.copy_values(values)
         self.source = values  # as the step found them
         self.appended: dict[SlotName, list[Any]] = {}
         self.events: list[Event] = []

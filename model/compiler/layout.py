@@ -114,6 +114,7 @@ class NodeLayout(ABC):
         }
         # Every step reads these, and Python 3.11 is slow to read a default from the class.
         self.wraps_nodes = type(self).wrap_node is not NodeLayout.wrap_node
+        self.copy_values: type[dict[SlotName, Any]] = dict
         self.step_checks: Any = None  # a `StepChecks`, if the model has step properties
         # Only an exhaustive check of a network sets these two, to report what it never reached.
         self.recorder: Recorder | None = None

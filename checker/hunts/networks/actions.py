@@ -6,19 +6,37 @@ from collections.abc import Iterable
 from functools import partial
 from typing import Any
 
-from roamcheck.checker.core.live.sparse import NO_ACCESSES, SparseAction, SparseLayout
-from roamcheck.model.compiler.budget import BudgetCost
+from roamcheck.checker.core.live.sparse import SparseAction, SparseLayout
+from roamcheck.checker.core.live.sparse_slots import SparseCuts, SparsePartitions, SparseState
+from roamcheck.model.compiler.budget import RENEW, BudgetCost
+from roamcheck.model.compiler.execution import Outcome
 from roamcheck.model.compiler.faults.changes import change_steps, move_input_slot
 from roamcheck.model.compiler.faults.crashes import Crashes
 from roamcheck.model.compiler.faults.disconnects import Disconnects
 from roamcheck.model.compiler.faults.losses import lose
-from roamcheck.model.compiler.layout import HALF_OPEN
+from roamcheck.model.compiler.faults.partitions import STATUS
+from roamcheck.model.compiler.faults.renewal import Renewal
+from roamcheck.model.compiler.faults.tcp import Tcp
+from roamcheck.model.compiler.layout import HALF_OPEN, LANE, has_tag
 from roamcheck.model.compiler.moves import action_steps, move_label, move_outcomes
 from roamcheck.model.compiler.timers import UntimedTimeouts, expire
 from roamcheck.model.compiler.validation import flatten_moves, require_node
 from roamcheck.model.interface import StepKind
-from roamcheck.model.network import Crash, Inject, LinkDown, LinkUp, Restart, Walk, is_bare
+from roamcheck.model.network import (
+    Crash,
+    Heal,
+    Inject,
+    LinkDown,
+    LinkUp,
+    Partition,
+    Restart,
+    Walk,
+    is_bare,
+)
 from roamcheck.model.text import stable_str
+from roamcheck.nodes.recording import BY_BUDGET, BY_MOVE
+
+from .runs import DYING, ONE_WAY
 
 # A `GraphStep` without its choices. It is a plain tuple, since a network may list thousands.
 Key = tuple[str, tuple[str, ...], str]
@@ -29,7 +47,7 @@ MOVE_MAKERS: dict[str, Any] = {
     "crash": Crash,
     "restart": Restart,
 }
-SERVING_ACTIONS = {"back": "return", HALF_OPEN: "notice"}  # by the tag of a pending slot
+SERVING_ACTIONS = {"back": "return", HALF_OPEN: "notice", "wish": "relink", "opening": "learn"}
 
 
 def key_of(move: Any) -> Key:
@@ -44,17 +62,22 @@ def key_of(move: Any) -> Key:
         return "inject", (move.to,), stable_str(move.message)
     if isinstance(move, Crash | Restart):
         return "crash" if isinstance(move, Crash) else "restart", (move.who,), ""
+    if isinstance(move, Partition | Heal):
+        return "heal" if isinstance(move, Heal) else "block", (), ""
     flatten_moves([move])  # it refuses what is no move
     return "call", (), move_label(move)[0]
 
 
 def key_serving(slot: tuple[str, ...]) -> Key:
-    """Return the step that does the work in a pending slot."""
+    """Return the step that does the work in a pending slot, or in an entry of `pending_work`."""
     if len(slot) == 2:
         return "deliver", slot, ""
-    return (
-        ("relink", slot[1:2], "") if slot[0] == "wish" else (SERVING_ACTIONS[slot[0]], slot[1:], "")
-    )
+    detail = slot[1] if len(slot) == 4 else ""
+    return SERVING_ACTIONS.get(slot[0], slot[0]), tuple(filter(None, slot[-2:])), detail
+
+
+def is_connected(state: SparseState, u: str, v: str) -> bool:
+    return ("live", u, v) in state or ("live", v, u) in state
 
 
 class Actions(dict[Key, list[SparseAction]]):
@@ -63,19 +86,49 @@ class Actions(dict[Key, list[SparseAction]]):
     def __init__(self, layout: SparseLayout) -> None:
         self.layout = layout
         net = layout.net
-        self.once = [*map(key_of, layout.moves)]  # the entries of `moves`, by index
+        self.settles = {
+            ("settle", f"{move_label(move)[0]} {number}", "", ""): move
+            for number, move in enumerate(net.settles)
+        }
+        self.blocks: dict[Partition, int] = {}
+        self.once = [*map(self.numbered_key, layout.moves)]  # the entries of `moves`, by index
         self.optional: dict[Key, list[Any]] = {}  # those of `may` that are written out
         bare = []
         for move in net.may:
             if is_bare(move):
                 bare.append(move)
             else:
-                self.optional.setdefault(key_of(move), []).append(move)
+                self.optional.setdefault(self.numbered_key(move), []).append(move)
         self.bare = [action for action, make in MOVE_MAKERS.items() if make in bare]
         self.movable = frozenset(net.movable_nodes() if bare else ())
         named = {name for _, nodes, _ in (*self.once, *self.optional) for name in nodes}
         for name in sorted(named - layout.nodes.keys(), key=str):
             require_node(name, layout.nodes, "a move")
+
+    def numbered_key(self, move: Any) -> Key:
+        """The groups of a Partition differ from graph to graph, but its position does not."""
+        if isinstance(move, Partition):
+            return "block", (), str(self.blocks.setdefault(move, len(self.blocks)))
+        return key_of(move)
+
+    def pending_work(self, state: SparseState) -> list[Any]:
+        """Return the pending slots, and (action, detail, u, v) for work that is not one slot's."""
+        slots = self.layout.pending(state)
+        if self.layout.lanes == 1:
+            return [*slots, *self.settles] if self.settles else slots
+        work = []
+        for slot in slots:
+            if not has_tag(slot, "ended"):
+                work.append(slot)
+                continue
+            for ended in state[slot]:
+                actions = ("read", "end") if ended.messages else ("end",)
+                if ended.number >= 0:  # otherwise its node has yet to learn of it
+                    work += [(action, str(ended.number), *slot[1:]) for action in actions]
+        if state[STATUS] and state[STATUS][1]:
+            blocked = (name[1:] for name in state if has_tag(name, "blocked"))
+            work += [("stall", "", u, v) for u, v in blocked if is_connected(state, u, v)]
+        return work
 
     def __missing__(self, key: Key) -> list[SparseAction]:
         exists = all(name in self.layout.nodes for name in key[1])
@@ -86,6 +139,15 @@ class Actions(dict[Key, list[SparseAction]]):
         layout = self.layout
         factory = layout.factory
         ends: Any = key[1]
+        if key[0].startswith(DYING):
+            whole = self[key[0].removeprefix(DYING), ends, key[2]]
+            twin = partial(layout.fault(SparseCuts).twin_for, ends)
+            return [action._replace(act=twin(action.act)) for action in whole]
+        if key[0] == RENEW:
+            renewed = layout.fault(Renewal).renewed
+            return [SparseAction(lambda slots, _: [Outcome(slots, {})], cost=renewed)]
+        if key[0].startswith(LANE):
+            return layout.fault(Tcp).lane_steps(factory, ends, int(key[0].removeprefix(LANE)))
         match key[0]:
             case "deliver" | "lose" | "repeat" if key[2]:
                 return [each._replace(ordinal=int(key[2])) for each in self[key[0], ends, ""]]
@@ -104,6 +166,21 @@ class Actions(dict[Key, list[SparseAction]]):
             case "timeout":
                 timeouts = UntimedTimeouts(factory, ends[0], layout.on_busy_timer, is_early=False)
                 return [SparseAction(timeouts.act)]
+            case "early" if layout.net.early_timeouts:
+                timeouts = UntimedTimeouts(factory, ends[0], layout.on_busy_timer, is_early=True)
+                return [SparseAction(timeouts.act, layout.budget_cost("early"))]
+            case "learn":
+                return layout.fault(Tcp).learn_steps(factory, ends)
+            case "read" | "end":
+                *reading, noticing = layout.fault(Tcp).ended_steps(factory, ends, int(key[2]))
+                return reading if key[0] == "read" else [noticing]
+            case "stall":
+                a, b = sorted(ends, key=layout.rank.__getitem__)
+                return [SparseAction(partial(layout.fault(Tcp).time_out, a, b))]
+            case "settle" if move := self.settles.get(("settle", key[2], "", "")):
+                return self.move_actions(move, None)
+            case "split" | "mend" if layout.net.partitions:
+                return self.splitting(key)
             case "act":
                 return action_steps(factory, *ends)
             case "lose" if layout.losses.limit(*ends):
@@ -119,6 +196,14 @@ class Actions(dict[Key, list[SparseAction]]):
                 a, b = [name for name in layout.nodes if name in ends]  # in the compiler's order
                 return [SparseAction(partial(layout.fault(Disconnects).disconnect, a, b))]
         return self.moves(key)
+
+    def splitting(self, key: Key) -> list[SparseAction]:
+        side = {*key[1]}
+        everyone = {*self.layout.participants}
+        if key[0] == "split" and not (side and side < everyone):
+            return []
+        move = Partition(side, everyone - side, key[2] == ONE_WAY) if side else Heal()
+        return [SparseAction(self.layout.fault(SparsePartitions).act_of(move, BY_BUDGET))]
 
     def are_participants(self, ends: tuple[str, ...]) -> bool:
         return len({*ends}.intersection(self.layout.participants)) == 2
@@ -147,8 +232,10 @@ class Actions(dict[Key, list[SparseAction]]):
                 input_slot=move_input_slot(layout, move),
                 effect=partial(layout.change_or_guard, move),
                 cost=cost,
-                max_accesses=NO_ACCESSES,
+                max_accesses=([], []),
             )
+        if isinstance(move, Partition | Heal):
+            return [SparseAction(layout.fault(SparsePartitions).act_of(move, BY_MOVE), cost)]
         if isinstance(move, Inject):
             move = Inject(move.to, layout.pack(move.message))
         return [SparseAction(partial(move_outcomes, layout.factory, move), cost)]

@@ -5,6 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 from functools import partial
 
+from roamcheck.checker.core.live.sparse import LANES
 from roamcheck.checker.core.networks.system import NetworkSystem
 from roamcheck.checker.core.results.assembly import make_result
 from roamcheck.checker.core.results.replay import Execution, build_trace, with_violation
@@ -12,6 +13,7 @@ from roamcheck.checker.core.results.result import Result
 from roamcheck.checker.core.system.system import ModelBuilder
 from roamcheck.checker.core.traces.deadlines import is_disturbance
 from roamcheck.checker.core.traces.elapsed import format_seconds
+from roamcheck.checker.core.traces.lassos import has_unmet_premise
 from roamcheck.checker.core.traces.spaces import ReferenceSpace
 from roamcheck.checker.core.traces.trace import Trace
 from roamcheck.checker.core.verdicts.stats import Stats
@@ -24,30 +26,39 @@ from roamcheck.checker.core.verdicts.verdict import (
 )
 from roamcheck.checker.hunts.interface import Failure
 from roamcheck.model.compiler.durations import MICROSECONDS
-from roamcheck.model.interface import Model
+from roamcheck.model.interface import Model, PropertyKind
 from roamcheck.nodes.errors import ReplayMismatch
-from roamcheck.nodes.learned import ANY_DELAYS
+from roamcheck.nodes.learned import ANY_DELAYS, Learned
 
 from .runs import FastRun
 from .translation import executions
 
+DEADLINE_ADVICE = "to make that a violation, set converges_within=SECONDS"
 KEPT_CALM_STEPS = 100  # of a run that does not end
 
 
-def with_clock_of(run: FastRun, system: NetworkSystem) -> NetworkSystem:
-    """On the common clock, a wait skips the idle time, so a trace needs no grid of ticks."""
-    return system if run.timing is None else system.with_learned(ANY_DELAYS)
+def as_hunted(system: NetworkSystem) -> NetworkSystem:
+    """Return the system whose model has the steps of the fast path."""
+    network = system.network
+    learned = system.learned
+    if network.latency is not None:  # a wait skips the idle time, so a trace needs no ticks
+        learned |= ANY_DELAYS
+    if network.transport == "tcp":
+        learned |= LANES
+    if network.order == "any":
+        learned |= Learned(explicit_duplicates=True)
+    return system.with_learned(learned)
 
 
 def confirm_run(system: NetworkSystem, run: FastRun, strategy: str) -> Result:
     """Return a verdict for each of the run's failures. `system` is that of its graph."""
-    builder = with_clock_of(run, system).builder()
+    builder = as_hunted(system).builder()
     return builder.with_model(partial(confirmed, builder, run, strategy))
 
 
 def trace_of_beginning(system: NetworkSystem, run: FastRun, strategy: str) -> Trace:
     """Return the first steps of a run that does not end. Raises ReplayMismatch."""
-    system = with_clock_of(run, system)
+    system = as_hunted(system)
 
     def trace(model: Model) -> Trace:
         moves_end = max((k for k, step in enumerate(run.steps, 1) if step.is_move), default=0)
@@ -106,19 +117,25 @@ def lasting_lapse(system: NetworkSystem, model: Model, run: FastRun, name: str) 
     trace = build_trace(system, model, execution, engine="").unfolded
     prop = next(prop for prop in model.properties if prop.name == name)
     space = ReferenceSpace(model)
-    for length, state in reversed([*enumerate(trace.vectors)]):
-        if violations := space.failing(prop, state):
-            seconds = (timing.end - timing.calm_start) / MICROSECONDS
-            rounded = round(seconds) if seconds >= 10 else seconds
-            steps = enumerate(trace.steps[:length], 1)
-            return Suspected(
-                f"still false {format_seconds(rounded)} after the last disturbance"
-                f" ({violations[0].conjunct}); to make that a violation, set"
-                " converges_within=SECONDS",
-                initial=execution.initial,
-                steps=execution.steps[:length],
-                calm_start=max((k for k, each in steps if is_disturbance(each.step)), default=0),
-                calm_steps=sum(step.time > timing.calm_start for step in run.steps),
-                calm_seconds=seconds,
-            )
-    raise ReplayMismatch(f"{name} holds throughout")
+    states = [*trace.vectors]
+    if prop.kind is PropertyKind.LEADS_TO:
+        if not has_unmet_premise(space, prop, states, len(states) - 1):
+            raise ReplayMismatch(f"{name} awaits no response")
+        details = "(a trigger has had no response)"
+    else:
+        while not (violations := space.failing(prop, states[-1])):
+            states.pop()
+            if not states:
+                raise ReplayMismatch(f"{name} holds throughout")
+        details = f"({violations[0].conjunct}); {DEADLINE_ADVICE}"
+    seconds = (timing.end - timing.calm_start) / MICROSECONDS
+    rounded = format_seconds(round(seconds) if seconds >= 10 else seconds)
+    steps = trace.steps[: len(states) - 1]
+    return Suspected(
+        f"still false {rounded} after the last disturbance {details}",
+        initial=execution.initial,
+        steps=execution.steps[: len(steps)],
+        calm_start=max((k for k, s in enumerate(steps, 1) if is_disturbance(s.step)), default=0),
+        calm_steps=sum(step.time > timing.calm_start for step in run.steps),
+        calm_seconds=seconds,
+    )

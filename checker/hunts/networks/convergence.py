@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import NamedTuple
 
-from roamcheck.checker.core.live.sparse import SparseState
+from roamcheck.checker.core.live.sparse_slots import SparseState
 from roamcheck.checker.hunts.interface import Failure
 
 from .properties import Part, WatchedProperty

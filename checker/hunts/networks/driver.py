@@ -12,18 +12,22 @@ from dataclasses import dataclass, replace
 from random import Random
 from typing import Any, Generic, TypeVar
 
-from roamcheck.checker.core.live.sparse import is_channel
+from roamcheck.checker.core.live.sparse_slots import is_channel
 from roamcheck.checker.hunts.plans import plan_digits
+from roamcheck.model.compiler.budget import RENEW
 from roamcheck.model.network import ALL
 from roamcheck.model.text import stable_str
 
 from .actions import Key, key_serving
-from .running import RunningNetwork
-from .runs import MESSAGE_FAULTS, MOVES, REST, GraphStep
+from .running import Doom, RunningNetwork
+from .runs import DYING, MESSAGE_FAULTS, MOVES, ONE_WAY, REST, GraphStep
 from .untimed import UntimedNetwork
 
 N = TypeVar("N", bound=RunningNetwork)
-ACTIONS = sorted(MOVES - {"recover"})  # fairness brings that about
+# A plan has few digits, so a rare action has the weight of a similar one.
+WEIGHED_AS = {"early": "lose", "split": "cut", "block": "down", "heal": "up", DYING: "fail"}
+ACTIONS = sorted(MOVES - {"recover", "mend", *WEIGHED_AS})  # fairness brings those two about
+MAX_BLOCKED_PAIRS = 1_000  # each is a slot, which every step copies
 WEIGHTS = (1, 1, 1, 1, 0.1, 0.1, 4, 4)
 TABLES = {
     "pace": (0.1, 0.3, 1, 3, 0, 0.03, 0.3, 1),
@@ -75,7 +79,7 @@ class Driver(ABC, Generic[N]):
         self.latest: Key = ("", (), "")
         # The moves that `may` writes out, by action and by their first node.
         self.listed: dict[str, dict[tuple[str, ...], list[Key]]] = {}
-        self.acting = [name for name in self.names if running.layout.has_handler(name, "act")]
+        self.acting = running.layout.nodes_with("act")
 
     @abstractmethod
     def advance(self, pace: float) -> None:
@@ -89,6 +93,18 @@ class Driver(ABC, Generic[N]):
     def improvise(self, steps: Sequence[GraphStep]) -> None:
         """As `follow`, for the moves among the steps. The rest is scheduled anew."""
 
+    def await_renewal(self) -> None:
+        if not self.running.moves_left():
+            self.advance(0)
+
+    def repeat(self, move: GraphStep) -> None:
+        """Make a move of another run. A crash within a handler waits for a step of its node."""
+        if move.action.startswith(DYING):
+            self.running.doom = Doom(move.nodes, move.choices)
+            move = move._replace(action=move.action.removeprefix(DYING))
+        if move.is_move and not self.is_over():
+            self.running.attempt(move[:3], move.choices)
+
     def is_over(self) -> bool:
         return self.running.has_ended or len(self.running.steps) >= self.max_steps
 
@@ -99,13 +115,14 @@ class Driver(ABC, Generic[N]):
             self.listed.setdefault(key[0], {}).setdefault(key[1][:1], []).append(key)
         budgets = self.budgets()
         actions = [action for group in budgets for action in group]
-        weights = [self.plan.weights[action] for action in actions]
+        weights = [self.plan.weights[WEIGHED_AS.get(action, action)] for action in actions]
         total = sum(UNLIMITED_MOVES if limit == ALL else limit for limit in budgets.values())
         count = most = int(min(total, self.max_steps))
         if rng.random() >= self.plan.eagerness:
             count = rng.randint(0, rng.choice((min(3, most), most)))
         for left in range(count + len(running.actions.once), 0, -1):
             self.advance(self.plan.pace if rng.random() < 0.7 else rng.choice((0, 30)))
+            self.await_renewal()
             if self.is_over():
                 return
             due = running.due_moves()
@@ -123,13 +140,18 @@ class Driver(ABC, Generic[N]):
             (*sorted({*self.listed, *self.running.actions.bare}),): layout.net.at_most,
             ("lose",): sum(layout.losses.counters),
             ("repeat",): sum(layout.duplicates.counters),
-            ("fail",): sum(layout.crashes.counters),
+            ("early",): layout.net.early_timeouts,
+            ("split",): layout.net.partitions,
+            ("fail", DYING) if layout.cuts else ("fail",): sum(layout.crashes.counters),
             ("cut",): sum(layout.disconnects.counters),
             ("act",): ALL if self.acting else 0,
         }
         return {actions: count for actions, count in budgets.items() if actions and count}
 
     def move(self, key: Key) -> bool:
+        if key[0] == DYING:
+            self.running.doom = Doom(key[1])
+            return True
         is_taken = self.running.attempt(key)
         if is_taken:
             self.recent += key[1]
@@ -148,7 +170,7 @@ class Driver(ABC, Generic[N]):
             return rng.choice(self.names)
         if (pending := self.running.pending()) and rng.random() < 0.5:
             slot: tuple[str, ...] = rng.choice(pending)
-            return rng.choice([name for name in slot[-2:] if name])
+            return rng.choice([name for name in slot[-2:] if name] or self.names)
         return rng.choice(self.recent[-4:])
 
     def propose(self, action: str) -> Key | None:
@@ -157,7 +179,14 @@ class Driver(ABC, Generic[N]):
         if action in MESSAGE_FAULTS:
             channels = [*filter(is_channel, running.pending())]
             return (action, rng.choice(channels), "") if channels else None
+        if action == "early":
+            ends = rng.sample(rng.choice(running.pending() or [("", "")])[-2:], 2)
+            return action, (ends[0],), ends[1]
         who = self.node()
+        if action == DYING:
+            return action, rng.choice([(), (who,)]), ""
+        if action == "split":
+            return action, self.side_around(who), rng.choice(("", "", ONE_WAY))
         if action == "act":
             return self.offer(action, who if who in self.acting else rng.choice(self.acting))
         key = (action, self.nodes_for(action, who), "")
@@ -166,6 +195,18 @@ class Driver(ABC, Generic[N]):
             return key
         by_node = self.listed[action]
         return rng.choice(by_node.get(key[1][:1]) or rng.choice([*by_node.values()]))
+
+    def side_around(self, who: str) -> tuple[str, ...]:
+        """Return one side of a partition, which mostly follows the links."""
+        rng = self.rng
+        everyone = self.running.layout.participants
+        most = min(len(everyone) // 2, MAX_BLOCKED_PAIRS // len(self.names))
+        side = [who]
+        for _ in range(rng.randrange(max(1, most))):
+            near = {v for u in side for v in self.running.state[u].links}.difference(side)
+            side.append(rng.choice(sorted(near) if near and rng.random() < 0.8 else everyone))
+        is_inside = rng.random() < 0.5  # one way, it matters which side is silent
+        return tuple(name for name in everyone if (name in side) == is_inside)
 
     def nodes_for(self, action: str, who: str) -> tuple[str, ...]:
         rng, state = self.rng, self.running.state
@@ -186,7 +227,7 @@ class UntimedDriver(Driver[UntimedNetwork]):
         for step in steps:
             if step.action == REST.action:
                 self.running.drain(self.max_steps)
-            elif not self.is_over():
+            elif step.action != RENEW and not self.is_over():  # each rest renews
                 self.running.take(step)
 
     def improvise(self, steps: Sequence[GraphStep]) -> None:
@@ -194,7 +235,8 @@ class UntimedDriver(Driver[UntimedNetwork]):
         for step in steps:
             if step.is_move:
                 self.advance(self.rng.choice((0, 0.3, 3, 30)))
-                self.running.take(step)
+                self.await_renewal()
+                self.repeat(step)
         self.advance(0)
 
     def advance(self, pace: float) -> None:

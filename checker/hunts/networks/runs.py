@@ -30,7 +30,12 @@ MOVES = frozenset({
     "fail", "recover",  # the budget of `crashes`: the node
     "cut",  # the budget of `disconnects`: both ends
     "lose", "repeat",  # the sender, the receiver
+    "early",  # a timeout of `early_timeouts`: the node; the detail is the timer
+    "split", "mend",  # the budget of `partitions`: one side, or none; the detail is ONE_WAY or ""
+    "block", "heal",  # Partition and Heal: none; the detail numbers the Partition
 })  # fmt: skip
+ONE_WAY = "one way"
+DYING = "crash in "  # before another action: a crash cuts its handler short
 MESSAGE_FAULTS = ("lose", "repeat")
 # The others, which are the network's own work:
 #
@@ -38,6 +43,13 @@ MESSAGE_FAULTS = ("lose", "repeat")
 #   notice, return   the node that notices a failed link or gets a message back, its peer
 #   relink           the node that dials or hangs up
 #   timeout          the node; the detail is the timer
+#   settle           none; the detail is the name of the function, and its position
+#
+# Over TCP, where a detail is the receiver's number for the connection:
+#
+#   lane K, read     a delivery from a further lane, or from an ended connection: as for deliver
+#   learn, end       the peer, and the node that learns of a connection or of its end
+#   stall            both ends of the connections that time out in a partition
 WAIT = "wait"  # only time passes
 
 
@@ -51,7 +63,7 @@ class GraphStep(NamedTuple):
     @property
     def is_move(self) -> bool:
         """Whether the environment takes the step, as a move or as a fault."""
-        return self.action in MOVES
+        return self.action in MOVES or self.action.startswith(DYING)
 
     def renamed(self, names: Mapping[str, str]) -> GraphStep:
         """Return the step for other nodes. A timer or a message may name them too."""

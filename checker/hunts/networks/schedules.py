@@ -12,7 +12,7 @@ from roamcheck.checker.core.live.tagged_clock import TaggedClock, TimeWindow
 from roamcheck.model.compiler.faults.common_clock import MARGIN
 
 from .actions import Key
-from .runs import MESSAGE_FAULTS, GraphStep
+from .runs import DYING, MESSAGE_FAULTS, GraphStep
 
 # A time, the rank among the events of that time, and the choices of the step.
 Moment = tuple[int, float, tuple[int, ...]]
@@ -93,7 +93,7 @@ class Scripted(Punctual):
     def __init__(self, steps: Sequence[GraphStep]) -> None:
         self.moments: dict[Key, list[Moment]] = {}
         for rank, step in enumerate(steps):
-            action = "deliver" if step.action in MESSAGE_FAULTS else step.action
+            action = "deliver" if step.action in MESSAGE_FAULTS else step.action.removeprefix(DYING)
             moments = self.moments.setdefault((action, step.nodes, step.detail), [])
             moments.append((step.time, rank, step.choices))
         self.regular_from = steps[-1].time if steps else 0

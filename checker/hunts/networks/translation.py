@@ -16,16 +16,19 @@ from roamcheck.checker.core.networks.system import NetworkSystem
 from roamcheck.checker.core.results.replay import Execution
 from roamcheck.checker.core.traces.elapsed import is_tick
 from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
-from roamcheck.model.compiler.channels import Timed
+from roamcheck.model.compiler.channels import Ended, Timed
 from roamcheck.model.compiler.faults.common_clock import (
     FINE_DELAYS,
     longest_wait,
     next_wait,
     time_passed,
 )
+from roamcheck.model.compiler.faults.partitions import BUDGETED
+from roamcheck.model.compiler.layout import LANE
 from roamcheck.model.compiler.moves import move_label
 from roamcheck.model.compiler.network_layout import slot_label
-from roamcheck.model.interface import Disabled, Model, State, fire
+from roamcheck.model.compiler.steps import CUTTING
+from roamcheck.model.interface import Disabled, Model, State, Step, fire
 from roamcheck.model.network import Inject, action_of
 from roamcheck.model.text import stable_repr
 from roamcheck.nodes.errors import HandlerError, ReplayMismatch
@@ -35,7 +38,7 @@ from roamcheck.nodes.snapshot import is_snapshot, unpack
 
 from .actions import MOVE_MAKERS
 from .network import Launcher
-from .runs import REST, WAIT, FastRun, GraphStep
+from .runs import DYING, ONE_WAY, REST, WAIT, FastRun, GraphStep
 
 Label = tuple[str, ...]  # an action, and the values of the arguments that say where it happens
 Look = dict[str, str]  # by label, the text of each slot that is not empty
@@ -130,6 +133,8 @@ class Texts:
 
 
 def unpacked(item: Any) -> Any:
+    if type(item) is Ended:
+        return item.number, [*map(unpacked, item.messages)]
     return (unpack(item.item), item.earliest, item.latest) if type(item) is Timed else unpack(item)
 
 
@@ -148,10 +153,8 @@ class Follower:
         self.waits = waits[::-1]  # the longest first
         self.by_label: dict[Label, list[int]] = {}
         for index, step in enumerate(model.steps):
-            places = [value for name, value in step.arguments if name not in VARIANT_ARGUMENTS]
-            if step.action == "walk":  # the names tell a link that opens from one that closes
-                places += [name for name, _ in step.arguments if name not in VARIANT_ARGUMENTS]
-            self.by_label.setdefault((step.action, *places), []).append(index)
+            for label in compiled_labels(step):
+                self.by_label.setdefault(label, []).append(index)
 
     def paths(self) -> Iterator[list[Way]]:
         """Yield each execution, from its initial state on. Raises ReplayMismatch if none exists."""
@@ -232,9 +235,29 @@ class Follower:
         return sorted(options, key=likeness, reverse=True)[::-1]
 
 
+def compiled_labels(step: Step) -> list[Label]:
+    arguments = [each for each in step.arguments if each[0] not in VARIANT_ARGUMENTS]
+    places = [value for name, value in arguments if (name, value) != CUTTING]
+    if step.action == "walk":  # the names tell a link that opens from one that closes
+        places += [name for name, value in arguments if (name, value) != CUTTING]
+    if step.action == "partition" and BUDGETED in arguments:
+        a, b, one_way, _ = places
+        return (
+            [("split", a, ONE_WAY)] if one_way == "True" else [("split", a, ""), ("split", b, "")]
+        )
+    if step.action == "partition":
+        return [("partition",)]
+    return [(DYING + step.action if CUTTING in arguments else step.action, *places)]
+
+
 def labels_of(step: GraphStep) -> list[Label]:
     """Return the labels that the compiled steps for a step of a run may have."""
     nodes = step.nodes
+    if step.action.startswith(DYING):
+        whole = labels_of(step._replace(action=step.action.removeprefix(DYING)))
+        return [(DYING + action, *places) for action, *places in whole]
+    if step.action.startswith(LANE):
+        return [("deliver", *nodes, step.action.removeprefix(LANE))]
     if step.action in MOVE_MAKERS:
         action, arguments = move_label(MOVE_MAKERS[step.action](*nodes))
         names = [name for name, _ in arguments if action == "walk"]
@@ -252,6 +275,24 @@ def labels_of(step: GraphStep) -> list[Label]:
             return [("crash", *nodes, "crashes")]
         case "recover":
             return [("restart", *nodes, "crashes")]
+        case "early":
+            return [("timeout too early", *nodes)]
+        case "settle":
+            return [(step.detail.rpartition(" ")[0],)]
+        case "split":
+            return [("split", ",".join(sorted({*nodes})), step.detail)]
+        case "mend":
+            return [("heal", "partitions")]
+        case "block":
+            return [("partition",)]
+        case "read":
+            return [("deliver ended", *nodes, step.detail)]
+        case "end":
+            return [("notice", *reversed(nodes), step.detail)]
+        case "learn":
+            return [("learn", *reversed(nodes))]
+        case "stall":
+            return [("connection timeout", *ends) for ends in (nodes, nodes[::-1])]
         case "cut":
             return [("disconnect", *ends, "disconnects") for ends in (nodes, nodes[::-1])]
     return [(step.action, *nodes)]

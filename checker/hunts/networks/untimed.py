@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Hashable
 
-from roamcheck.checker.core.live.sparse import is_channel
+from roamcheck.checker.core.live.sparse_slots import is_channel
 from roamcheck.checker.hunts.interface import Failure
 
 from .actions import key_serving
@@ -30,6 +30,8 @@ class UntimedNetwork(RunningNetwork):
             return
         if self.at_rest and not self.is_cut_off and not self.has_timers():
             self.watch(self.at_rest, None)
+        if not self.is_cut_off:
+            self.renew()
         if not self.has_ended:
             self.steps.append(REST)
 
@@ -58,6 +60,7 @@ class UntimedNetwork(RunningNetwork):
 
         `eventually_always` fails only in a final state or on a cycle of rounds, never by patience.
         """
+        self.calm_down()
         seen: dict[Hashable, tuple[int, int]] = {}  # by state: its round, and the steps so far
         failing: list[list[Failure]] = []  # by round
         good_rounds = 0
@@ -74,14 +77,16 @@ class UntimedNetwork(RunningNetwork):
             if self.has_ended or (not is_resting and len(self.steps) >= max_steps):
                 break
             failed = [flag for prop in self.lasting if (flag := prop.flag(self.state))]
-            good_rounds = good_rounds + 1 if is_resting and not failed and not self.at_rest else 0
-            if good_rounds >= self.rounds:
+            good_rounds = (
+                good_rounds + 1 if is_resting and not failed and not self.needs_rest else 0
+            )
+            if good_rounds >= self.rounds and not self.awaits_response():
                 return self.close_settled()
             self.is_prolonged |= good_rounds >= USUAL_ROUNDS
             if failed and self.is_prolonged:  # a relapse, which may come again after as long
                 enough = len(failing) + 1
             is_well = good_rounds > USUAL_ROUNDS and not any(failing[USUAL_ROUNDS:])
-            if is_well and good_rounds % COMPARED_ROUNDS:
+            if is_well and not self.awaits_response() and good_rounds % COMPARED_ROUNDS:
                 failing.append(self.fire_timers(max_steps, is_resting))
                 continue
             form = self.form()
@@ -89,12 +94,12 @@ class UntimedNetwork(RunningNetwork):
                 first, position = seen[form]
                 if self.last_cut_off >= position:  # the cycle passes over a step that is enabled
                     break
-                if is_resting and self.are_timers_idle(position):
+                if is_resting and not self.termination and self.are_timers_idle(position):
                     return self.stop()
                 return self.close_cycle(position, failing[first:], is_resting)
             seen[form] = len(failing), len(self.steps)
             failing.append(failed + self.fire_timers(max_steps, is_resting))
-        if good_rounds >= enough:
+        if good_rounds >= enough and not self.awaits_response():
             return self.close_settled()
         self.catch_up()
         self.is_complete &= self.has_ended
@@ -131,6 +136,7 @@ class UntimedNetwork(RunningNetwork):
     def close_cycle(self, position: int, failing: list[list[Failure]], is_resting: bool) -> None:
         """End in the cycle from `position`. `failing` has the failures of each of its rounds."""
         failures = {failure.property: failure for failed in failing for failure in failed}
+        failures |= {failure.property: failure for failure in self.endless_failures(position)}
         # A channel that reorders may have passed over one of its messages in each round.
         is_fair = self.layout.policy.is_fifo or not any(map(is_channel, self.pending()))
         if failures and not self.has_ended and (is_fair or is_resting):
@@ -138,5 +144,5 @@ class UntimedNetwork(RunningNetwork):
             self.loop = position
         elif failures:
             self.is_complete = False
-        self.judged.update(prop for prop in self.lasting if prop.name not in failures)
+        self.judged.update(p for p in (*self.lasting, *self.leads_to) if p.name not in failures)
         self.close()

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
-from typing import Any
+from typing import Any, ClassVar
 
 from roamcheck.model.compiler.bounds import StateConstraints
 from roamcheck.model.compiler.channels import Arrival
@@ -21,6 +21,10 @@ Append = Callable[[Any, tuple[Any, ...]], Value]
 
 class Fault:
     """Every method has a default that changes nothing."""
+
+    # A layout that lists no slots asks `has_slot`. A slot (tag, u, v) is then a queue of pending
+    # work, unless its tag is here, with the value that it has by default.
+    standing_slots: ClassVar[Mapping[str, Value]] = {}
 
     def __init__(self, layout: NetworkLayout) -> None:
         self.layout = layout
@@ -41,6 +45,9 @@ class Fault:
     def slots(self) -> Mapping[SlotName, Value]:
         """Return its slots with their initial values."""
         return {}
+
+    def has_slot(self, tag: str, u: str, v: str) -> bool:
+        return tag in self.standing_slots
 
     def steps(self, factory: StepFactory) -> Iterable[Step]:
         return ()

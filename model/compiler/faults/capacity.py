@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import Any
 
 from roamcheck.model.compiler.bounds import OUTSIDE_CONSTRAINT, StateConstraints
+from roamcheck.model.compiler.layout import SlotName
 from roamcheck.model.interface import Predicate
 from roamcheck.model.network import ALL, Network
 from roamcheck.nodes.learned import Learned
@@ -28,18 +29,24 @@ class Capacity(Fault):
     def add_bounds(self, bounds: StateConstraints) -> None:
         """Constrain the length of each channel, named (u, v), and of each queue in QUEUES."""
         for name, slot in self.layout.slot.items():
-            match name:
-                case (u, v):
-                    place = f"{u}→{v}"
-                case (_, u, v) if name in self.layout.further_lanes:
-                    place = f"{u}→{v}"
-                case ("ends", _, _) if self.net.connections < ALL:  # that bounds them already
-                    continue
-                case (tag, u, v) if tag in QUEUES:
-                    place = QUEUES[tag].format(u, v)
-                case _:
-                    continue
-            bounds.add(f"capacity={self.net.capacity}", [Predicate((slot,), self.check)], place)
+            if place := self.place_of(name):
+                bounds.add(f"capacity={self.net.capacity}", [Predicate((slot,), self.check)], place)
+
+    def place_of(self, name: SlotName) -> str | None:
+        """Return how results name a queue, or None if the slot is not bounded."""
+        match name:
+            case (u, v):
+                return f"{u}→{v}"
+            case (_, u, v) if name in self.layout.further_lanes:
+                return f"{u}→{v}"
+            case ("ends", _, _) if self.net.connections < ALL:  # that bounds them already
+                return None
+            case (tag, u, v) if tag in QUEUES:
+                return QUEUES[tag].format(u, v)
+        return None
+
+    def is_exceeded(self, name: SlotName, value: Any) -> bool:
+        return type(value) is tuple and bool(self.check((value,)) and self.place_of(name))
 
     def check(self, values: tuple[Any, ...]) -> Violation | None:
         """Return a violation if the queue, which is the only item of `values`, is too long."""

@@ -223,7 +223,7 @@ class ConnectionExecution(StepExecution):
 
     def crash(self, name: str) -> Iterator[StepExecution]:
         """End all of a node's connections, then stop it. Its peers notice that later."""
-        peers = [other for other in self.layout.nodes if ("live", name, other) in self.values]
+        peers = [other for other in self.layout.nodes if ("live", name, other) in self.layout.slot]
         closing = [(other, number) for other in peers for number in self.numbers(name, other)]
         for branch in self.leave(name, closing, is_graceful=False):
             branch.values |= {("opening", other, name): () for other in peers}

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from functools import cached_property, partial
 from itertools import combinations
+from typing import ClassVar
 
 from roamcheck.model.compiler.channels import Arrival
 from roamcheck.model.compiler.execution import Outcome
@@ -25,6 +26,8 @@ MAX_SPLIT_NODES = 10  # n nodes have about 1.5 × 2^n splits
 
 
 class Partitions(Fault):
+    standing_slots: ClassVar[Mapping[str, Value]] = {"blocked": 0}
+
     @staticmethod
     def assumption(net: Network, learned: Learned) -> str | None:
         ending = "which heals" if net.partitions == 1 else "one at a time, and each heals"

@@ -57,12 +57,15 @@ class Renewal(Fault):
         timers = " (timers may be running)" if has_timers else ""
         return f"{moves} between two moments when nothing is pending{timers}"
 
+    def renewed(self, budget: Any) -> Any:
+        return replace(budget, concurrent_moves=self.net.concurrent_moves)
+
     def steps(self, factory: StepFactory) -> Iterator[Step]:
         budget = self.layout.slot[BUDGET]
         most = self.net.concurrent_moves
 
         def renew(context: StepContext) -> None:
-            context[budget] = replace(context[budget], concurrent_moves=most)
+            context[budget] = self.renewed(context[budget])
 
         # This comes first, since engines test the others only where it passes.
         has_moved = never_while(

@@ -38,12 +38,12 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping
 from functools import partial
-from typing import Any, cast
+from typing import Any, ClassVar, cast
 
 from roamcheck.model.compiler.channels import Arrival, End, Ended, is_overdue, payload
 from roamcheck.model.compiler.dialling import Request, is_repeat, sends_of
 from roamcheck.model.compiler.execution import Outcome
-from roamcheck.model.compiler.layout import Channel, SlotName, has_tag, lane_slot
+from roamcheck.model.compiler.layout import LANE, Channel, SlotName, has_tag, lane_slot
 from roamcheck.model.compiler.network_layout import NetworkLayout
 from roamcheck.model.compiler.steps import SlotValues, StepFactory
 from roamcheck.model.interface import Disabled, Step, StepKind, Value
@@ -61,6 +61,8 @@ def blocking_slots(a: str, b: str) -> set[tuple[str, str, str]]:
 
 
 class Tcp(Fault):
+    standing_slots: ClassVar[Mapping[str, Value]] = {"live": None, "ends": ()}
+
     def __init__(self, layout: NetworkLayout) -> None:
         super().__init__(layout)
         layout.execution_class = TcpExecution
@@ -96,6 +98,9 @@ class Tcp(Fault):
                 slots |= dict.fromkeys(self.layout.lane_slots((u, v))[1:], ())
         return slots
 
+    def has_slot(self, tag: str, u: str, v: str) -> bool:
+        return u != v and (tag in ("live", "ends", "ended", "opening") or tag.startswith(LANE))
+
     def reads(self, purpose: str, u: str, v: str) -> Iterable[SlotName]:
         """Return the connection slots that a step must read to act on the direction from u to v.
 
@@ -118,7 +123,7 @@ class Tcp(Fault):
                 openings = [("opening", peer, u) for peer in peers]
                 return [*self.direction_slots(u, v), ("wish", u, ""), *openings]
         # A crash or restart of u touches all of its connections, and so its peers' ends.
-        ends = [end for end in self.directions if u in end]
+        ends = [end for peer in peers if peer != u for end in ((u, peer), (peer, u))]
         return [name for end in ends for name in self.direction_slots(*end)]
 
     def direction_slots(self, u: str, v: str) -> list[SlotName]:

@@ -6,7 +6,6 @@ from collections.abc import Collection, Sequence
 from typing import TYPE_CHECKING, Any
 
 from roamcheck.model.compiler.channels import payload
-from roamcheck.model.compiler.layout import has_tag
 from roamcheck.model.compiler.network_compiler import NetworkCompiler
 from roamcheck.model.interface import Projection, Slot
 from roamcheck.model.network import Net
@@ -89,12 +88,8 @@ def in_flight(compiler: NetworkCompiler, values: Sequence[Any]) -> tuple[tuple[s
     compiler.observe_channels()
     compiler.has_shown_in_flight = True
     slot = compiler.slot
-    # The slot ("ended", u, v) lists TCP connections that have ended with messages still to read.
     queues = [
-        (name[1:], ended.messages)
-        for name in compiler.fault_slots
-        if has_tag(name, "ended")
-        for ended in values[slot[name]]
+        (name[1:], ended.messages) for name in compiler.ended_queues for ended in values[slot[name]]
     ]
     queues += [(channel, values[slot[channel]]) for channel in compiler.channels]
     queues += [(channel, values[slot[name]]) for name, channel in compiler.further_lanes.items()]
@@ -128,7 +123,6 @@ def net_projections(
     nodes = range(len(compiler.nodes)) if used - {"in_flight"} else named
     projections: dict[Slot, Projection | None] = dict.fromkeys(nodes, projection)
     if "in_flight" in used:
-        ended = [name for name in compiler.fault_slots if has_tag(name, "ended")]
-        queues = (*ended, *compiler.channels, *compiler.further_lanes)
+        queues = (*compiler.ended_queues, *compiler.channels, *compiler.further_lanes)
         projections |= {compiler.slot[name]: None for name in queues}
     return projections

@@ -5,7 +5,8 @@ from __future__ import annotations
 import os
 import subprocess
 import sys
-from dataclasses import dataclass, fields, replace
+from dataclasses import dataclass, replace
+from itertools import combinations
 from pathlib import Path
 from random import Random
 
@@ -16,6 +17,7 @@ from roamcheck import (
     LATER,
     Change,
     Crash,
+    Heal,
     Inject,
     LinkDown,
     LinkUp,
@@ -26,19 +28,18 @@ from roamcheck import (
     Walk,
 )
 from roamcheck.checker.core.networks.system import NetworkSystem
-from roamcheck.checker.core.results.replay import build_trace, with_violation
 from roamcheck.checker.hunts.networks import driver
-from roamcheck.checker.hunts.networks.actions import key_serving
+from roamcheck.checker.hunts.networks.confirmation import as_hunted, confirm_run
 from roamcheck.checker.hunts.networks.hunter import driven_run
-from roamcheck.checker.hunts.networks.network import SUPPORTED, Launcher, why_not_fast
+from roamcheck.checker.hunts.networks.network import Launcher
 from roamcheck.checker.hunts.networks.runs import REST, GraphStep
-from roamcheck.checker.hunts.networks.translation import Follower, Looks, executions
-from roamcheck.model.compiler.channels import Timed
+from roamcheck.checker.hunts.networks.translation import Follower, Looks
+from roamcheck.model.compiler.channels import Ended, Timed
 from roamcheck.model.compiler.network_layout import slot_label
-from roamcheck.model.interface import Disabled, fire
+from roamcheck.model.compiler.validation import combination_errors
+from roamcheck.model.interface import Disabled, StepKind, fire
 from roamcheck.nodes.errors import ModelError
 from roamcheck.nodes.interface import NodeState
-from roamcheck.nodes.learned import ANY_DELAYS
 from roamcheck.nodes.snapshot import is_snapshot, unpack
 
 ROOT = Path(__file__).parents[4]
@@ -58,7 +59,7 @@ class Busy(Node):
         self.set_timer("n01")
 
     def receive(self, sender, count):
-        if count == 1 and len(self.log) == 1:
+        if count == 1 and len(self.log) == 1 and self.name == "n00":
             return LATER
         self.log.append((sender, count, self.choose("xy")))
         if count:
@@ -68,7 +69,7 @@ class Busy(Node):
         self.log.append(name)
 
     def actions(self):
-        return ["dial", "hang up"] if self.name == "n00" and len(self.log) < 4 else []
+        return ["dial", "hang up"] if self.name == "n00" and len(self.log) < 9 else []
 
     def act(self, action):
         self.log.append(action)
@@ -156,6 +157,8 @@ def random_run(starter, seed, max_steps=40):
 
 
 def plain(value):
+    if type(value) is Ended:
+        return value.number, plain(value.messages)
     if type(value) is Timed:
         return unpack(value.item), value.earliest, value.latest
     if not isinstance(value, NodeState):
@@ -164,17 +167,9 @@ def plain(value):
     return node, value.links, value.up, [clock for clock in value.clocks if clock[1:]]
 
 
-def served_slots(model, state):
-    """Return the queues and flags that some compiled step can serve."""
-    serving = [step for step in model.steps if step.serves is not None]
-    enabled = [step for step in serving if not isinstance(fire(model, step, state), Disabled)]
-    return {model.layout.slots[step.serves].name for step in enabled if step.action != "timeout"}
-
-
-def can_serve(running, slot):
-    layout = running.layout
-    (action,) = running.actions[key_serving(slot)]
-    return any(layout.fire(action, running.state) for _ in layout.scripts.runs())
+def has_work(model, state):
+    steps = [s for s in model.steps if s.kind is StepKind.PROTOCOL and s.action != "timeout"]
+    return any(not isinstance(fire(model, step, state), Disabled) for step in steps)
 
 
 def compare_with_fire(starter, runs, model):
@@ -190,13 +185,26 @@ def compare_with_fire(starter, runs, model):
             assert {name: mine.get(name) or None for name in names} == {
                 name: value or None for name, value in theirs.items()
             }
-            assert {*map(slot_label, running.pending())} <= {*names}
-        if run.timing:  # each wait has shown that nothing was overdue
-            continue
-        servable = {slot_label(slot) for slot in running.pending() if can_serve(running, slot)}
-        assert servable == served_slots(model, state)
+            assert {*map(slot_label, running.layout.pending(running.state))} <= {*names}
+            assert failed_constraint_of(model, state) is None
+        # On a clock, each wait has shown that nothing was overdue.
+        if not run.timing and not running.layout.capacity:
+            for position, step in enumerate(run.steps):
+                done = sum(each != REST for each in run.steps[:position])
+                assert step != REST or not has_work(model, path[done][1])
 
 
+def failed_constraint_of(model, state):
+    results = (each.check(tuple(state[slot] for slot in each.reads)) for each in model.constraints)
+    return next(filter(None, results), None)
+
+
+def calm(environment):
+    return Change(tells=[("n01", 0)], environment=0) if environment else "it is calm"
+
+
+TCP = {"transport": "tcp"}
+# The keywords of a network, by the actions that its runs must take.
 FAULTS = {
     "deliver timeout act relink": {},
     "up down walk crash restart notice return": {"may": BARE, "at_most": 12},
@@ -206,16 +214,20 @@ FAULTS = {
     "lose": {"losses": {"n01": 2}, "return_lost": True},
     "fail recover cut": {"crashes": 2, "disconnects": 2},
     "inject call": {"moves": [[Inject("n00", 0), Inject("n02", 2)], flap], "environment": 1},
+    "repeat": {"order": "any", "duplicates": ALL},
+    "deliver": {"capacity": 3},
+    "up renew_moves": {"may": [LinkUp, LinkDown], "concurrent_moves": 1},
+    "early": {"early_timeouts": 2},
+    "settle": {"settles": [calm], "environment": 1},
+    "deliver act": {"synchronous": [("n01", "n02")]},
+    "split mend": {"partitions": 2},
+    "block heal": {"may": [Partition("n00", "n01"), Partition("n01", "n02", True), Heal()]},
+    "crash_in_deliver": {"crashes": 3, "atomic_handlers": False},
+    "read end": {**TCP, "disconnects": 3},
+    "learn": {**TCP, "late_accepts": True},
+    "lane_1": {**TCP, "connections": 3},
+    "stall": {**TCP, "partitions": 2},
 }
-
-
-@pytest.mark.integration
-@pytest.mark.parametrize("actions", FAULTS)
-def test_each_step_agrees_with_fire(actions):
-    starter = launcher(network(Busy, **FAULTS[actions]))
-    runs = [random_run(starter, seed, max_steps=24) for seed in range(12)]
-    assert {*actions.split()} <= {step.action for run in runs for step in run.steps}
-    starter.system.builder().with_model(lambda model: compare_with_fire(starter, runs, model))
 
 
 class Periodic(Busy):
@@ -230,15 +242,48 @@ class Periodic(Busy):
             self.set_timer("n01", 0.6)
 
 
-@pytest.mark.integration
-@pytest.mark.parametrize("actions", FAULTS)
-def test_each_timed_step_agrees_with_fire(actions):
-    latency = (0.1, 0.3) if "lose" in actions else 0.20025
-    starter = launcher(network(Periodic, latency=latency, **FAULTS[actions]))
-    runs = [random_run(starter, seed, max_steps=60) for seed in range(8)]
-    assert {*actions.split()} <= {step.action for run in runs for step in run.steps}
-    builder = starter.system.with_learned(ANY_DELAYS).builder()
+def faulty_network(latency, *keys):
+    options = {name: value for key in keys for name, value in FAULTS[key].items()}
+    return network(Periodic if latency else Busy, latency=latency, **options)
+
+
+def is_valid(row):
+    return not any(combination_errors(faulty_network(*row)))
+
+
+LATENCIES = None, (0.01, 0.20025)
+SINGLES = [*filter(is_valid, ((latency, key) for latency in LATENCIES for key in FAULTS))]
+PAIRS = [(latency, *keys) for latency in LATENCIES for keys in combinations(FAULTS, 2)]
+
+
+def agree_with_fire(latency, *keys):
+    """Follow runs that take the actions which `keys` name, and return those that none has taken."""
+    starter = launcher(faulty_network(latency, *keys))
+    missing = {action.replace("_", " ") for key in keys for action in key.split()}
+    runs = []
+    for seed in range(60):
+        run = random_run(starter, seed, max_steps=60)
+        taken = {step.action for step in run.steps}
+        if seed < 2 or missing & taken:
+            runs.append(run)
+        missing -= taken
+        if seed and not missing:
+            break
+    builder = as_hunted(starter.system).builder()
     builder.with_model(lambda model: compare_with_fire(starter, runs, model))
+    return missing
+
+
+@pytest.mark.integration
+@pytest.mark.parametrize("row", SINGLES, ids=str)
+def test_each_step_agrees_with_fire(row):
+    assert not agree_with_fire(*row)
+
+
+@pytest.mark.integration
+@pytest.mark.parametrize("row", Random(0).sample([*filter(is_valid, PAIRS)], 12), ids=str)
+def test_pairs_of_keywords_agree_with_fire(row):
+    agree_with_fire(*row)
 
 
 @pytest.mark.parametrize("kind", [Frozen, Unsorted])
@@ -344,6 +389,22 @@ def all_linked(net):
     return len(net.links) == 4 and not net.down
 
 
+def rises(before, after):
+    return before.name == after.name and before.hour < after.hour
+
+
+def stays(before, after):
+    return vars(before) == vars(after)
+
+
+def is_new(node: Frozen):
+    return not node.total
+
+
+def is_one(node: Clock):
+    return node.hour == 1
+
+
 def is_early(n00):
     return n00.hour < 2
 
@@ -361,21 +422,56 @@ def is_early(n00):
         (Stopped, {"eventually_always": [never]}, "never", False),
         (Clock, {"eventually_always": [is_early]}, "is_early", True),
         (Endless, {"eventually_always": [never]}, "never", True),
+        (Clock, {"terminates": True}, "rests", True),
+        (Stopped, {"terminates": True}, "rests", True),
+        (Endless, {"terminates": True, "latency": 1}, "rests", True),
+        (Clock, {"every_step": [rises]}, "rises", False),
+        (Frozen, {"every_step": [stays]}, "stays", False),
+        (Unsorted, {"every_step": [stays]}, "stays", False),
+        (Frozen, {"leads_to": [(is_new, never)]}, "is_new leads to never", False),
+        (Clock, {"leads_to": [(is_one, never)]}, "is_one leads to never", True),
+        (Clock, {"leads_to": [(is_one, never)], "latency": 1}, "is_one leads to never", True),
         (Echo, {}, "no_exception", False),
     ],
 )
 def test_fire_confirms_each_kind_of_failure(kind, options, name, is_lasso):
-    starter = launcher(network(kind, **options))
-    runs = (random_run(starter, seed, max_steps=2000) for seed in range(30))
-    run = next(run for run in runs if run.failures)
+    run = confirmed_failure(network(kind, **options))
     assert (run.failure.property, run.loop is not None) == (name, is_lasso)
 
-    def confirm(model):
-        execution, loop = next(executions(starter.system, model, run))
-        trace = build_trace(starter.system, model, execution, engine="")
-        return with_violation(trace, name, loop, None).property
 
-    assert starter.system.builder().with_model(confirm) == name
+def confirmed_failure(net):
+    starter = launcher(net)
+    runs = (random_run(starter, seed, max_steps=2000) for seed in range(30))
+    run = next(run for run in runs if run.failures and not run.failure.is_suspected)
+    assert confirm_run(starter.system, run, "")[run.failure.property].failed
+    return run
+
+
+@pytest.mark.parametrize("latency", [None, 1])
+def test_a_trigger_that_is_answered_again_and_again_passes(latency):
+    def is_zero(node: Clock):
+        return not node.hour
+
+    starter = launcher(network(Clock, leads_to=[(is_one, is_zero)], latency=latency))
+    for seed in range(4):
+        run = random_run(starter, seed, max_steps=2000)
+        assert (run.failures, run.judged) == ((), {"is_one leads to is_zero"})
+
+
+def test_each_initial_state_is_drawn():
+    net = network(Frozen, always=[is_new])
+    net = replace(net, nodes=[{name: Frozen((), total) for name in LINE} for total in (0, 1)])
+    assert confirmed_failure(net).start_choices == (1,)
+    assert not all(random_run(launcher(net), seed).failures for seed in range(4))
+
+
+def test_a_run_that_reaches_its_capacity_is_cut_off():
+    class Flood(Echo):
+        def receive(self, sender, message):
+            self.broadcast([sender] * 3, 0)
+
+    run = random_run(launcher(network(Flood, capacity=2, when_quiescent=[never])), 0)
+    assert (run.failures, run.unchecked) == ((), ("never",))
 
 
 def test_a_state_that_the_constraint_holds_up_is_not_final():
@@ -443,44 +539,14 @@ def test_a_send_to_a_stranger_is_refused():
         random_run(launcher(net), 0)
 
 
-UNSUPPORTED = {
-    "synchronous": [("n00", "n01")],
-    "early_timeouts": 1,
-    "settles": [flap],
-    "terminates": True,
-    "leads_to": [(never, never)],
-    "every_step": [never],
-    "transport": "tcp",
-    "partitions": 1,
-    "capacity": 2,
-    "atomic_handlers": False,
-    "concurrent_moves": 1,
-}
-
-
-@pytest.mark.parametrize("keyword", UNSUPPORTED)
-def test_an_unsupported_keyword_is_named(keyword):
-    net = network(Frozen, may=[LinkUp], **{keyword: UNSUPPORTED[keyword]})
-    assert why_not_fast(net) == f"it uses {keyword}="
-
-
-def test_only_an_assignment_to_the_class_is_an_obstacle():
-    class Reader(Echo):
-        def receive(self, sender, message):
-            self.is_equal = Tally(message) == Tally()
-
+def test_a_node_may_change_its_class_and_gain_handlers():
     class Changer(Echo):
         def receive(self, sender, message):
-            self.__class__ = Endless
+            self.__class__ = Clock
+            self.hour = 0
 
-    assert launcher(network(Reader)).obstacle is None
-    assert launcher(network(Changer)).obstacle == "a node may change its class"
+    def early(node: Clock):
+        return node.hour < 2
 
-
-def test_the_other_obstacles():
-    net = network(Frozen, may=BARE)
-    assert why_not_fast(net) is None
-    assert {field.name for field in fields(Network)} > SUPPORTED
-    assert "initial states" in why_not_fast(replace(net, nodes=[net.nodes, net.nodes]))
-    assert "Partition" in why_not_fast(replace(net, may=[Partition("n00", "n01")]))
-    assert "duplicates" in why_not_fast(replace(net, order="any", duplicates=ALL))
+    pair = {"n00": ["n01"], "n01": ["n00"]}
+    assert confirmed_failure(network(Changer, pair, always=[early])).failure.property == "early"

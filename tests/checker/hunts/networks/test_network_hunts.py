@@ -4,7 +4,6 @@ import inspect
 import json
 import re
 from dataclasses import replace
-from itertools import count
 from pathlib import Path
 from statistics import median_low
 
@@ -214,15 +213,6 @@ def test_the_smallest_graphs_show_a_starved_timer():
     assert result.findings[0].trace.loop_start is not None
 
 
-def test_a_network_without_a_fast_path_is_searched_and_shrunk():
-    model = network_of(Counter, always=[few_heard], latency=(0.01, 0.02))
-    result = hunt(model, nodes="4-6", first=True)
-    assert (result.exit_code, len(result.findings[0].graph)) == (1, 4)
-    assert result.searched_runs == result.stats.examples
-    assert "latency" in result.slow_path
-    assert "latency" in " ".join(result.footer())
-
-
 def test_the_result_says_what_was_not_checked():
     result = hunt(network_of(Counter, always=[all_counted]), nodes=32, examples=2, steps=10)
     assert (result.thinned, result.unfinished_runs) == (("all_counted",), 2)
@@ -311,20 +301,6 @@ def test_a_run_that_does_not_replay_is_no_violation(monkeypatch):
     monkeypatch.setattr(confirmation, "executions", disagree)
     result = hunt(network_of(Counter, always=[few_heard]), nodes=9, examples=3)
     assert (result.exit_code, result["few_heard"].status) == (4, "unknown")
-
-
-def test_an_interrupt_while_shrinking_keeps_the_failure(monkeypatch):
-    calls = count()
-    shrink = findings.shrink
-
-    def interrupted(*arguments):
-        if not next(calls):
-            raise KeyboardInterrupt
-        return shrink(*arguments)
-
-    monkeypatch.setattr(findings, "shrink", interrupted)
-    result = hunt(network_of(Counter, always=[few_heard]), nodes=9)
-    assert (result.exit_code, result["few_heard"].status) == (130, "violated")
 
 
 def test_a_function_that_ignores_its_graph_gets_a_warning():

@@ -57,7 +57,7 @@ def test_a_repeated_state_decides():
 def test_a_long_lapse_is_suspected_unless_a_deadline_allows_it():
     result = hunt(lit_at=200)
     assert result["lit"].suspected
-    assert "it is dark" in result["lit"].verdict.reason
+    assert "it is dark" in result["lit"].verdict.why
     assert result.stats.examples == 1
     assert not result.ok
     assert hunt(lit_at=200, within=200).ok

@@ -1,0 +1,110 @@
+"""The slots of a network that is not compiled, which exist as soon as a step names them."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from typing import Any
+
+from roamcheck.model.compiler.execution import Outcome
+from roamcheck.model.compiler.faults.cuts import Cuts
+from roamcheck.model.compiler.faults.partitions import STATUS, Partitions
+from roamcheck.model.compiler.faults.tcp import Tcp
+from roamcheck.model.compiler.layout import LANE, Channel, SlotName, has_tag
+from roamcheck.model.compiler.steps import Act, SlotValues
+from roamcheck.model.interface import Disabled, Value
+from roamcheck.model.network import Heal, Move
+
+STANDING: dict[str, Value] = {**Tcp.standing_slots, **Partitions.standing_slots}
+
+
+class SparseState(dict[Any, Any]):
+    """The slots by name, without those that are empty.
+
+    The first `standing` ones describe the network. All others hold pending work, the oldest first.
+    """
+
+    __slots__ = ("standing",)
+    standing: int
+
+    def __missing__(self, name: SlotName) -> Any:
+        return STANDING.get(name[0], ()) if len(name) == 3 else ()
+
+
+def is_channel(name: SlotName) -> bool:
+    return type(name) is tuple and len(name) == 2
+
+
+def is_further_lane(name: SlotName) -> bool:
+    return type(name) is tuple and len(name) == 3 and name[0].startswith(LANE)
+
+
+class SlotNames:
+    """All slots that pass a test. A slot's name is its index."""
+
+    def __init__(self, test: Callable[[Any], bool]) -> None:
+        self.test = test
+
+    def __getitem__(self, name: SlotName) -> SlotName:
+        return name
+
+    def __contains__(self, name: SlotName) -> bool:
+        return self.test(name)
+
+
+class BusyQueues(SlotNames):
+    """It lists the queues that hold something in the state that a property is `shown`."""
+
+    def __init__(self, test: Callable[[Any], bool], layout: Any) -> None:
+        super().__init__(test)
+        self.layout = layout
+
+    def __iter__(self) -> Iterator[Any]:
+        rank = self.layout.rank
+        names = filter(self.test, self.layout.shown)
+        return iter(sorted(names, key=lambda name: (rank[name[-2]], rank[name[-1]], name)))
+
+    def items(self) -> Iterable[tuple[SlotName, Channel]]:
+        return ((name, name[-2:]) for name in self)
+
+
+class SparsePartitions(Partitions):
+    """A run draws its splits, since a large network has too many to list."""
+
+    @property
+    def flags(self) -> list[SlotName]:  # type: ignore[override]
+        return []
+
+    def act_of(self, move: Move, cause: int) -> Act:
+        """The compiler's step changes each flag that it is given, so it gets only its own."""
+        action = self.move_action(move, cause)
+        assert action is not None
+        act, (reads, _) = action
+
+        def act_on_flags(slots: SlotValues, message: Any) -> Iterator[Outcome | Disabled]:
+            names = reads
+            if isinstance(move, Heal):
+                names = [STATUS, *(name for name in slots if has_tag(name, "blocked"))]
+            for outcome in act({name: slots[name] for name in names}, message):
+                if isinstance(outcome, Outcome):
+                    yield outcome._replace(values={**slots, **outcome.values})
+
+        return act_on_flags
+
+
+class SparseCuts(Cuts):
+    """A step is given all slots, so it has to be told which nodes to cut."""
+
+    victims: Sequence[str] = ()
+
+    @property
+    def crash_slots(self) -> Mapping[str, list[SlotName]]:  # type: ignore[override]
+        return self.crash_slots_of(self.victims)
+
+    def twin_for(self, nodes: Sequence[str], act: Act) -> Act:
+        twin = self.twin(lambda slots, message: act(SparseState(slots), message))
+
+        def cut_act(slots: SlotValues, message: Any) -> Iterable[Outcome | Disabled]:
+            self.victims = nodes
+            return twin(slots, message)
+
+        return cut_act

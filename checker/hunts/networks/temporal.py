@@ -1,0 +1,143 @@
+"""The properties that need more than the current state: `leads_to` and `every_step`."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable
+from copy import copy
+from functools import cache, cached_property, partial
+from itertools import product
+from typing import Any
+
+from roamcheck.checker.core.live.live_nodes import LiveState
+from roamcheck.checker.core.live.sparse import GuardedLayout, SparseLayout
+from roamcheck.checker.core.live.sparse_slots import SparseState
+from roamcheck.model.compiler.predicates.properties import PropertyCaller, guarded_call, has_repeats
+from roamcheck.model.compiler.predicates.step_properties import StepFunction
+from roamcheck.model.interface import PropertyKind
+from roamcheck.nodes.objects.freezing import freeze
+from roamcheck.nodes.objects.thawing import thaw
+from roamcheck.nodes.snapshot import PropertyCall
+
+from .properties import Chosen, Part, RunProperty, WatchedProperty
+
+Pair = tuple[Chosen, Chosen]  # the nodes of a trigger, and those of its response
+
+
+class Obligations(RunProperty):
+    """A `leads_to` property. A trigger opens an *obligation*, and its response closes it."""
+
+    def __init__(self, name: str, trigger: WatchedProperty, response: WatchedProperty) -> None:
+        super().__init__(name, PropertyKind.LEADS_TO)
+        self.sides = trigger, response
+        self.ranging = trigger.ranging | response.ranging
+        self.is_costly = trigger.takes_net or response.takes_net or len(self.ranging) > 1
+        self.truths: list[dict[Chosen, bool]] = [{}, {}]  # for each side
+        self.open: dict[Pair, tuple[int, int]] = {}  # with their position and time, oldest first
+        self.is_triggered = False
+
+    @property
+    def matches_nodes(self) -> bool:
+        return self.is_triggered
+
+    @cached_property
+    def pairs(self) -> list[dict[Chosen, list[Pair]]]:
+        """For each side, the pairs in which a choice of its nodes takes part."""
+        pairs: list[dict[Chosen, list[Pair]]] = [{}, {}]
+        for names in product(*self.ranging.values()):
+            if not has_repeats(names):
+                by_parameter = dict(zip(self.ranging, names, strict=True))
+                first, second = (tuple(by_parameter[p] for p in s.ranging) for s in self.sides)
+                pairs[0].setdefault(first, []).append((first, second))
+                pairs[1].setdefault(second, []).append((first, second))
+        return pairs
+
+    def update(
+        self, state: SparseState, changed: Collection[Part] | None, position: int, time: int
+    ) -> None:
+        affected: list[Pair] = []
+        for side, truths, pairs in zip(self.sides, self.truths, self.pairs, strict=True):
+            for chosen, result in side.results(state, changed):
+                if truths.get(chosen) != (result is True):
+                    truths[chosen] = result is True
+                    affected += pairs.get(chosen, ())
+        triggers, responses = self.truths
+        for pair in affected:
+            is_triggered = triggers.get(pair[0], False)
+            self.is_triggered |= is_triggered
+            if responses.get(pair[1], True):
+                self.open.pop(pair, None)
+            elif is_triggered:
+                self.open.setdefault(pair, (position, time))
+
+    def oldest(self) -> tuple[int, int]:
+        return next(iter(self.open.values()))
+
+    def waits_since(self, position: int) -> bool:
+        return bool(self.open) and self.oldest()[0] <= position
+
+
+class StepProperty(RunProperty):
+    """A function of `every_step`."""
+
+    def __init__(self, layout: SparseLayout, name: str, function: StepFunction) -> None:
+        super().__init__(name, PropertyKind.EVERY_STEP)
+        self.layout = layout
+        self.function = copy(function)  # its analysis serves graphs of every size
+        self.function.compiler = layout
+        self.call_for = cache(self.make_call)
+
+    @property
+    def matches_nodes(self) -> bool:
+        return bool(self.function.nodes())
+
+    def make_call(self, node: str) -> PropertyCall:
+        function = self.function
+        bindings = function.bindings(node)
+        if isinstance(self.layout, GuardedLayout):
+            return guarded_call(self.layout, function.reads, bindings, self.kind)
+        call = PropertyCaller(self.layout, function.func, self.kind).call
+        identity = function.reads.identity
+        return call if identity is None else partial(identity.call_on_copies, call, bindings)
+
+
+class StepWatch:
+    """Calls the step properties. A handler changes a live node in place, so it keeps a copy."""
+
+    def __init__(self, layout: SparseLayout, properties: Iterable[StepProperty]) -> None:
+        self.layout = layout
+        self.properties = [*properties]
+        self.copies: dict[str, tuple[LiveState, Any]] = {}  # the latest of each node, frozen
+
+    def frozen(self, node: LiveState) -> Any:
+        known = self.copies.get(node.name)
+        if known is None or known[0] is not node:
+            references = node.live.definition.references
+            result = freeze(node.restore(), references, ignore=node.kind.ignore, lenient=True)
+            known = self.copies[node.name] = node, result
+        return known[1]
+
+    def start(self, state: SparseState) -> None:
+        for name in self.layout.nodes if self.properties else ():
+            if isinstance(node := state[name].node, LiveState):
+                self.frozen(node)
+
+    def violated(self, name: str, before: Any, after: Any) -> list[StepProperty]:
+        applying = [p for p in self.properties if p.function.applies(name, before, after)]
+        if before is after or not applying:
+            return []
+        if isinstance(before, LiveState):
+            old = self.frozen(before)
+            if old.form == self.frozen(after).form:
+                return []
+            after = after.restore()
+            if old.is_thawable:
+                before = thaw(old.form, before.live.definition.references)
+            else:  # this builds a second object from all inputs, and leaves the first
+                before = before.restore()
+        elif not self.layout.objects.has_changed(before, after):
+            return []
+        return [
+            prop
+            for prop in applying
+            if prop.call_for(name)(prop.function.arguments(before, after)) is not True
+        ]

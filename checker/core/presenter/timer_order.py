@@ -10,9 +10,8 @@ from contextlib import suppress
 from roamcheck.checker.core.traces.countdowns import layout_of
 from roamcheck.checker.core.traces.trace import Trace
 from roamcheck.model.compiler.durations import timer_range
+from roamcheck.model.compiler.faults.registry import plain_nodes
 from roamcheck.nodes.errors import HandlerError, ModelError
-from roamcheck.nodes.runtime import PLAIN_RUNTIME, runtime_of
-from roamcheck.nodes.snapshot import node_class
 
 
 def timer_order_notes(trace: Trace) -> list[str]:
@@ -21,10 +20,7 @@ def timer_order_notes(trace: Trace) -> list[str]:
     states = trace.vectors
     timers = set()
     lengths = set()
-    for name, node in layout.nodes.items():
-        # A program keeps its timers in order, and has notes of its own.
-        if runtime_of(node_class(node)) is not PLAIN_RUNTIME:
-            continue
+    for name in plain_nodes(layout.net):  # a program keeps its timers in order
         slot = layout.slot[name]
         for value in {id(state[slot]): state[slot] for state in states}.values():
             with suppress(HandlerError, ModelError):  # a note must not cost the user a trace

@@ -44,7 +44,8 @@ Label = tuple[str, ...]  # an action, and the values of the arguments that say w
 Look = dict[str, str]  # by label, the text of each slot that is not empty
 # The compiled steps for one step of a run, beginning with any waits, and the state after them.
 Way = tuple[tuple[int, ...], State]
-VARIANT_ARGUMENTS = ("way", "which", "move", "message")
+# Only the step for connection 0 finds out that the model needs steps for further ones.
+VARIANT_ARGUMENTS = ("way", "which", "move", "message", "connection")
 DETOURS = 500  # the steps that are tried beyond one for each step of the run
 CYCLES = 3  # the bits of timer resets may need a cycle to settle, and two to repeat
 
@@ -286,9 +287,9 @@ def labels_of(step: GraphStep) -> list[Label]:
         case "block":
             return [("partition",)]
         case "read":
-            return [("deliver ended", *nodes, step.detail)]
+            return [("deliver ended", *nodes)]
         case "end":
-            return [("notice", *reversed(nodes), step.detail)]
+            return [("notice", *reversed(nodes))]
         case "learn":
             return [("learn", *reversed(nodes))]
         case "stall":

@@ -132,7 +132,7 @@ def plan_of(question: Sweep) -> Plan:
     if isinstance(question, GraphHuntSweep):
         from roamcheck.checker.sweeps.hunts.networks import plan_network_hunts
 
-        bounds = {"nodes": question.nodes, "properties": question.selected, **runs}
+        bounds = {**question.graph_keywords(), "properties": question.selected, **runs}
         return plan_network_hunts(target, points, worlds, seeds_of(question), bounds)
     assert isinstance(question, GridSweep)
     plan = plan_network(target, points, limits_of(question), worlds, question.selected)

@@ -21,8 +21,8 @@ PROGRESS_WIDTH = 66  # 80 columns, less the spinner and the elapsed time
 
 @click.command(
     cls=QuestionCommand,
-    everyday="--nodes --set --protocol --brokers --regressions --property --examples --seconds"
-    " --seed --first --workers --strict --json",
+    everyday="--nodes --graph --set --protocol --brokers --regressions --property --examples"
+    " --seconds --seed --first --workers --strict --json",
     epilog="Example: roamcheck hunt routing.py --seconds 60 --workers 2",
 )
 @click.argument("models", nargs=-1, metavar="[MODEL…]")

@@ -73,7 +73,7 @@ def sweep(models: tuple[str, ...], **flags: Any) -> None:
 
     \b
     These options choose other kinds of job:
-      --nodes, or --brokers without MODEL   a hunt, with one run per seed
+      --nodes, --graph, or only --brokers   a hunt, with one run per seed
       --brokers with --concurrent-moves     the scopes of `check`
       --deviations                          the executions of `check --deviations`
       --loss                                what `probability` computes

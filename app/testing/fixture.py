@@ -39,7 +39,7 @@ class Checker:
         `brokers` in place of a model makes it a hunt, which also takes `subscribers`, `moves`,
         `kinds` and `regressions`. With `pending` or `concurrent_moves`, every network of those
         sizes is checked instead, as by `check`. With `nodes`, a model is hunted on graphs of those
-        sizes.
+        sizes, and with `graph` on that topology.
 
         Args:
             scenario: The model, as `load` takes it. A file beside the test comes first.
@@ -51,6 +51,9 @@ class Checker:
         if scenario is not None:
             options["scenario"] = scenario
         asked = {name: value for name, value in options.items() if name not in EXPECTATIONS}
+        graph = asked.get("graph")
+        if isinstance(graph, str | os.PathLike) and (self._item.path.parent / graph).is_file():
+            asked["graph"] = self._item.path.parent / graph
         target = partial(self._locate, asked.pop("scenario", None))
         assertions = ModelAssertions(self._item, target, asked)
         self.created.append(assertions)

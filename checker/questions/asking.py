@@ -29,6 +29,7 @@ MISSING_MODEL = {
     " --brokers 2-32 for a hunt",
 }
 FOR_SCENARIOS = {"cost": "--cost", "guide": "--guide z3"}
+GRAPH_OPTIONS = {"nodes", "graph"}  # either asks for a hunt of a model
 ONE_MODEL = "--deviations sweeps the executions of one model"
 
 
@@ -123,7 +124,7 @@ def where_else(entry: Entry, name: str) -> str:
 def kind_for(entry: Entry, targets: Sequence[Any], given: Mapping[str, Any]) -> str:
     """Return the name of the kind. Raises UsageError if the targets suit none."""
     verb = verb_of_test(given) if entry.verb == "test" else entry.verb
-    if "nodes" in given or (verb == "hunt" and targets):
+    if given.keys() & GRAPH_OPTIONS or (verb == "hunt" and targets):
         if not targets or not any(map(is_python_or_loaded, targets)):
             subject = "--nodes" if "nodes" in given else "a hunt"
             advice = "for a bundled protocol, use --protocol and --brokers, or `search` a scenario"
@@ -150,7 +151,7 @@ def verb_of_test(given: Mapping[str, Any]) -> str:
     """pytest has one fixture for all verbs. A test's own bounds outrank the suite's engine."""
     engine = given.get("engine", "tabled")
     require_choice("engine", engine, (*ENGINES, "search"))
-    if "nodes" in given:
+    if given.keys() & GRAPH_OPTIONS:
         return "search"
     if given.keys() & OVERLAP_BOUNDS:
         return "check"
@@ -160,7 +161,7 @@ def verb_of_test(given: Mapping[str, Any]) -> str:
 
 
 def search_kind(targets: Sequence[Any], given: Mapping[str, Any]) -> str:
-    if "nodes" in given:
+    if given.keys() & GRAPH_OPTIONS:
         return "GraphHunt"
     if targets and given.keys() & {"guide", "reach"}:
         if not given.keys() >= {"guide", "reach"}:
@@ -182,7 +183,7 @@ def sweep_kind(targets: Sequence[Any], given: Mapping[str, Any]) -> str:
     if is_python_model:
         if len(targets) > 1:
             raise UsageError("a Python or loaded model must be the only target of a sweep")
-        return "GraphHuntSweep" if "nodes" in given else "GridSweep"
+        return "GraphHuntSweep" if given.keys() & GRAPH_OPTIONS else "GridSweep"
     if targets or given.keys() & {"generate", "enumerate"}:
         return "ScenarioSweep"
     return "ScopeSweep" if given.keys() & OVERLAP_BOUNDS else "HuntSweep"

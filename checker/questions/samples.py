@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, ClassVar
@@ -39,6 +39,8 @@ from .question import (
 from .sizes import ScopeSizes
 
 if TYPE_CHECKING:
+    import networkx as nx
+
     from roamcheck.checker.core.results.result import Result
     from roamcheck.checker.core.support.time_limit import TimeLimit
     from roamcheck.checker.hunts.networks.system import GraphSystem
@@ -144,17 +146,37 @@ class AnyHunt(Runs, Traced):
 
 
 @record(frozen=True, kw_only=True)
-class GraphHunt(AnyHunt, OfNetwork):
+class HuntedGraphs(Question):
+    section = "Search"
+
+    nodes: Sizes | None = option(HUNTED_SIZES, "N|A-B", "Number of nodes in a hunted `graph`.")
+    graph: str | os.PathLike[str] | nx.Graph[Any] | Mapping[Any, Iterable[Any]] | None = option(
+        None, "FILE", "Hunt on this topology: an edge list, CSV, GraphML or GML."
+    )
+
+    def conflicts(self) -> Iterator[Conflict]:
+        yield from super().conflicts()
+        if self.graph is not None:
+            yield Conflict(["nodes"], "does not apply to a given graph; leave one of them out")
+
+    def graph_keywords(self) -> dict[str, Any]:
+        """The file is read here, so that no executor needs it."""
+        from roamcheck.checker.hunts.networks.topology.reading import read_topology
+
+        topology = None if self.graph is None else read_topology(self.graph)
+        return {"nodes": self.nodes, "topology": topology}
+
+
+@record(frozen=True, kw_only=True)
+class GraphHunt(HuntedGraphs, AnyHunt, OfNetwork):
     noun = "a hunt of a model"
     chosen_by = "a Python model and --nodes"
     advice: ClassVar = dict.fromkeys(("moves", "kinds"), "use Network(may=, at_most=)")
 
-    nodes: Sizes | None = option(HUNTED_SIZES, "N|A-B", "Number of nodes in a hunted `graph`.")
-
     def load(self) -> GraphSystem:
         from roamcheck.checker.hunts.networks.system import load_network_hunt
 
-        return load_network_hunt(self.target, nodes=self.nodes, **self.run_keywords())
+        return load_network_hunt(self.target, **self.graph_keywords(), **self.run_keywords())
 
     def search(self, system: Any, **options: Any) -> SeedResult[Any]:
         from roamcheck.checker.hunts.networks.search import GraphSearch

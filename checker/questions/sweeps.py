@@ -22,7 +22,7 @@ from .question import (
     like,
     option,
 )
-from .samples import GraphHunt, Hunt, HuntSizes, Runs
+from .samples import Hunt, HuntedGraphs, HuntSizes, Runs
 from .sizes import SIZES, GeneratedSizes, ScopeSizes
 
 if TYPE_CHECKING:
@@ -178,11 +178,11 @@ class HuntSweep(HuntSizes, ProtocolAxes, SeededSweep):
 
 
 @record(frozen=True, kw_only=True)
-class GraphHuntSweep(SeededSweep):
-    noun = "a hunt with --nodes"
+class GraphHuntSweep(HuntedGraphs, SeededSweep):
+    noun = "a hunt with --nodes or --graph"
     advice: ClassVar = ONE_RUN | {"loss": "lose messages with Network(losses=N)"}
 
-    nodes: Sizes | None = like(GraphHunt, "nodes", None)
+    nodes: Sizes | None = like(HuntedGraphs, "nodes", None)
 
 
 @record(frozen=True, kw_only=True)

@@ -1,12 +1,12 @@
 """Make a graph smaller.
 
 An edit yields candidates. It reads the `current` graph anew for each, since the last one may have
-been adopted.
+been adopted. With a `topology`, the nodes keep their names, and no link is invented.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from itertools import pairwise
 from typing import NamedTuple, TypeVar
 
@@ -14,11 +14,11 @@ import networkx as nx
 
 from roamcheck.checker.hunts.sizes import blocks
 
-from .graphs import named, node_names
+from .graphs import Link, dead_ends, editable, links_of, literal, named, node_names
 from .runs import Graph
+from .topology.parts import Topology
 
 T = TypeVar("T")
-Link = tuple[str, str]
 
 
 class Edited(NamedTuple):
@@ -27,7 +27,9 @@ class Edited(NamedTuple):
 
 
 def deletions(
-    current: Callable[[], Graph], importance: Callable[[], Mapping[str, int]] = dict
+    current: Callable[[], Graph],
+    importance: Callable[[], Mapping[str, int]] = dict,
+    topology: Topology | None = None,
 ) -> Iterator[Edited]:
     """Delete nodes, the least important first."""
 
@@ -37,7 +39,11 @@ def deletions(
 
     for block in blocks(ranked):
         graph = current()
-        if len(block) < len(graph):
+        if topology is not None:
+            for part in topology.without(graph, block, ranked()):
+                if current() is graph:
+                    yield unrenamed(part)
+        elif len(block) < len(graph):
             bypassed = without_nodes(graph, block)
             yield bypassed
             pruned = without_nodes(graph, dead_ends(graph, block))
@@ -54,17 +60,6 @@ def without_nodes(graph: Graph, gone: Sequence[str]) -> Edited:
     ends = sorted(min(part.intersection(stranded) or part) for part in parts)
     rest.add_edges_from(pairwise(ends))
     return renumbered(rest)
-
-
-def dead_ends(graph: Graph, names: Iterable[str]) -> list[str]:
-    """Return those of the nodes that the others do not need in order to stay connected."""
-    unneeded = set(names)
-    kept = sorted(graph.keys() - unneeded)
-    towards_root = dict(nx.bfs_predecessors(editable(graph), kept[0], sort_neighbors=sorted))
-    for name in kept[1:]:
-        while (name := towards_root[name]) in unneeded:
-            unneeded.remove(name)
-    return sorted(unneeded)
 
 
 def contractions(
@@ -105,12 +100,11 @@ def fewer_links(current: Callable[[], Graph]) -> Iterator[Edited]:
             if not nx.has_path(graph, *link):
                 graph.add_edge(*link)
         if graph.number_of_edges() < len(links_of(current())):
-            yield renumbered(graph)
+            yield unrenamed(literal(graph))
 
 
-def editable(graph: Graph) -> nx.Graph[str]:
-    neighbours: dict[str, Iterable[str]] = {**graph}
-    return nx.Graph(neighbours)
+def unrenamed(graph: Graph) -> Edited:
+    return Edited(graph, {name: name for name in graph})
 
 
 def renumbered(graph: nx.Graph[str]) -> Edited:
@@ -124,13 +118,19 @@ def each(current: Callable[[], Sequence[T]]) -> Iterator[T]:
         yield from current()[k : k + 1]
 
 
-def links_of(graph: Graph) -> list[Link]:
-    return [(u, v) for u in graph for v in graph[u] if u < v]
-
-
 def graph_size(graph: Graph) -> tuple[int, int]:
     return len(graph), len(links_of(graph))
 
 
-def is_drawable(graph: Graph, fewest_nodes: int) -> bool:
-    return len(graph) >= fewest_nodes and nx.is_connected(editable(graph))
+def is_drawable(graph: Graph, fewest_nodes: int, topology: Topology | None = None) -> bool:
+    if len(graph) < fewest_nodes:
+        return False
+    return nx.is_connected(editable(graph)) if topology is None else topology.has_part(graph)
+
+
+def smaller_graphs(current: Callable[[], Graph], topology: Topology | None) -> Iterator[Edited]:
+    """Yield the candidates of all edits that apply."""
+    yield from deletions(current, topology=topology)
+    if topology is None:
+        yield from contractions(current)
+    yield from fewer_links(current)

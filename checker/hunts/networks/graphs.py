@@ -8,7 +8,7 @@ Every graph is connected, since many protocols assume that they start so. Moves 
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from itertools import combinations
 from math import isqrt
 from random import Random
@@ -18,10 +18,12 @@ import networkx as nx
 
 from .runs import Graph
 
+MAX_NODES = 1_000
 LARGEST_SHARE = 0.25  # of the time, for the bugs that need the full size
 FIXED_COST = 4  # a run's time is about proportional to its nodes plus this
 RADIO_RANGE = 1000  # positions are integers, so that no distance depends on rounding
 T = TypeVar("T")
+Link = tuple[str, str]
 
 
 def draw_graph(sizes: range, rng: Random) -> Graph:
@@ -62,6 +64,29 @@ def literal(graph: nx.Graph[str]) -> Graph:
 def named(graph: nx.Graph[T], names: Mapping[T, str]) -> Graph:
     """As `literal`, with these names for the nodes."""
     return dict(sorted((names[u], sorted(names[v] for v in graph[u])) for u in graph))
+
+
+def editable(graph: Graph) -> nx.Graph[str]:
+    neighbours: dict[str, Iterable[str]] = {**graph}
+    return nx.Graph(neighbours)
+
+
+def links_of(graph: Graph) -> list[Link]:
+    return [(u, v) for u in graph for v in graph[u] if u < v]
+
+
+def dead_ends(graph: Graph, names: Iterable[str]) -> list[str]:
+    """Return those of the nodes that the others do not need in order to stay connected."""
+    unneeded = set(names)
+    whole = editable(graph)
+    towards_root: dict[str, str] = {}
+    for name in sorted(graph.keys() - unneeded):
+        if name not in towards_root:  # the first of its component
+            towards_root.update(nx.bfs_predecessors(whole, name, sort_neighbors=sorted))
+            continue
+        while (name := towards_root[name]) in unneeded:
+            unneeded.remove(name)
+    return sorted(unneeded)
 
 
 # ---- shapes, whose nodes are 0, 1 and so on ------------------------------------------------------

@@ -16,6 +16,7 @@ from roamcheck.model.network import Network
 
 from .graphs import draw_graph
 from .runs import Graph
+from .topology.parts import Topology
 
 GRAPH = "graph"  # the parameter
 # A least size up to this is what the protocol needs, as for a quorum, and shrinking keeps it.
@@ -29,6 +30,7 @@ class NetworkHunt:
 
     factory: NetworkFactory
     nodes: range
+    topology: Topology | None = None  # if so, `nodes` is its size
     params: Mapping[str, object] = field(default_factory=dict)  # without the graph
     overrides: Mapping[str, Any] = field(default_factory=dict)  # keywords of the `Network`
     selected: tuple[str, ...] = ()  # the properties that were requested by name
@@ -37,9 +39,15 @@ class NetworkHunt:
     import_context: Project | None = None  # as in `NetworkSystem`
 
     def draw(self, sizes: range, rng: Random) -> Graph:
-        return draw_graph(sizes, rng)
+        return draw_graph(sizes, rng) if self.topology is None else self.topology.draw(sizes, rng)
+
+    def sample(self, size: int) -> Graph:
+        return self.draw(range(size, size + 1), Random(0))
 
     def shrunk_sizes(self) -> range:
+        if self.topology is not None:
+            fewest = self.nodes[0] if self.topology.is_fixed else min(2, self.nodes[0])
+            return range(fewest, self.nodes.stop)
         return self.nodes if self.nodes[0] <= MAX_REQUIRED_NODES else range(2, self.nodes.stop)
 
     def arguments(self, graph: Graph) -> dict[str, object]:

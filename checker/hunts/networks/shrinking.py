@@ -5,7 +5,8 @@ an edit need not be valid: steps that are not enabled are skipped. Edits end in 
 small runs are cheap, so the shrinker also hunts anew on fewer nodes.
 
 A model may rely on what all drawn graphs have in common. So a candidate is connected, has at least
-the hunt's lowest number of nodes, and numbers them from n00 in their former order.
+the hunt's lowest number of nodes, and numbers them from n00 in their former order. On a user's
+topology, it is a part of that instead; see `topology/parts.py`.
 
 The budgets count steps, not seconds, so the result is the same on every machine.
 """
@@ -21,15 +22,13 @@ from roamcheck.checker.hunts.sizes import blocks
 
 from .graph_edits import (
     Edited,
-    Link,
     contractions,
     deletions,
-    editable,
     fewer_links,
     is_drawable,
-    links_of,
 )
-from .graphs import literal
+from .graphs import Link, editable, links_of, literal
+from .hunt import NetworkHunt
 from .runs import REST, FastRun, Graph, GraphStep
 
 EDIT_BUDGET = 100_000  # only a failure that needs a large network uses it up
@@ -44,6 +43,8 @@ SCHEDULES = 12  # new ones for each small candidate, once nothing else helps
 
 class Runner(Protocol):
     """Makes runs. That on a graph which the model's function refuses has no failure."""
+
+    hunt: NetworkHunt
 
     def run(self, seed: int, sizes: range) -> FastRun: ...
 
@@ -68,6 +69,13 @@ def run_size(run: FastRun) -> tuple[int, ...]:
     return len(run.graph), len(run.moves), len(links_of(run.graph)), run.length + instants
 
 
+def without_members(step: GraphStep, deleted: set[str]) -> GraphStep:
+    """A partition names whole groups, and still makes sense when they are smaller."""
+    if step.action not in ("split", "block"):
+        return step
+    return step._replace(nodes=tuple(name for name in step.nodes if name not in deleted))
+
+
 class Shrinker:
     """Holds the smallest failing run so far, `best`."""
 
@@ -76,6 +84,7 @@ class Shrinker:
     def __init__(self, runner: Runner, run: FastRun, fewest_nodes: int) -> None:
         assert run.failure is not None
         self.runner = runner
+        self.topology = runner.hunt.topology
         self.fewest_nodes = fewest_nodes
         self.failure = run.failure
         self.original = self.best = run
@@ -133,7 +142,7 @@ class Shrinker:
         for script in edit(self):
             if self.budget <= 0 or self.is_small_enough():
                 return
-            if is_drawable(script.graph, self.fewest_nodes):
+            if is_drawable(script.graph, self.fewest_nodes, self.topology):
                 for run in self.runs_of(script, schedules):
                     self.budget -= self.cost(run)
                     if self.adopt(run) or self.budget <= 0:
@@ -190,7 +199,8 @@ class Shrinker:
     def edited(self, edited: Edited) -> Script:
         """Return the script for another graph, without the steps of its deleted nodes."""
         deleted = self.best.graph.keys() - edited.names.keys()
-        kept = (step for step in self.steps if deleted.isdisjoint(step.nodes))
+        steps = (without_members(step, deleted) for step in self.steps)
+        kept = (step for step in steps if deleted.isdisjoint(step.nodes))
         return Script(edited.graph, [step.renamed(edited.names) for step in kept])
 
     def without(self, positions: Iterable[int]) -> Script:
@@ -208,7 +218,8 @@ Edit = Callable[[Shrinker], Iterator[Script]]
 
 
 def delete_nodes(shrinker: Shrinker) -> Iterator[Script]:
-    return map(shrinker.edited, deletions(lambda: shrinker.best.graph, shrinker.importance))
+    edits = deletions(lambda: shrinker.best.graph, shrinker.importance, shrinker.topology)
+    return map(shrinker.edited, edits)
 
 
 def contract_links(shrinker: Shrinker) -> Iterator[Script]:
@@ -216,7 +227,8 @@ def contract_links(shrinker: Shrinker) -> Iterator[Script]:
         run = shrinker.best
         return [link for move in run.moves if (link := opened_link(move, run.graph))]
 
-    return map(shrinker.edited, contractions(lambda: shrinker.best.graph, later))
+    if shrinker.topology is None:
+        yield from map(shrinker.edited, contractions(lambda: shrinker.best.graph, later))
 
 
 def drop_links(shrinker: Shrinker) -> Iterator[Script]:

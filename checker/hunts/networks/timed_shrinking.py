@@ -14,7 +14,8 @@ from itertools import chain
 from random import Random
 
 from .convergence import Patience
-from .graph_edits import merged_into
+from .graph_edits import merged_into, unrenamed
+from .graphs import dead_ends
 from .hunter import FastHunter
 from .runs import FastRun
 from .shrinking import (
@@ -23,6 +24,7 @@ from .shrinking import (
     Shrinker,
     drop_moves,
 )
+from .topology.parts import restricted
 
 FEW_NODES = 6
 QUICK_SPANS = (1, 4)
@@ -122,6 +124,11 @@ def around_moves(shrinker: Shrinker) -> Iterator[Script]:
         kept = [*dict.fromkeys([rng.choice((min, min, max))(graph), *moving])]
         while len(kept) < size and (near := {v for u in kept for v in graph[u]}.difference(kept)):
             kept.append(rng.choice(sorted(near)))
+        if shrinker.topology is not None:
+            unneeded = dead_ends(graph, graph.keys() - kept - shrinker.topology.required)
+            script = shrinker.edited(unrenamed(restricted(graph, graph.keys() - unneeded)))
+            yield script._replace(steps=[step for step in script.steps if step.is_move])
+            continue
         edited = merged_into(graph, kept)
         yield Script(edited.graph, [move.renamed(edited.names) for move in moves])
 

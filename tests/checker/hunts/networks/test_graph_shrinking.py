@@ -1,6 +1,7 @@
 """Shrinking keeps the failure, and tries only graphs that a hunt could have drawn."""
 
 from random import Random
+from types import SimpleNamespace
 
 import networkx as nx
 import pytest
@@ -27,6 +28,7 @@ class Rule:
     """A runner whose runs take every step, and fail by a rule. Its random runs all pass."""
 
     max_steps = 1000
+    hunt = SimpleNamespace(topology=None)
 
     def __init__(self, failures):
         self.failures = failures

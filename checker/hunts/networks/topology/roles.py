@@ -1,0 +1,80 @@
+"""Find the nodes of a topology that a model names, as in `ROOT = "oslo"`.
+
+Without its root, even a correct protocol fails, so shrinking must keep such a node. To run the
+model would not tell: that failure looks like the real one. So this reads the model's constants. A
+wrong answer changes only how far a failure is shrunk, and never a verdict.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Mapping
+from contextlib import suppress
+from functools import partial
+from types import CodeType, FunctionType
+from typing import Any
+
+from roamcheck.checker.hunts.networks.runs import Graph
+from roamcheck.model.compiler.predicates.properties import required_parameters
+from roamcheck.model.network import Network, kind_of
+
+
+def named_nodes(
+    function: object, params: Iterable[object], network: Network, graph: Graph
+) -> frozenset[str]:
+    properties = property_functions(network)
+    code = [function, *properties, *map(kind_of, network.initial_nodes()[0].values())]
+    modules = {getattr(each, "__module__", None) for each in code}
+    names = {name for each in properties for name in required_parameters(each)} - {"net"}
+    values = [*code, *params]
+    seen = set()
+    for value in values:  # the list grows during the loop
+        if isinstance(value, str):
+            names.add(value)
+        elif id(value) not in seen:
+            seen.add(id(value))
+            if isinstance(value, list | tuple | set | frozenset):
+                if 2 * len(value) <= len(graph):  # a list of most nodes singles none out
+                    values += (each for each in value if isinstance(each, str))
+            elif isinstance(value, partial):
+                values += [value.func, *value.args, *value.keywords.values()]
+            elif isinstance(value, type | FunctionType) and value.__module__ in modules:
+                values += mentioned_by(value)
+    return frozenset(names & graph.keys())
+
+
+def mentioned_by(value: type | FunctionType) -> Iterator[object]:
+    if isinstance(value, type):
+        yield from (*vars(value).values(), *value.__bases__)
+        return
+    yield from value.__defaults__ or ()
+    yield from (value.__kwdefaults__ or {}).values()
+    for cell in value.__closure__ or ():
+        with suppress(ValueError):  # it is empty
+            yield cell.cell_contents
+    yield from constants(value.__code__, value.__globals__)
+
+
+def constants(code: CodeType, namespace: Mapping[str, object]) -> Iterator[object]:
+    yield from map(namespace.get, code.co_names)
+    for value in code.co_consts:
+        yield from constants(value, namespace) if isinstance(value, CodeType) else [value]
+
+
+def property_functions(network: Network) -> list[Any]:
+    """Return the functions whose parameters may name nodes."""
+    lists = network.always, network.when_quiescent, network.eventually_always, network.sometimes
+    groups: list[Iterable[Any]] = [*lists, *network.leads_to, [network.constraint]]
+    return [each for group in groups for each in group if callable(each)]
+
+
+def captured_parameters(network: Network, graph: Graph) -> list[str]:
+    """`a: Peer` stands for every peer, until a topology happens to have a node called a."""
+    kinds = [*map(kind_of, network.initial_nodes()[0].values())]
+    captured = {
+        name
+        for function in property_functions(network)
+        for name, kind in required_parameters(function).items()
+        if name in graph and name != "net" and kind is not None
+        if sum(kind in each.__mro__ for each in kinds) != 1
+    }
+    return sorted(captured)

@@ -56,6 +56,7 @@ if TYPE_CHECKING:
     from .model.patience import PatientTimeouts
     from .model.streams import Sockets
     from .searches.deviations.cluster import SweepWorkers
+    from .searches.hunting import ProgramHunt
     from .searches.sampling import ProgramSampling
 
 watches.STAND_IN_MODULES.add(ConstantHashes.__module__)  # its patches are no change of state
@@ -100,6 +101,12 @@ class ProgramRuntime(Runtime, FreezerHooks, ModelHooks, CheckerHooks, ExplorerHo
         from .searches.sampling import ProgramSampling
 
         return ProgramSampling()
+
+    @override
+    def forward_runs(self, system: NetworkSystem, max_steps: int | None) -> ProgramHunt:
+        from .searches.hunting import ProgramHunt
+
+        return ProgramHunt(system, max_steps)
 
     @override
     def confirmed_trace(self, system: NetworkSystem, recording: NetworkRecording) -> Trace:

@@ -1,4 +1,4 @@
-"""What a `Runtime` may replace in `search`. The default is imported on first use."""
+"""What a `Runtime` may replace in `search` and `hunt`. A default is imported on first use."""
 
 from __future__ import annotations
 
@@ -7,6 +7,9 @@ from typing import TYPE_CHECKING
 from roamcheck.nodes.runtime import Hooks
 
 if TYPE_CHECKING:
+    from roamcheck.checker.core.networks.system import NetworkSystem
+
+    from .sampling.forward_runs import ForwardRuns
     from .sampling.live_runs import Sampling
 
 
@@ -16,3 +19,7 @@ class ExplorerHooks(Hooks):
         from .sampling.live_runs import Sampling
 
         return Sampling()
+
+    def forward_runs(self, system: NetworkSystem, max_steps: int | None) -> ForwardRuns | None:
+        """Return what makes a hunt's runs on one network, unless its nodes are plain."""
+        return None

@@ -14,7 +14,7 @@ from itertools import combinations
 from typing import Any, NamedTuple
 
 from roamcheck.checker.core.live.networks import TIMEOUTS
-from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
+from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION, summarize
 from roamcheck.checker.explorer.sampling.known_steps import Taken
 from roamcheck.model.interface import State
 from roamcheck.nodes.errors import HandlerError
@@ -67,6 +67,7 @@ class LiveRun:
     failures: Sequence[str] = ()
     is_cut_off: bool = False  # whether an enabled step has raised, or left the bounds
     has_raised: bool = False  # tells those two apart
+    exception: str = NO_EXCEPTION  # the summary of what it has raised
 
     @classmethod
     def begin(cls, observer: ProgramObserver, origin: Origin) -> LiveRun:
@@ -136,12 +137,13 @@ class LiveRun:
         executor = self.observer.executor
         try:
             after = next(executor.successors(self.state, step, script), None)
-        except HandlerError:
+        except HandlerError as error:
             self.is_cut_off = self.has_raised = True
             # An exception is a finding only until the search has a trace for one.
             if self.observer.seeks_errors:
                 self.turns.append(Turn(step, (*executor.scripts.taken,)))
                 self.failures = [NO_EXCEPTION]
+                self.exception = summarize(error)
             return False
         return after is not None and self.enter(step, after)
 

@@ -6,7 +6,7 @@ case: a write arrives whole, and a busy loop does not pause.
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from typing import NamedTuple
 
 from roamcheck.model.classes.calls import Script
@@ -37,6 +37,7 @@ class OrderedScripts(RandomScripts):
 
     def __init__(self, rng: RandomSource) -> None:
         super().__init__(rng)
+        self.prompt: Callable[[Choice], int] | None = None  # picks the options beyond a script
         self.choices: list[Choice] = []  # of the latest step
         self.call: HandlerCall | None = None  # that is running
         self.is_program = False  # whether that is a program's
@@ -60,7 +61,10 @@ class OrderedScripts(RandomScripts):
         if len(self.taken) < len(self.script):
             index = self.script[len(self.taken)] % len(options)
         else:
-            self.untried += [(*self.taken, other) for other in range(len(options) - 1, 0, -1)]
+            if self.prompt is not None and len(options) > 1:
+                index = self.prompt(Choice(options, index, self.call))
+            others = reversed(range(len(options)))
+            self.untried += [(*self.taken, other) for other in others if other != index]
         self.taken.append(index)
         self.choices.append(Choice(options, index, self.call))
         return index

@@ -55,13 +55,12 @@ def search_system(
     options: SamplingOptions,
     progress: Callable[[SamplingProgress], None] | None = None,
     on_violation: ViolationListener | None = None,
-    last_run: Callable[[Sampler], None] | None = None,
 ) -> Result:
     """Sample executions of the system. After Ctrl-C, the result holds what was found so far.
 
     Unless `options.compare` is 0, a breadth-first search of up to that many states then determines
     whether each trace is a shortest one. `on_violation` learns of violations while a long search
-    goes on, before they are shrunk. `last_run` may add a run after those of the strategy.
+    goes on, before they are shrunk.
     """
     options.validate()
     progress = as_callback(progress)
@@ -72,7 +71,7 @@ def search_system(
     if options.database is not None:
         prepare_database(options.database)
     builder.prepare(Uses(widening=True))
-    memory = Memory(sampling_of(system.runtime), last_run=last_run)
+    memory = Memory(sampling_of(system.runtime))
     memory.sampling.begin(system, options, on_violation)
     result = None
     try:
@@ -187,7 +186,6 @@ def search_model(
         options,
         options.database and options.database / safe_stem(builder.system.trace_files.database_name),
         live,
-        memory.last_run,
     )
     ending = Ending() if live is None else live.finish()
     # Without measures there was nothing to maximize, so the report must not claim targets.
@@ -257,7 +255,6 @@ def run_strategy(
     options: SamplingOptions,
     database: Path | None = None,
     live: LiveRuns | None = None,
-    last_run: Callable[[Sampler], None] | None = None,
 ) -> bool:
     """Sample until the budget is spent, and return whether the search was interrupted.
 
@@ -280,8 +277,6 @@ def run_strategy(
             except NeedsGraph:
                 sampler.graph_from = sampler.run_count
                 sample(None)
-        if last_run is not None and sampler.error is None:
-            last_run(sampler)
     except StopSampling:
         pass  # the normal end, or an error that is kept in `sampler.error`
     except KeyboardInterrupt:

@@ -26,7 +26,7 @@ from .hunt import GRAPH, NetworkHunt
 from .hunter import FastHunter
 from .long_runs import FEW_NODES_SIZES, LONGEST_RUN_SIZES, MOST_ROUNDS, has_few_nodes, rounds_of
 from .runs import FastRun, Graph
-from .searches import SearchedRun, result_of_failures, search_graph, shrink_by_searches
+from .searches import SearchedRun, result_of_failures, search_graph, shrink_by_searches, with_search
 from .shrinking import SMALL, Shrinker
 from .system import GraphSystem, sample_graph, with_size
 from .timed_shrinking import TimedShrinker
@@ -80,6 +80,9 @@ class GraphHunter(SeedHunter[GraphRun, GraphFinding]):
         self.hunt = system.hunt
         self.fast = FastHunter(self.hunt, self.hunt.system(sample_graph(self.hunt.nodes[0])))
         self.property_names = system.property_names()
+        # Programs always run on the common clock.
+        has_programs = system.runtime.why_not_handlers_alone() is not None
+        self.is_timed = system.learned.has_common_clock or has_programs
         least = min(max(self.hunt.nodes[0], SMALLEST_NODES[0]), SMALLEST_NODES[-1])
         # A clock starves no timer.
         self.smallest = range(least + 1 if system.network.latency is None else 0)
@@ -104,7 +107,7 @@ class GraphHunter(SeedHunter[GraphRun, GraphFinding]):
 
     def run(self, seed: int) -> GraphRun:
         sizes = self.hunt.nodes
-        if self.system.learned.has_common_clock and has_few_nodes(seed):
+        if self.is_timed and has_few_nodes(seed):
             sizes = sizes[:FEW_NODES_SIZES]
         return self.run_among(sizes, seed)
 
@@ -113,7 +116,7 @@ class GraphHunter(SeedHunter[GraphRun, GraphFinding]):
         rounds = rounds_of(seed)
         graph = self.hunt.draw(sizes, rng)
         is_searched = len(graph) in self.smallest and rng.random() < SEARCHED_SHARE
-        if not is_searched and self.fast.launcher.obstacle is None:
+        if self.fast.launcher.obstacle is None:
             try:
                 network = self.hunt.network(graph)
             except ModelError as error:
@@ -124,8 +127,10 @@ class GraphHunter(SeedHunter[GraphRun, GraphFinding]):
                 if rounds == MOST_ROUNDS and running.timed and len(graph) not in lowest:
                     return self.run_among(lowest, seed)
                 running.rounds = rounds
-                return self.fast.random_run(running, seed, rng)
-        return search_graph(self.hunt, graph, seed, rounds)
+                run = self.fast.random_run(running, seed, rng)
+                is_due = is_searched and not run.failures
+                return with_search(self.hunt, run, seed) if is_due else run
+        return search_graph(self.hunt, graph, seed)
 
     def unjudged(self, run: GraphRun) -> list[str]:
         judged = {NO_EXCEPTION, *run.judged, *(failure.property for failure in run.failures)}

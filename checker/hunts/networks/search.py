@@ -45,7 +45,7 @@ class Convergence(NamedTuple):
 class GraphResult(SeedResult[GraphFinding]):
     """The result for a user's network. The system of each trace is that of its graph."""
 
-    searched_runs: int = 0  # those on the slow path
+    searched_runs: int = 0  # those whose graph was compiled
     slow_path: str | None = None  # why all are, if so
     unfinished_runs: int = 0  # their steps ran out
     unjudged_runs: int = 0  # they ended earlier, but not so that their end could be checked
@@ -83,15 +83,9 @@ class GraphResult(SeedResult[GraphFinding]):
                 f"slowest convergence: {format_seconds(slowest.seconds)} after a disturbance"
                 f" (seed {slowest.seed}, {plural(slowest.nodes, 'node')})"
             )
-        if self.slow_path is not None:
-            yield slow_path_note(self.slow_path)
         if self.unjudged_runs:
             yield unjudged_note(plural(self.unjudged_runs, "run"))
         yield from map(thinned_note, self.thinned)
-
-
-def slow_path_note(why: str) -> str:
-    return f"each graph was compiled and searched, which is slow, because {why}"
 
 
 def unjudged_note(runs: str) -> str:
@@ -147,6 +141,8 @@ class GraphSearch(SeedSearch[GraphRun, GraphFinding, GraphResult]):
         self.goals = [name for name, (kind, _) in declared if kind is PropertyKind.REACHABILITY]
         self.reached = Counter[str]()
         self.search_warnings: tuple[str, ...] = ()
+        self.caveats: dict[str, str] = {}  # the first of each key
+        self.outlasting = 0  # the searched runs that have left no timer unfired
         self.endings = Counter[Ending]()
         self.slowest: Convergence | None = None
         self.longest_timer = 0  # of the runs that have held only briefly
@@ -154,7 +150,7 @@ class GraphSearch(SeedSearch[GraphRun, GraphFinding, GraphResult]):
 
     def is_enough(self, finding: GraphFinding) -> bool:
         """On a clock, a growing number may keep every run from being more than suspected."""
-        is_timed = self.system.learned.has_common_clock
+        is_timed = self.graph_hunter.is_timed
         return finding.outcome.failed or (is_timed and finding.outcome.suspected)
 
     def count(self, seed: int, run: GraphRun, is_cut_short: bool) -> None:
@@ -164,6 +160,10 @@ class GraphSearch(SeedSearch[GraphRun, GraphFinding, GraphResult]):
             self.searched += 1
             # Other graphs would repeat them, with other names.
             self.search_warnings = self.search_warnings or run.warnings
+            for key, text in run.caveats.items():
+                self.caveats.setdefault(key, Caveat(text))
+            self.longest_timer = max(self.longest_timer, run.unfired_timer)
+            self.outlasting += not run.unfired_timer
         else:
             self.thinned |= run.thinned
             self.count_times(seed, run)
@@ -192,7 +192,7 @@ class GraphSearch(SeedSearch[GraphRun, GraphFinding, GraphResult]):
 
     def unfinished_warnings(self) -> Iterator[Caveat]:
         """A protocol may be meant to run for ever, so warn only if a property needs an end."""
-        if self.longest_hold < self.longest_timer:
+        if self.longest_hold < self.longest_timer and not self.outlasting:
             yield Caveat(brief_note("every run", self.longest_timer))
         if self.restless is not None:
             seed, run = self.restless
@@ -232,7 +232,7 @@ class GraphSearch(SeedSearch[GraphRun, GraphFinding, GraphResult]):
         of_findings = result.findings[0].result.warnings if result.findings else ()
         of_searches = self.search_warnings or of_findings
         caveats = (*self.unfinished_warnings(), *self.never_judged_warnings())
-        warnings = (*caveats, *result.warnings, *of_searches)
+        warnings = (*caveats, *self.caveats.values(), *result.warnings, *of_searches)
         return replace(
             result,
             warnings=tuple(dict.fromkeys(warnings)),

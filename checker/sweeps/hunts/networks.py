@@ -21,7 +21,6 @@ from roamcheck.checker.hunts.networks.findings import (
 from roamcheck.checker.hunts.networks.runs import Ending
 from roamcheck.checker.hunts.networks.search import (
     brief_note,
-    slow_path_note,
     thinned_note,
     unfinished_warning,
     unjudged_note,
@@ -79,8 +78,9 @@ class GraphWorker(SeedWorker[GraphRun, GraphFinding]):
         elif run.unchecked:
             row["warnings"].append(unjudged_note("some runs"))
         if isinstance(run, SearchedRun):
-            if (obstacle := hunter.fast.launcher.obstacle) is not None:
-                row["warnings"].append(slow_path_note(obstacle))
+            row["warnings"] += run.caveats.values()
+            if run.unfired_timer:
+                row["warnings"].append(brief_note("some runs", run.unfired_timer))
             return row
         if (timing := run.timing) and timing.ending is Ending.BRIEF and timing.held < timing.round:
             row["warnings"].append(brief_note("some runs", timing.round))

@@ -8,4 +8,5 @@
 * `cycles.py` observes what shows that a plan would only repeat another.
 * `known_states.py` lets an execution end where another has gone on. `lookout.py` looks its states
   up, by their `fingerprints.py`.
+* `improvised.py` needs no plan: it takes its deviations as it goes, for a hunt.
 """

@@ -17,7 +17,7 @@ from roamcheck.model.compiler.faults.common_clock import MARGIN
 from roamcheck.model.compiler.steps import CUTTING, DELIVER_TOGETHER
 from roamcheck.model.interface import Property
 from roamcheck.programs.globals.guards import OwningGuards
-from roamcheck.programs.live.ending import QUIET
+from roamcheck.programs.live.ending import EXECUTION, QUIET
 from roamcheck.programs.live.events import ENVIRONMENT, Event, EventKey, Rank
 from roamcheck.programs.live.observer import ProgramObserver
 from roamcheck.programs.live.replays import LiveRun
@@ -59,6 +59,8 @@ class Execution:
     With no deviation left, it ends in a `known` state.
     """
 
+    bound = EXECUTION
+
     def __init__(
         self,
         observer: ProgramObserver,
@@ -92,7 +94,7 @@ class Execution:
         self.schedule = Schedule(self.run)
         self.start_up = StartUp(self.run, plan.habits.late_ports)
         self.start_up.update(self.schedule.events)
-        self.routine = Routine(self.schedule, plan.habits)
+        self.routine = Routine(self.schedule, plan.habits, self.bound)
         self.goals = Goals(self.schedule, liveness)
         self.log = DeviationLog(self.schedule, start.kinds)
         self.repeats = Repeats(plan, limit, self.schedule, self.start_up)
@@ -121,7 +123,8 @@ class Execution:
             if self.moves or self.holds or self.alternatives.room:  # so a plan may lead here
                 self.watch.new_histories.append(self.point.history)
             self.renew_moves()
-            end = self.decide()
+            self.start_up.update(self.schedule.events)
+            end = self.decide(self.natural_event())
             end = self.mishap() or end
             self.point = self.point._replace(number=self.point.number + 1)
         self.watch.is_retracing = False
@@ -196,10 +199,8 @@ class Execution:
 
     # ---- the natural schedule --------------------------------------------------------------------
 
-    def decide(self) -> End | None:
+    def decide(self, event: Event | None) -> End | None:
         """Do one thing: make a move, end a delay, or take the natural event."""
-        self.start_up.update(self.schedule.events)
-        event = self.natural_event()
         if self.moves and self.moves[0].point.number == self.point.number:
             return self.make(self.moves.popleft(), event)
         if (hold := self.expiring_hold(event)) is not None:
@@ -431,5 +432,5 @@ class Execution:
 
     def disturb(self) -> None:
         """Begin anew to wait for calm."""
-        self.routine = Routine(self.schedule, self.plan.habits)
+        self.routine = Routine(self.schedule, self.plan.habits, self.bound)
         self.goals.restart()

@@ -41,10 +41,13 @@ class Goals:
     def unmet_since(self, length: int) -> list[Property]:
         return [p for p in self.properties if self.unmet.get(p.name, range(0)).stop > length]
 
+    def doubtful(self) -> list[Property]:
+        return self.unmet_since((self.start + len(self.schedule.run.taken)) // 2)
+
     def settle(self, on_step: Callable[[int], None]) -> None:
         """Continue the run for as long as a property is in doubt."""
         run = self.schedule.run
-        if doubtful := self.unmet_since((self.start + len(run.taken)) // 2):
+        if doubtful := self.doubtful():
             phase = CalmPhase(run, doubtful, on_step, self.schedule)
             self.suspected = dict.fromkeys(lengthen(phase), Calm.of(phase))
             self.unjudged = [n for n in phase.unsettled(LAST_QUARTER) if n not in self.suspected]

@@ -26,6 +26,10 @@ class DeviationLog:
             self.waiting[len(self.entries)] = postponed, self.schedule.now
         self.entries.append(entry)
 
+    def truncate(self, length: int) -> None:
+        del self.entries[length:]
+        self.waiting = {index: wait for index, wait in self.waiting.items() if index < length}
+
     def withdraw(self, is_gone: Callable[[Event], bool]) -> None:
         """Stop counting the delay of events that will never come, as on a closed connection."""
         self.waiting = {index: wait for index, wait in self.waiting.items() if not is_gone(wait[0])}

@@ -15,10 +15,10 @@ from __future__ import annotations
 from collections import Counter
 
 from roamcheck.programs.live.ending import (
-    EXECUTION,
     HOUR,
     LAST_QUARTER,
     ROUNDS,
+    Bound,
     Stretch,
     quiet_bound,
 )
@@ -33,7 +33,8 @@ from .traffic import Traffic
 class Routine:
     """Watches the timers of an execution from its latest deviation on."""
 
-    def __init__(self, schedule: Schedule, habits: Habits) -> None:
+    def __init__(self, schedule: Schedule, habits: Habits, bound: Bound) -> None:
+        self.bound = bound
         self.schedule = schedule
         self.habits = habits
         self.whole = Stretch(schedule.now)
@@ -133,17 +134,17 @@ class Routine:
     def is_distant(self, timer: Timer, pace: float) -> bool:
         """Return whether a timer lies beyond the bound, at so many steps per microsecond."""
         steps = (timer.due - self.schedule.now - self.schedule.lag) * pace
-        is_too_many = self.whole.steps + steps >= EXECUTION.last_step
+        is_too_many = self.whole.steps + steps >= self.bound.last_step
         return is_too_many or timer.due > self.whole.began + HOUR
 
     def is_at_bound(self) -> bool:
         whole = self.whole
         seconds = whole.seconds(self.schedule.now)
-        if not EXECUTION.is_long(whole.steps, seconds):
+        if not self.bound.is_long(whole.steps, seconds):
             return False
         timers = [*self.schedule.timers]
         is_awaiting = any(map(whole.awaits, timers)) or not any(map(whole.has_repeated, timers))
-        return EXECUTION.is_reached(whole.steps, seconds, is_awaiting)
+        return self.bound.is_reached(whole.steps, seconds, is_awaiting)
 
     def habits_at_bound(self) -> Habits:
         """Add to the habits what has had its rounds, and shows no sign of ending."""
@@ -157,5 +158,5 @@ class Routine:
             beats=self.habits.beats | {site for site in recurring if self.fired[site] >= ROUNDS},
             last_news=self.habits.last_news if self.habits.endless else self.traffic.last_news(),
             leftovers=self.habits.leftovers | self.leftovers,
-            is_busy=self.habits.is_busy or self.schedule.busy_steps > EXECUTION.steps // 2,
+            is_busy=self.habits.is_busy or self.schedule.busy_steps > self.bound.steps // 2,
         )

@@ -91,11 +91,7 @@ class Driver:
 
         Only a driver that `is_thorough` gathers the evidence that a `holds` needs.
         """
-        builder = system.builder()
-        assert isinstance(builder, NetworkBuilder)
-        builder.prepare(Uses(merged_dicts=False))  # which forgets what another search has learned
-        builder.system = builder.system.with_learned(ANY_DELAYS)
-        self.builder = builder
+        self.builder = builder = common_clock_builder(system)
         self.limit = limit
         self.first = first
         self.show = show
@@ -433,6 +429,14 @@ class Driver:
             properties=properties,
             stats=replace(result.stats, levels=self.levels(), interrupted=is_interrupted),
         )
+
+
+def common_clock_builder(system: System) -> NetworkBuilder:
+    builder = system.builder()
+    assert isinstance(builder, NetworkBuilder)
+    builder.prepare(Uses(merged_dicts=False))  # which forgets what another search has learned
+    builder.system = builder.system.with_learned(ANY_DELAYS)
+    return builder
 
 
 def place(prop: PropertyResult) -> str | None:

@@ -44,6 +44,7 @@ class Evidence:
 
     has_states: bool = False
     triggered: set[str] = field(default_factory=set)  # each `leads_to` whose premise has held
+    reached: set[str] = field(default_factory=set)  # the goals, in a hunt
     moves: set[Hashable] = field(default_factory=set)  # that were taken, by action and arguments
     events: set[tuple[str, str]] = field(default_factory=set)  # as a compiler's `events_seen`
     properties_write: bool = False  # if so, a node is built anew once a property has seen it

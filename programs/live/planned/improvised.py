@@ -1,0 +1,181 @@
+"""An execution that decides on its deviations as it goes, for a hunt.
+
+A plan numbers its points from the start, so to drop one deviation would displace all later ones.
+Here each has a *cue* instead, such as "the third time that a message from a to b is next". Most
+cues keep their meaning when another deviation is dropped, which lets a failure be shrunk.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Mapping, Sequence
+from dataclasses import replace
+from typing import NamedTuple
+
+from roamcheck.checker.core.support.interrupts import check_interrupt
+from roamcheck.checker.core.verdicts.deviation import Deviation, DeviationKind
+from roamcheck.model.classes.live import PAUSE_OPTIONS
+from roamcheck.nodes.overriding import override
+from roamcheck.programs.live.ending import EXECUTION
+from roamcheck.programs.live.events import Event, Rank, Source
+from roamcheck.programs.live.model import LiveModel
+from roamcheck.programs.live.scripts import Choice
+from roamcheck.programs.runtime.sockets.endpoint import END_OF_FILE
+
+from .alternatives import is_detail, kind_of
+from .execution import Execution
+from .plans import START, Delay, End, Habits, Plan, Take
+
+STEPS_PER_NODE = 250  # in a large network, the start alone would reach the usual bound
+
+
+class Cue(NamedTuple):
+    source: Source  # of the natural event; empty at the start and at rest
+    visit: int
+    position: int | None = None  # of a choice in the step's script
+
+
+Decisions = Mapping[Cue, Take | Delay | int]  # a number is the option of a choice
+
+
+class Prompter:
+    """Repeats the decisions of an earlier execution. Without any, that gives the natural run."""
+
+    def __init__(self, decisions: Decisions, last_point: int = 0) -> None:
+        self.decisions = decisions
+        self.last_point = last_point  # until then, calm does not end the execution
+
+    def move(self, execution: ImprovisedExecution, natural: Event | None) -> Take | Delay | None:
+        move = self.decisions.get(execution.cue)
+        return None if move is None or isinstance(move, int) else move
+
+    def option(self, cue: Cue, kind: DeviationKind | None, count: int) -> int:
+        """A choice without a `kind` only says how a fault turns out."""
+        option = self.decisions.get(cue)
+        return option % count if isinstance(option, int) else 0
+
+
+class OutOfSteps(Exception):
+    """Ends the calm phase of an execution that has reached `max_steps`."""
+
+
+class ImprovisedExecution(Execution):
+    def __init__(
+        self, live: LiveModel, prompter: Prompter, habits: Habits, max_steps: int | None
+    ) -> None:
+        self.prompter = prompter
+        self.max_steps = max_steps
+        self.decisions: dict[Cue, Take | Delay | int] = {}
+        self.cue = Cue((), 0)
+        self.visits = Counter[Source]()
+        self.choice_counts = Counter[DeviationKind | None]()
+        self.taking: Take | None = Take(START, key=None)  # None while steps are only probed
+        self.chosen: list[DeviationKind] = []  # in that step
+        self.scripts = live.executor.ordered_scripts
+        steps = max_steps or max(EXECUTION.steps, STEPS_PER_NODE * len(live.executor.names))
+        self.bound = replace(EXECUTION, steps=steps, last_step=steps)
+        self.scripts.prompt = self.option
+        try:
+            plan = Plan(habits=habits)
+            super().__init__(live.observer, plan, liveness=live.liveness(), on_step=self.heed)
+        finally:
+            self.scripts.prompt = None
+
+    @property
+    def is_out_of_steps(self) -> bool:
+        return self.max_steps is not None and len(self.run.taken) >= self.max_steps
+
+    def heed(self, _length: int) -> None:
+        check_interrupt()
+
+    @override
+    def complete(self) -> End:
+        self.log_choices(step=0)
+        return super().complete()
+
+    @override
+    def judge_calm(self) -> End | None:
+        def heed_limit(_length: int) -> None:
+            check_interrupt()
+            if self.is_out_of_steps:
+                raise OutOfSteps
+
+        self.on_step = heed_limit
+        doubtful = self.goals.doubtful()
+        try:
+            return super().judge_calm()
+        except OutOfSteps:
+            self.goals.unjudged = [prop.name for prop in doubtful]
+            return None
+
+    @override
+    def calm_end(self, event: Event) -> End | None:
+        return None if self.point.number < self.prompter.last_point else super().calm_end(event)
+
+    @override
+    def decide(self, event: Event | None) -> End | None:
+        if self.is_out_of_steps and (event is not None or self.holds):
+            self.goals.watch()
+            return End.STEP_BOUND
+        source = () if event is None else event.source
+        self.visits[source] += 1
+        self.cue = Cue(source, self.visits[source])
+        if self.is_out_of_steps or (move := self.prompter.move(self, event)) is None:
+            return super().decide(event)
+        if event is None or event.rank is Rank.ENVIRONMENT:
+            self.run.check_rest()
+        if not self.mishap():
+            self.improvise(move._replace(point=self.point), event)
+        return None
+
+    def improvise(self, move: Take | Delay, natural: Event | None) -> None:
+        """Make a move, unless it turns out to be disabled."""
+        self.decisions[self.cue] = move
+        self.plan = self.plan._replace(moves=(*self.plan.moves, move))
+        holds = len(self.holds)
+        logged = len(self.log.entries)
+        if self.make(move, natural) is not None and not self.mishap():
+            self.log.truncate(logged)
+        elif isinstance(move, Take) and move.length and len(self.holds) <= holds:
+            # Only a fault that ends by itself has a length.
+            self.log.entries[logged] = self.log.entries[logged]._replace(seconds=0.0)
+
+    @override
+    def take_and_vary(
+        self, event: Event, move: Take, possible: Sequence[Event], met: Sequence[Event]
+    ) -> bool:
+        """Nothing branches from this execution, so no other outcome is offered."""
+        step = len(self.run.taken) + 1
+        self.taking = move
+        is_taken = self.take(event) or self.run.is_cut_off
+        if not is_taken:
+            self.chosen.clear()
+        self.log_choices(step)
+        self.released = None
+        return is_taken
+
+    def option(self, choice: Choice) -> int:
+        if self.taking is None:
+            return 0
+        kind: DeviationKind | None = kind_of(choice)
+        if choice.options is PAUSE_OPTIONS:
+            kind = DeviationKind.OVERLAP
+        elif choice.options[0] is END_OF_FILE or is_detail(self.taking, choice):
+            kind = None
+        self.choice_counts[kind] += 1
+        cue = self.cue._replace(position=len(self.scripts.taken))
+        # Choices must stop at some point, or the execution would never become calm.
+        if kind is not None and self.taking.point.number > self.prompter.last_point:
+            return 0
+        if option := self.prompter.option(cue, kind, len(choice.options)):
+            self.decisions[cue] = option
+            if kind is not None:
+                self.chosen.append(kind)
+        return option
+
+    def log_choices(self, step: int) -> None:
+        self.taking = None
+        if self.chosen:
+            self.log.entries += [Deviation(kind, step) for kind in self.chosen]
+            self.chosen.clear()
+            self.disturb()

@@ -1,0 +1,252 @@
+"""The runs of a hunt on one network with programs.
+
+To go back to a state, a program must repeat all of its inputs. So these runs only go forward. The
+natural run comes first: it shows which ports open late, which timers are endless, and over how many
+steps the random deviations of the next run should be spread.
+
+Each seed has a builder of its own. A shared one would learn from the seeds before it, and a seed's
+run would then differ from process to process.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+from functools import partial
+from typing import Any
+
+from roamcheck.checker.core.live.executor import Unrepeatable
+from roamcheck.checker.core.results.assembly import make_result
+from roamcheck.checker.core.results.result import Result
+from roamcheck.checker.core.system.system import System
+from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
+from roamcheck.checker.core.verdicts.stats import Stats
+from roamcheck.checker.core.verdicts.unreached import unjudged_deadline_warnings
+from roamcheck.checker.core.verdicts.verdict import Unknown
+from roamcheck.checker.explorer.sampling.forward_runs import ForwardReport
+from roamcheck.checker.explorer.sampling.live_runs import fails_to_start
+from roamcheck.checker.explorer.sampling.monitor import INVARIANTS
+from roamcheck.checker.explorer.sampling.sampler import NeedsGraph, RunLedger
+from roamcheck.checker.explorer.sampling.search import with_discoveries
+from roamcheck.checker.hunts.sizes import blocks
+from roamcheck.model.compiler.durations import MICROSECONDS
+from roamcheck.model.compiler.faults.common_clock import LONGEST_SECONDS
+from roamcheck.model.interface import Model, Property, PropertyKind
+from roamcheck.nodes.errors import HandlerError
+from roamcheck.nodes.overriding import override
+from roamcheck.programs.live.confirmation.confirmer import Confirmer
+from roamcheck.programs.live.confirmation.leads import Lead, Leads
+from roamcheck.programs.live.model import LiveModel, OwnRandom
+from roamcheck.programs.live.observer import ProgramObserver
+from roamcheck.programs.live.planned.improvised import Decisions, ImprovisedExecution, Prompter
+from roamcheck.programs.live.planned.plans import PASSING, End, Habits
+from roamcheck.programs.model.nodes import precision_in
+
+from .deviations.driver import ENGINE, common_clock_builder, found_verdicts
+from .deviations.outcomes import NEVER_QUIESCENT
+from .deviations.runner import failing, lead_of
+from .deviations.scrutiny import Evidence, ThoroughObserver
+from .random_deviations import RandomPrompter
+
+SEEDS_PER_SPOT_CHECK = 16  # a few steps on the guarded model cost as much as a whole run
+RETRY_STEPS = 2_000  # after so many with deviations, a network gets no further try
+DROPPING_STEPS = 30_000  # for the runs that try a failure with fewer deviations
+NOT_REPEATED = Unknown("a run fails on live objects, but not in the guarded model")
+
+
+class HuntObserver(ThoroughObserver):
+    """Notes the goals that are reached, which would otherwise end a run."""
+
+    @override
+    def screen(self, before: Any, state: Any) -> list[str]:
+        return ProgramObserver.screen(self, before, state)
+
+    @override
+    def visit(self, state: Any, is_node_step: bool = False) -> list[str]:
+        flagged = super().visit(state, is_node_step)
+        goals = self.by_kind[PropertyKind.REACHABILITY]
+        self.evidence.reached.update(name for name in flagged if name in goals)
+        return [name for name in flagged if name not in goals]
+
+
+class ProgramHunt:
+    """The `ForwardRuns` of programs. It keeps what has to survive a rebuild of the model."""
+
+    def __init__(self, system: System, max_steps: int | None) -> None:
+        self.builder = common_clock_builder(system)
+        self.max_steps = max_steps
+        self.evidence = Evidence()
+        self.habits = Habits()
+        self.steps = 0
+        # Of the run that has failed.
+        self.leads: dict[str, Lead] = {}
+        self.decisions: Decisions = {}
+        self.last_point = 0
+
+    def live_model(self, model: Model) -> LiveModel:
+        observer = partial(HuntObserver, evidence=self.evidence)
+        return LiveModel(self.builder, RunLedger(model), observer)
+
+    def execute(self, live: LiveModel, prompter: Callable[[], Prompter]) -> ImprovisedExecution:
+        """The guards may repeat an execution, which then needs a new prompter."""
+        execution = live.guarded(
+            lambda: ImprovisedExecution(live, prompter(), self.habits, self.max_steps)
+        )
+        self.steps += len(execution.run.taken)
+        return execution
+
+    def keep(self, execution: ImprovisedExecution, live: LiveModel) -> None:
+        self.leads |= {name: lead_of(execution, name, live.ledger) for name in failing(execution)}
+        self.decisions = execution.decisions
+        self.last_point = execution.prompter.last_point
+
+    # ---- running ---------------------------------------------------------------------------------
+
+    def run(self, seed: int, tries: int) -> ForwardReport | None:
+        def attempt(model: Model) -> ForwardReport | None:
+            try:
+                return None if fails_to_start(model) else self.run_on(model, seed, tries)
+            except (HandlerError, Unrepeatable, NeedsGraph):  # the first while the nodes start
+                return None
+
+        return self.builder.with_model(attempt)
+
+    def run_on(self, model: Model, seed: int, tries: int) -> ForwardReport:
+        live = self.live_model(model)
+        self.steps = 0
+        self.leads = {}
+        natural = last = self.natural_run(live)
+        if not seed % SEEDS_PER_SPOT_CHECK and not failing(natural):
+            Confirmer(live, Leads()).spot_check(natural.run)
+
+        def prompter(number: int) -> Prompter:
+            return RandomPrompter(natural, OwnRandom(f"{seed} {number}"))
+
+        budget = self.steps + RETRY_STEPS
+        for number in range(tries):
+            if failing(last) or self.steps >= budget:
+                break
+            last = self.execute(live, partial(prompter, number))
+        self.keep(last, live)
+        return self.report(model, natural, last)
+
+    def natural_run(self, live: LiveModel) -> ImprovisedExecution:
+        self.habits = Habits()
+        while True:
+            execution = self.execute(live, partial(Prompter, {}))
+            self.habits = execution.habits
+            if self.habits.late_ports is None:
+                self.habits = self.habits._replace(late_ports=execution.start_up.opened_late)
+            if not execution.start_up.has_waited_in_vain:
+                return execution
+
+    def report(
+        self, model: Model, natural: ImprovisedExecution, last: ImprovisedExecution
+    ) -> ForwardReport:
+        run = last.run
+        failures = {name: run.exception if name == NO_EXCEPTION else name for name in run.failures}
+        properties = [prop for prop in model.properties if is_testable(prop)]
+        unchecked = [prop.name for prop in properties if lacks_end(prop, last)]
+        if failing(last):
+            unchecked = []
+        judged = (p.name for p in properties if self.judges(p, natural) or self.judges(p, last))
+        self.builder.verify()  # the deferred guards may add warnings
+        caveats = dict(self.caveats(model, natural, last))
+        warnings = self.builder.review().warnings(model, None)
+        return ForwardReport(
+            steps=self.steps,
+            failures=failures,
+            suspected=tuple(last.goals.suspected),
+            is_natural=not last.decisions,
+            judged=frozenset(judged),
+            unchecked=tuple(unchecked),
+            is_out_of_steps=last.end in PASSING and (last.is_out_of_steps or bool(unchecked)),
+            reached=frozenset(self.evidence.reached),
+            unfired_timer=unfired_timer(natural),
+            warnings=tuple(each for each in warnings if each not in caveats.values()),
+            caveats=caveats,
+        )
+
+    def judges(self, prop: Property, execution: ImprovisedExecution) -> bool:
+        if prop.kind in INVARIANTS:
+            return bool(execution.run.taken) or execution.end is not End.CUT_OFF
+        if prop.kind is PropertyKind.LEADS_TO and prop.name not in self.evidence.triggered:
+            return False
+        return not lacks_end(prop, execution)
+
+    def caveats(self, model: Model, *executions: ImprovisedExecution) -> Iterator[tuple[str, str]]:
+        for key, text in precision_in(self.builder).logged.items():
+            yield str(key), text
+        for text in unjudged_deadline_warnings(model.properties, "a hunt of programs"):
+            yield text, text
+        for execution in filter(is_calm, executions):
+            for name in execution.failing_when_calm:
+                yield name, f"{self.builder.system.label(name)}: {NEVER_QUIESCENT}"
+
+    # ---- confirming ------------------------------------------------------------------------------
+
+    def confirm(self, name: str) -> Result:
+        names = [*self.leads]
+        self.steps = 0
+        self.builder.with_model(partial(self.drop_deviations, name))
+        leads = Leads([[self.leads[each] for each in names]])
+
+        def attempt(model: Model) -> Result:
+            live = self.live_model(model)
+            ending = Confirmer(live, leads).finish()
+            if ending.is_interrupted:
+                raise KeyboardInterrupt
+            verdicts = dict.fromkeys(names, NOT_REPEATED) | found_verdicts(live.ledger, ending)
+            result = make_result(self.builder, ENGINE, model, verdicts, Stats(complete=False))
+            return with_discoveries(result, live.ledger)
+
+        return self.builder.with_model(attempt)
+
+    def drop_deviations(self, name: str, model: Model) -> None:
+        live = self.live_model(model)
+        previous = None
+        while previous is not self.decisions:
+            previous = self.decisions
+            for block in blocks(lambda: [*self.decisions]):
+                if self.steps >= DROPPING_STEPS:
+                    return
+                kept = {cue: each for cue, each in self.decisions.items() if cue not in block}
+                try:
+                    execution = self.execute(live, partial(Prompter, kept, self.last_point))
+                except (HandlerError, Unrepeatable):  # the nodes do not start with these choices
+                    continue
+                was_suspected = self.leads[name].calm is not None
+                if name in (failing(execution) if was_suspected else execution.run.failures):
+                    self.keep(execution, live)
+
+
+def is_testable(prop: Property) -> bool:
+    """Return whether the user has declared the property, and some nodes match its parameters."""
+    has_nodes = prop.kind is PropertyKind.TERMINATION or prop.vacuity_note is None
+    return has_nodes and prop.name != NO_EXCEPTION
+
+
+def is_calm(execution: ImprovisedExecution) -> bool:
+    """Return whether it has ended with nothing left but endless loops."""
+    habits = execution.plan.habits
+    has_only_loops = bool(habits.endless) and not habits.is_busy and not execution.starved
+    is_at_bound = execution.end is End.STEP_BOUND and not execution.is_out_of_steps
+    return execution.end is End.CALM or (is_at_bound and has_only_loops)
+
+
+def lacks_end(prop: Property, execution: ImprovisedExecution) -> bool:
+    if prop.kind in INVARIANTS or execution.end is End.REST:
+        return False
+    if execution.end not in PASSING:
+        return True
+    if prop.kind is PropertyKind.QUIESCENT:
+        return not is_calm(execution) or prop.name in execution.failing_when_calm
+    return prop.name in execution.goals.unjudged
+
+
+def unfired_timer(natural: ImprovisedExecution) -> int:
+    """Return the duration of the longest timer of the user's that has never ended, or else 0."""
+    if natural.end is not End.STEP_BOUND:
+        return 0
+    ended = natural.routine.longest_round
+    durations = (t.duration for t in natural.schedule.timers if t.is_users and not ended[t.site])
+    return max((each for each in durations if each < LONGEST_SECONDS * MICROSECONDS), default=0)

@@ -1,0 +1,134 @@
+"""Draw the deviations of one run of a hunt.
+
+A fixed rate would give a short run none, and bury a long one under hundreds. So a run draws how
+many it wants of each kind, and spreads them over the length of the natural run. Each kind is often
+left out altogether, since a crash, say, can hide what a delay would show.
+"""
+
+from __future__ import annotations
+
+from random import Random
+
+from roamcheck.checker.core.verdicts.deviation import DeviationKind
+from roamcheck.model.compiler.durations import MICROSECONDS
+from roamcheck.model.compiler.steps import DELIVER_TOGETHER
+from roamcheck.nodes.overriding import override
+from roamcheck.programs.live.events import ENVIRONMENT, Event, Rank
+from roamcheck.programs.live.planned.improvised import Cue, ImprovisedExecution, Prompter
+from roamcheck.programs.live.planned.landings import INPUTS
+from roamcheck.programs.live.planned.plans import DELAY_LIMITS, LONGEST_DELAY, Delay, End, Take
+
+# How many deviations of each kind a run may want: between steps, and within them.
+MOVE_COUNTS = {
+    DeviationKind.DELAY: (0, 1, 2, 3, 5, 8),
+    DeviationKind.FAULT: (0, 1, 2, 4, 8, 16),  # as far as the network's budgets allow
+    DeviationKind.SWAP: (0, 0, 1, 3),
+}
+CHOICE_COUNTS = {
+    DeviationKind.CHOICE: (0, 1, 4, 16),
+    DeviationKind.SPLIT: (0, 0, 1, 3),
+    DeviationKind.OVERLAP: (0, 0, 1, 3),
+    DeviationKind.FAULT: (0, 0, 0, 1),  # a crash within the start
+}
+PATIENCE = 20  # the points for which a deviation waits until it is possible
+ENDLESS_DIVISORS = (1, 4, 16, 16, 64)  # of an endless run's length; its later rounds mostly repeat
+# The longest delay of a run. As with `--deviations`, long ones are unlikely.
+LONGEST_DELAYS = {DELAY_LIMITS[0]: 12, DELAY_LIMITS[1]: 3, LONGEST_DELAY: 1}
+
+
+class RandomPrompter(Prompter):
+    def __init__(self, natural: ImprovisedExecution, rng: Random) -> None:
+        self.rng = rng
+        divisor = rng.choice(ENDLESS_DIVISORS) if natural.end is End.STEP_BOUND else 1
+        points = natural.point.number // divisor + 1
+        if natural.is_out_of_steps and divisor == 1:
+            points = points // 2 + 1  # which leaves steps in which to settle
+        super().__init__({}, last_point=points + PATIENCE)
+        self.due = sorted(
+            (rng.randrange(points), kind)
+            for kind, counts in MOVE_COUNTS.items()
+            for _ in range(rng.choice(counts))
+        )
+        self.rates = {
+            kind: rng.choice(counts) * divisor / max(1, natural.choice_counts[kind])
+            for kind, counts in CHOICE_COUNTS.items()
+        }
+        [self.longest] = rng.choices([*LONGEST_DELAYS], [*LONGEST_DELAYS.values()])
+
+    @override
+    def option(self, cue: Cue, kind: DeviationKind | None, count: int) -> int:
+        is_drawn = kind is None or self.rng.random() < self.rates[kind]
+        return self.rng.randrange(count) if is_drawn else 0
+
+    @override
+    def move(self, execution: ImprovisedExecution, natural: Event | None) -> Take | Delay | None:
+        now = execution.point.number
+        if natural is not None and natural.rank is Rank.RESUME and now <= self.last_point:
+            return self.swap(execution, natural)  # a pause is there for an input to arrive in
+        is_last_chance = natural is None and not execution.holds
+        self.due = [(point, kind) for point, kind in self.due if now <= point + PATIENCE]
+        for point, kind in self.due:
+            if point > now and not is_last_chance:
+                break
+            if (move := self.draw(kind, execution, natural)) is not None:
+                self.due.remove((point, kind))
+                return move
+        return None
+
+    def draw(
+        self, kind: DeviationKind, execution: ImprovisedExecution, natural: Event | None
+    ) -> Take | Delay | None:
+        if kind is DeviationKind.FAULT:
+            return self.fault(execution, natural)
+        if natural is None or natural.rank in (Rank.RESUME, Rank.TIME):
+            return None
+        if kind is DeviationKind.SWAP:
+            return self.swap(execution, natural)
+        is_overtaken = natural.is_unordered and self.rng.random() < 0.5
+        return Delay(execution.point, self.length(execution), is_overtaken)
+
+    def length(self, execution: ImprovisedExecution) -> int:
+        """Draw a time that outlasts some rounds of a timer, or a deadline that has no timer."""
+        rng = self.rng
+        schedule = execution.schedule
+        rounds = rng.choice((0, 0, 1, 4))
+        ends = {timer.due - schedule.now + rounds * timer.duration for timer in schedule.timers}
+        lengths = sorted(end for end in ends if 0 < end <= self.longest)
+        if lengths and rng.random() < 0.5:
+            return rng.choice(lengths)
+        seconds = rng.randint(1, self.longest // MICROSECONDS)
+        return rng.choice((0, seconds * MICROSECONDS, self.longest))
+
+    def swap(self, execution: ImprovisedExecution, natural: Event) -> Take | None:
+        """Take another input of the same node first, or a listed move."""
+        rivals = [
+            event
+            for event in execution.schedule.events
+            if event is not natural and execution.is_ready(event)
+            if event.source == ENVIRONMENT or (event.node == natural.node and event.rank in INPUTS)
+            if event.key not in execution.start_up.early
+        ]
+        if (event := self.enabled(execution, rivals)) is None:
+            return None
+        kinds = () if natural.rank is Rank.RESUME else (DeviationKind.SWAP,)
+        return Take(execution.point, event.key, kinds)
+
+    def fault(self, execution: ImprovisedExecution, natural: Event | None) -> Take | None:
+        """Make a fault, an optional move or a merge of writes."""
+        key = None if natural is None else execution.alternatives.cut_short(natural)
+        if key is None or self.rng.random() < 0.75:
+            events = execution.schedule.events
+            optional = [each for each in events if each.rank is Rank.OPTIONAL and not each.wait]
+            if (event := self.enabled(execution, optional)) is None:
+                return None
+            key = event.key
+        if key.action == DELIVER_TOGETHER:
+            return Take(execution.point, key, (DeviationKind.MERGE,))
+        return Take(execution.point, key, (DeviationKind.FAULT,), length=self.length(execution))
+
+    def enabled(self, execution: ImprovisedExecution, events: list[Event]) -> Event | None:
+        """Draw the action first, or else the many changes of links would crowd out a crash."""
+        self.rng.shuffle(events)
+        ranks = {action: self.rng.random() for action in sorted({e.key.action for e in events})}
+        events.sort(key=lambda event: ranks[event.key.action])
+        return next(filter(execution.schedule.may_take, events), None)

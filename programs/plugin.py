@@ -103,10 +103,12 @@ class ProgramRuntime(Runtime, FreezerHooks, ModelHooks, CheckerHooks, ExplorerHo
         return ProgramSampling()
 
     @override
-    def forward_runs(self, system: NetworkSystem, max_steps: int | None) -> ProgramHunt:
+    def forward_runs(
+        self, system: NetworkSystem, strategy: str, max_steps: int | None
+    ) -> ProgramHunt:
         from .searches.hunting import ProgramHunt
 
-        return ProgramHunt(system, max_steps)
+        return ProgramHunt(system, strategy, max_steps)
 
     @override
     def confirmed_trace(self, system: NetworkSystem, recording: NetworkRecording) -> Trace:

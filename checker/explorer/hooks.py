@@ -20,6 +20,8 @@ class ExplorerHooks(Hooks):
 
         return Sampling()
 
-    def forward_runs(self, system: NetworkSystem, max_steps: int | None) -> ForwardRuns | None:
+    def forward_runs(
+        self, system: NetworkSystem, strategy: str, max_steps: int | None
+    ) -> ForwardRuns | None:
         """Return what makes a hunt's runs on one network, unless its nodes are plain."""
         return None

@@ -48,7 +48,7 @@ from .deviations.scrutiny import Evidence, ThoroughObserver
 from .random_deviations import RandomPrompter
 
 SEEDS_PER_SPOT_CHECK = 16  # a few steps on the guarded model cost as much as a whole run
-RETRY_STEPS = 2_000  # after so many with deviations, a network gets no further try
+RETRY_STEPS = 1_000  # after so many with deviations, a network gets no further try
 DROPPING_STEPS = 30_000  # for the runs that try a failure with fewer deviations
 NOT_REPEATED = Unknown("a run fails on live objects, but not in the guarded model")
 
@@ -71,8 +71,9 @@ class HuntObserver(ThoroughObserver):
 class ProgramHunt:
     """The `ForwardRuns` of programs. It keeps what has to survive a rebuild of the model."""
 
-    def __init__(self, system: System, max_steps: int | None) -> None:
+    def __init__(self, system: System, strategy: str, max_steps: int | None) -> None:
         self.builder = common_clock_builder(system)
+        self.is_uniform = strategy == "random"
         self.max_steps = max_steps
         self.evidence = Evidence()
         self.habits = Habits()
@@ -119,7 +120,7 @@ class ProgramHunt:
             Confirmer(live, Leads()).spot_check(natural.run)
 
         def prompter(number: int) -> Prompter:
-            return RandomPrompter(natural, OwnRandom(f"{seed} {number}"))
+            return RandomPrompter(natural, OwnRandom(f"{seed} {number}"), self.is_uniform)
 
         budget = self.steps + RETRY_STEPS
         for number in range(tries):

@@ -8,6 +8,7 @@ left out altogether, since a crash, say, can hide what a delay would show.
 from __future__ import annotations
 
 from random import Random
+from statistics import median_high
 
 from roamcheck.checker.core.verdicts.deviation import DeviationKind
 from roamcheck.model.compiler.durations import MICROSECONDS
@@ -37,7 +38,10 @@ LONGEST_DELAYS = {DELAY_LIMITS[0]: 12, DELAY_LIMITS[1]: 3, LONGEST_DELAY: 1}
 
 
 class RandomPrompter(Prompter):
-    def __init__(self, natural: ImprovisedExecution, rng: Random) -> None:
+    def __init__(self, natural: ImprovisedExecution, rng: Random, is_uniform: bool) -> None:
+        def count(counts: tuple[int, ...]) -> int:
+            return median_high(counts) if is_uniform else rng.choice(counts)
+
         self.rng = rng
         divisor = rng.choice(ENDLESS_DIVISORS) if natural.end is End.STEP_BOUND else 1
         points = natural.point.number // divisor + 1
@@ -47,10 +51,10 @@ class RandomPrompter(Prompter):
         self.due = sorted(
             (rng.randrange(points), kind)
             for kind, counts in MOVE_COUNTS.items()
-            for _ in range(rng.choice(counts))
+            for _ in range(count(counts))
         )
         self.rates = {
-            kind: rng.choice(counts) * divisor / max(1, natural.choice_counts[kind])
+            kind: count(counts) * divisor / max(1, natural.choice_counts[kind])
             for kind, counts in CHOICE_COUNTS.items()
         }
         [self.longest] = rng.choices([*LONGEST_DELAYS], [*LONGEST_DELAYS.values()])

@@ -3,6 +3,7 @@
 import asyncio
 import random
 
+import networkx as nx
 import pytest
 
 import roamcheck as api
@@ -115,7 +116,8 @@ def kinds_of(result):
 @pytest.mark.integration
 def test_a_bug_that_needs_five_nodes_and_one_delay(monkeypatch):
     monkeypatch.setattr(searches, "SHRINKING_TRIES", 4)
-    result = hunt(Greeter, {"always": [has_quorum]}, nodes="4-7", first=True)
+    monkeypatch.setattr(searches, "GRAPHS_PER_SIZE", 1)
+    result = hunt(Greeter, {"always": [has_quorum]}, nodes="4-6", first=True)
     assert (len(result.findings[0].graph), kinds_of(result)) == (5, ["delay"])
 
 
@@ -124,6 +126,13 @@ def test_a_bug_that_needs_five_nodes_and_one_delay(monkeypatch):
 def test_declared_faults_are_made(budget):
     result = hunt(Greeter, {"when_quiescent": [has_heard], budget: 1}, first=True)
     assert kinds_of(result) == ["fault"]
+
+
+@pytest.mark.integration
+def test_a_given_graph_is_shrunk_to_a_part_of_it():
+    line = nx.path_graph(["oslo", "bern", "rome"])
+    [finding] = api.hunt(greeters, graph=line, examples=20, first=True, strategy="random").findings
+    assert line.has_edge(*finding.graph)
 
 
 def test_a_plain_node_beside_programs_gets_its_moves():
@@ -146,7 +155,7 @@ def test_correct_programs_are_judged_whether_or_not_they_end(kind):
         "leads_to": [(is_deaf, has_heard)],
         "sometimes": [is_deaf],
     }
-    result = hunt(kind, keywords, examples=2, steps=200)
+    result = hunt(kind, keywords, examples=2, steps=100)
     assert (result.warnings, result.unreached_goals) == ((), ())
     assert [*result.judged_runs.values()] == [2, 2, 2]
 

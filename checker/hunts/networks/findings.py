@@ -28,7 +28,7 @@ from .long_runs import FEW_NODES_SIZES, LONGEST_RUN_SIZES, MOST_ROUNDS, has_few_
 from .runs import FastRun, Graph
 from .searches import SearchedRun, result_of_failures, search_graph, shrink_by_searches, with_search
 from .shrinking import SMALL, Shrinker
-from .system import GraphSystem, sample_graph, with_size
+from .system import GraphSystem, with_size
 from .timed_shrinking import TimedShrinker
 
 GraphRun: TypeAlias = FastRun | SearchedRun
@@ -78,10 +78,10 @@ class GraphHunter(SeedHunter[GraphRun, GraphFinding]):
     def __init__(self, system: GraphSystem) -> None:
         self.system = system
         self.hunt = system.hunt
-        self.fast = FastHunter(self.hunt, self.hunt.system(sample_graph(self.hunt.nodes[0])))
+        self.fast = FastHunter(self.hunt, self.hunt.system(self.hunt.sample(self.hunt.nodes[0])))
         self.property_names = system.property_names()
         # Programs always run on the common clock.
-        has_programs = system.runtime.why_not_handlers_alone() is not None
+        has_programs = self.fast.launcher.obstacle is not None
         self.is_timed = system.learned.has_common_clock or has_programs
         least = min(max(self.hunt.nodes[0], SMALLEST_NODES[0]), SMALLEST_NODES[-1])
         # A clock starves no timer.
@@ -139,7 +139,7 @@ class GraphHunter(SeedHunter[GraphRun, GraphFinding]):
     def shrink(self, run: GraphRun) -> GraphRun:
         sizes = self.hunt.shrunk_sizes()
         if isinstance(run, SearchedRun):
-            return shrink_by_searches(self.hunt, run, sizes)
+            return run if self.is_hurried else shrink_by_searches(self.hunt, run)
         if not self.is_hurried or self.shrinker is None or self.shrinker.original != run:
             kind = Shrinker if run.timing is None else TimedShrinker
             self.shrinker = kind(self.fast.with_rounds(run.rounds), run, sizes[0])

@@ -27,8 +27,7 @@ from roamcheck.checker.hunts.interface import Failure, HuntRun
 from roamcheck.nodes.errors import ModelError, ReplayMismatch, UsageError
 from roamcheck.nodes.violation import Violation
 
-from .graph_edits import contractions, deletions, fewer_links, graph_size, is_drawable
-from .graphs import draw_graph
+from .graph_edits import graph_size, is_drawable, smaller_graphs
 from .hunt import NetworkHunt
 from .hunter import generalized
 from .runs import FastRun, Graph
@@ -38,9 +37,8 @@ from .system import system_for
 NODES_PER_SEARCH = 24  # a search has as many runs as make up this, so all sizes take alike
 STEPS_PER_NODE = 40
 SHRINKING_TRIES = 32  # forward runs on each smaller graph
-# `search` scans the whole network in each step, so its budget counts steps times nodes.
-SEARCH_BUDGET = 300_000
-COMPILE_COST = 30  # likewise, for each pair of nodes
+SEARCH_BUDGET = 40_000  # steps, for shrinking
+COMPILE_COST = 8  # likewise, for each pair of nodes
 GRAPHS_PER_SIZE = 4  # that are drawn for `search`
 T = TypeVar("T")
 
@@ -85,7 +83,7 @@ class SearchedRun(HuntRun):
 def search_graph(hunt: NetworkHunt, graph: Graph, seed: int, tries: int = 1) -> SearchedRun:
     system = system_for(hunt, graph)
     origin = SearchOrigin(seed, tries, hunt.selected)
-    runs = ExplorerHooks.of(system.runtime).forward_runs(system, hunt.max_steps)
+    runs = ExplorerHooks.of(system.runtime).forward_runs(system, hunt.strategy, hunt.max_steps)
     if runs is None or (report := runs.run(seed, tries)) is None:
         return sampled_run(hunt, system, graph, origin)
     failures = [Failure(name, Violation(text)) for name, text in report.failures.items()]
@@ -174,7 +172,7 @@ def failure_of(name: str, found: PropertyResult) -> Failure | None:
     return Failure(name, Violation(name), is_suspected=True) if found.suspected else None
 
 
-def shrink_by_searches(hunt: NetworkHunt, run: SearchedRun, sizes: range) -> SearchedRun:
+def shrink_by_searches(hunt: NetworkHunt, run: SearchedRun) -> SearchedRun:
     """Search smaller graphs for the leading failure."""
     wanted = run.failures[0]
     hunt = replace(hunt, selected=(wanted.property,))
@@ -192,16 +190,17 @@ def shrink_by_searches(hunt: NetworkHunt, run: SearchedRun, sizes: range) -> Sea
         )
         return found if is_alike else None, found.length
 
-    return shrink_searched(search, run.graph, run, sizes)[1]
+    return shrink_searched(search, run.graph, run, hunt)[1]
 
 
 def shrink_searched(
-    search: Callable[[Graph], tuple[T | None, int]], graph: Graph, found: T, sizes: range
+    search: Callable[[Graph], tuple[T | None, int]], graph: Graph, found: T, hunt: NetworkHunt
 ) -> tuple[Graph, T]:
     """Shrink a graph on which `search` has `found` a failure, and return the last such pair.
 
     `search` returns an alike failure or None, and the number of steps that it has taken.
     """
+    sizes = hunt.shrunk_sizes()
     best = graph
     budget = SEARCH_BUDGET
     tried: list[Graph] = []
@@ -210,22 +209,21 @@ def shrink_searched(
         for size in range(sizes[0], min(len(best), SMALL + 1)):
             for seed in range(GRAPHS_PER_SIZE):
                 if budget > SEARCH_BUDGET // 2:
-                    yield draw_graph(range(size, size + 1), Random(seed))
+                    yield hunt.draw(range(size, size + 1), Random(seed))
         previous = None
         while previous is not best:
             previous = best
-            for edit in (deletions, contractions, fewer_links):
-                yield from (edited.graph for edited in edit(lambda: best))
+            yield from (edited.graph for edited in smaller_graphs(lambda: best, hunt.topology))
 
     for candidate in candidates():
         if budget <= 0:
             break
-        is_smaller = graph_size(candidate) < graph_size(best)
-        if is_smaller and is_drawable(candidate, sizes[0]) and candidate not in tried:
+        is_news = graph_size(candidate) < graph_size(best) and candidate not in tried
+        if is_news and is_drawable(candidate, sizes[0], hunt.topology):
             check_interrupt()
             tried.append(candidate)
             failure, steps = search(candidate)
-            budget -= len(candidate) * (steps + COMPILE_COST * len(candidate))
+            budget -= steps + COMPILE_COST * len(candidate) ** 2
             if failure is not None:
                 best = candidate
                 found = failure

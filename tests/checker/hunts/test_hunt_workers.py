@@ -133,12 +133,10 @@ def test_an_impure_variant_is_refused():
         HuntSearch(variant_with("calls.append(s)"), workers=2).run()
 
 
-@pytest.mark.parametrize("keywords", [{}, {"capacity": 9}], ids=["fast", "slow"])
-def test_a_network_has_the_same_findings_on_either_path(keywords):
-    system = network(always=[hears_one], sometimes=[has_heard], **keywords)
+def test_a_network_has_the_same_findings():
+    system = network(always=[hears_one], sometimes=[has_heard])
     result = same_result(GraphSearch, system, examples=4)
     assert result["hears_one"].failed
-    assert bool(result.slow_path) == bool(keywords)
 
 
 @pytest.mark.parametrize("workers", [1, 2])

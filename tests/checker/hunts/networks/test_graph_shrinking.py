@@ -10,6 +10,7 @@ from roamcheck.checker.hunts.interface import Failure
 from roamcheck.checker.hunts.networks import shrinking
 from roamcheck.checker.hunts.networks.graph_edits import graph_size
 from roamcheck.checker.hunts.networks.graphs import draw_graph, literal, node_names
+from roamcheck.checker.hunts.networks.hunt import NetworkHunt
 from roamcheck.checker.hunts.networks.runs import FastRun, GraphStep
 from roamcheck.checker.hunts.networks.searches import shrink_searched
 from roamcheck.checker.hunts.networks.shrinking import Shrinker
@@ -128,7 +129,8 @@ def test_searched_graph_shrinks_although_small_graphs_pass():
         tried.append(graph)
         return (f"on {len(graph)}" if nx.diameter(nx.Graph(graph)) >= 9 else None), 10
 
-    graph, found = shrink_searched(search, GRID, "on 32", range(3, 33))
+    hunt = NetworkHunt(factory=None, nodes=range(3, 33))
+    graph, found = shrink_searched(search, GRID, "on 32", hunt)
     assert (graph_size(graph), found) == ((10, 9), "on 10")
     assert_drawable(tried, 3)
     assert len({*map(repr, tried)}) == len(tried)

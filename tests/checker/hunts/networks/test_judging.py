@@ -11,8 +11,6 @@ from roamcheck.checker.hunts.networks import findings, shrinking
 from roamcheck.checker.hunts.networks.long_runs import MORE_ROUNDS, MOST_ROUNDS, rounds_of
 from support.commands import roamcheck as command
 
-SLOW = {"capacity": 5000}
-BOTH_PATHS = pytest.mark.parametrize("path", [{}, SLOW], ids=["fast", "slow"])
 SEEDS = {rounds_of(seed): seed for seed in range(32)}
 ENDLESS_MOVES = {"may": [Inject("n00", "hello")]}
 
@@ -120,7 +118,6 @@ def assert_never_judged(result):
     assert "never judged" in str(result[name].verdict)
 
 
-@BOTH_PATHS
 @pytest.mark.parametrize(
     ("kind", "keywords"),
     [
@@ -133,8 +130,8 @@ def assert_never_judged(result):
         (Peer, {"always": [of_three]}),
     ],
 )
-def test_a_property_that_no_run_judges_gets_a_caveat(kind, keywords, path):
-    assert_never_judged(hunt(kind, keywords | path))
+def test_a_property_that_no_run_judges_gets_a_caveat(kind, keywords):
+    assert_never_judged(hunt(kind, keywords))
 
 
 @pytest.mark.parametrize(
@@ -154,7 +151,6 @@ def test_a_tiny_limit_of_steps_hides_no_endless_run():
     assert "may never stop" in hunt(Echo, {"terminates": True}, steps=2).warnings[0]
 
 
-@BOTH_PATHS
 @pytest.mark.parametrize(
     ("kind", "keywords"),
     [
@@ -164,16 +160,15 @@ def test_a_tiny_limit_of_steps_hides_no_endless_run():
         (Clock, {"leads_to": [(untouched, touched)]}),
     ],
 )
-def test_a_correct_protocol_is_judged_even_if_a_long_run_meets_the_limit(kind, keywords, path):
-    result = hunt(kind, keywords | path, seed=SEEDS[MOST_ROUNDS])
+def test_a_correct_protocol_is_judged_even_if_a_long_run_meets_the_limit(kind, keywords):
+    result = hunt(kind, keywords, seed=SEEDS[MOST_ROUNDS])
     assert (result.warnings, result.unfinished_runs) == ((), 0)
     assert set(result.judged_runs.values()) == {1}
 
 
 @pytest.mark.integration
-@BOTH_PATHS
-def test_the_longest_runs_overflow_a_byte(path):
-    keywords = {"always": [fits_a_byte], **path}
+def test_the_longest_runs_overflow_a_byte():
+    keywords = {"always": [fits_a_byte]}
     assert hunt(Clock, keywords, steps=None).exit_code == 3
     assert hunt(Clock, keywords, steps=None, seed=SEEDS[MOST_ROUNDS]).exit_code == 1
 

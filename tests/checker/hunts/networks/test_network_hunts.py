@@ -11,7 +11,6 @@ import pytest
 
 import roamcheck as api
 from roamcheck import LinkDown, Network, Node
-from roamcheck.checker.explorer.sampling import search as sampling_search
 from roamcheck.checker.hunts.networks import confirmation, findings, shrinking
 from roamcheck.checker.sweeps.hunts.networks import GraphWorker
 from roamcheck.checker.sweeps.parquet import table_rows
@@ -90,7 +89,7 @@ class Restless(Counter):
 
 
 class Patient(Restless):
-    """Rests only after more steps than a run on the slow path has at first."""
+    """Rests only after more steps than a run of a search has."""
 
     def receive(self, sender, message):
         if self.heard < 150:
@@ -228,20 +227,12 @@ def test_a_run_that_never_rests_is_warned_of_with_its_seed_and_trace():
     assert hunt(model, nodes="4-6", seed=int(seed), examples=1, steps=300).unfinished_runs == 1
 
 
-@pytest.mark.parametrize("executor", ["live", pytest.param("graph", marks=pytest.mark.slow)])
 @pytest.mark.parametrize("kind", [Restless, Patient, Resender, Idler])
-def test_the_slow_path_warns_only_if_a_fair_run_never_rests(kind, executor, monkeypatch):
-    if executor == "graph":
-        monkeypatch.setattr(sampling_search, "live_runs", lambda *_: None)
-    model = network_of(kind, when_quiescent=[is_any], capacity=5000)
-    result = hunt(model, nodes=3, examples=1 if kind in (Restless, Patient) else 8)
-    assert result.searched_runs == result.stats.examples
+def test_a_searched_seed_is_judged_by_its_fast_run(kind, monkeypatch):
+    monkeypatch.setattr("roamcheck.checker.hunts.networks.findings.SEARCHED_SHARE", 1)
+    result = hunt(network_of(kind, when_quiescent=[is_any]), nodes=2, examples=1, steps=400)
+    assert result.searched_runs == 1
     assert ("may never stop" in " ".join(result.warnings)) == (kind is Restless)
-
-
-def test_the_slow_path_checks_the_end_of_a_long_run():
-    model = network_of(Patient, when_quiescent=[never_true], capacity=50)
-    assert hunt(model, nodes=2, examples=1)["never_true"].failed
 
 
 def test_the_trace_of_an_unfinished_run_is_saved_and_replays(tmp_path):

@@ -71,7 +71,7 @@ class SparsePartitions(Partitions):
     """A run draws its splits, since a large network has too many to list."""
 
     @property
-    def flags(self) -> list[SlotName]:  # type: ignore[override]
+    def flags(self) -> list[SlotName]:
         return []
 
     def act_of(self, move: Move, cause: int) -> Act:

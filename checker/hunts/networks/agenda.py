@@ -96,7 +96,10 @@ class Agenda:
             return (window.timer, 0, window.tag) in state[window.slot].clocks
         if not window.tag:
             return self.unbounded.get(event[3]) is window
-        return window.tag in [item.latest for item in queue_of(event[3], window.slot, state)]
+        queue = queue_of(event[3], window.slot, state)
+        if queue and queue[0].latest == window.tag:  # nearly always
+            return True
+        return any(item.latest == window.tag for item in queue)
 
     def is_next_in_queue(self, event: Event, state: SparseState) -> bool:
         window = event[-1]

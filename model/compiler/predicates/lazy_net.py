@@ -88,7 +88,7 @@ def in_flight(compiler: NetworkCompiler, values: Sequence[Any]) -> tuple[tuple[s
     compiler.observe_channels()
     compiler.has_shown_in_flight = True
     slot = compiler.slot
-    queues = [
+    queues: list[tuple[Any, Any]] = [
         (name[1:], ended.messages) for name in compiler.ended_queues for ended in values[slot[name]]
     ]
     queues += [(channel, values[slot[channel]]) for channel in compiler.channels]

@@ -26,7 +26,6 @@ from roamcheck.checker.questions.question import Question
 from roamcheck.nodes.errors import RoamcheckError
 
 from . import report
-from .options import refuse, refuse_target, warn_unused
 from .output import print_message
 
 if TYPE_CHECKING:
@@ -67,6 +66,8 @@ class Reporter:
         self.announced: dict[str, Path | None] = {}
         self.unconfirmed: dict[str, Path | None] = {}  # likewise, the failures without a trace
         if self.lines.quiet and tell != "none":
+            from .options import warn_unused
+
             warn_unused(["tell"], "with --json -")
         # With `--json -`, traces are saved only if `--traces` asks for them.
         if not saves_traces or (traces is None and self.lines.quiet):
@@ -108,6 +109,8 @@ class Reporter:
             except TimeLimitReached as reached:
                 self.codes.append(self.report_no_result(target, reached))
             except RoamcheckError as error:
+                from .options import refuse_target
+
                 self.codes.append(refuse_target(target, error, self.lines))
             self.withdraw_announced()
             if ExitCode.INTERRUPTED in self.codes:
@@ -203,6 +206,8 @@ class Reporter:
             runs = self.record_unconfirmed(result)
         except FileError as error:
             self.unconfirmed.clear()  # their files may be all that the user gets
+            from .options import refuse
+
             self.codes.append(refuse(error))
         if result.stats.time_limit is not None:  # nothing has refuted these
             self.unconfirmed.clear()

@@ -14,8 +14,9 @@ from dataclasses import replace
 from functools import partial
 from typing import Any
 
-from roamcheck.nodes.built_sets import BuiltOrders, in_built_orders
+from roamcheck.nodes.built_sets import BuiltOrders
 from roamcheck.nodes.guards.mutation_guard import MutationGuard
+from roamcheck.nodes.reordering import in_built_orders
 from roamcheck.nodes.values.all_orders import call_order_free, node_view, single_result, try_orders
 from roamcheck.nodes.values.identity import (
     SET,

@@ -12,10 +12,6 @@ import click
 
 from roamcheck.app import report
 from roamcheck.app.flags import QuestionCommand, ask
-from roamcheck.app.options import (
-    refuse,
-    warn_unused,
-)
 from roamcheck.app.results import Reporter, wrap_command
 from roamcheck.checker.core.results.result import Result
 from roamcheck.checker.core.storage.files import FileError
@@ -80,12 +76,16 @@ def write_pages(reporter: Reporter) -> ExitCode:
     from roamcheck.app.pages.export import write_page
 
     if reporter.folder is None:
+        from roamcheck.app.options import warn_unused
+
         warn_unused(["pages"], "while no traces are saved; add --traces DIR")
     for _, path, trace in reporter.saved:
         try:
             with reporter.model_output():
                 page = write_page(trace, path)
         except FileError as error:
+            from roamcheck.app.options import refuse
+
             return refuse(error)
         report.warn(f"note: wrote {page}")
     return ExitCode.HOLDS

@@ -12,14 +12,16 @@ from functools import partial
 from itertools import product
 from typing import Any, NamedTuple, TypeVar
 
-from roamcheck.nodes.built_sets import BuiltOrders, results_in_all_orders
+from roamcheck.nodes.built_sets import BuiltOrders
 from roamcheck.nodes.objects.forms import Form
 from roamcheck.nodes.objects.freezing import freeze
 from roamcheck.nodes.outcomes import HandlerCall
+from roamcheck.nodes.reordering import results_in_all_orders
 from roamcheck.nodes.sends import IN_RANGE, Note, as_pair
 from roamcheck.nodes.values.identity import identity
 
-from .calls import NodeFailure, Script, ScriptedCall, all_choices, member_order, with_orders
+from .all_choices import all_choices
+from .calls import NodeFailure, Script, ScriptedCall, member_order, with_orders
 from .merging import MergedSnapshot
 from .table import Derivation, LocalState, Transition, result_key
 

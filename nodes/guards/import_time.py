@@ -7,33 +7,19 @@ follows the nodes' code to see which of them it uses.
 
 from __future__ import annotations
 
-import ast
-from collections.abc import Callable, Container, Iterable, Iterator, Sequence
-from contextlib import suppress
+from collections.abc import Iterable, Sequence
 from typing import Any
 
-from roamcheck.nodes.analysis.bytecode import is_for_display
-from roamcheck.nodes.analysis.import_flow import ImportFlow, Keywords, function_key
+from roamcheck.nodes.analysis.import_flow import ImportFlow
 from roamcheck.nodes.analysis.import_values import (
-    COLLECTIONS,
     SET_ORDER,
-    UNKNOWN,
-    Scope,
-    Shape,
     Source,
-    Value,
-    derived,
-    either,
 )
 from roamcheck.nodes.analysis.origins import Origin, origin_of
 from roamcheck.nodes.analysis.syntax_trees import (
-    Compiled,
-    Function,
-    callable_name,
     parse_functions,
 )
-from roamcheck.nodes.inspection import is_a, stored_attribute
-from roamcheck.nodes.overriding import override
+from roamcheck.nodes.inspection import is_a
 
 from .external import declaration
 from .shared_state import SharedState
@@ -67,6 +53,8 @@ class ImportTime:
             self.flow.module(space)
         if not self.flow.has_sources:
             return ()
+        from .import_reads import Reader, node_code  # most models have no such values
+
         reader = Reader(self.flow, scan.visited, self.shared.is_harmless)
         code = [entry for entry in scan.code.values() if id(entry[1]) in own]
         functions, _ = parse_functions(node_code(code, kinds, executed))
@@ -84,209 +72,3 @@ def warning(source: Source) -> Doubt:
     if source.variable:
         text += f", or if no result depends on it, add {declaration(source.variable)}"
     return Doubt(text)
-
-
-def node_code(
-    scanned: list[Compiled], kinds: Sequence[type], executed: Container[int]
-) -> list[Compiled]:
-    """Return the code that nodes may run.
-
-    The scan takes every method of each class that it meets. That includes the constructor of a
-    settings object, which only the import has called, so a method must have run or be named.
-    """
-    classes = {base.__qualname__ for kind in kinds for base in kind.__mro__}
-    found: list[Compiled] = []
-    methods: dict[str, list[Compiled]] = {}
-    for code, namespace in scanned:
-        owner = code.co_qualname.rpartition(".")[0]
-        name = callable_name(code)
-        is_method = owner and not owner.endswith(">") and not name.startswith(("__", "<"))
-        if is_method and owner not in classes and id(code) not in executed:
-            methods.setdefault(name, []).append((code, namespace))
-        elif not is_for_display(code):
-            found.append((code, namespace))
-    for code, _ in found:  # the list grows during the loop
-        found += [entry for name in code.co_names for entry in methods.pop(name, ())]
-    return found
-
-
-class Reader(ImportFlow):
-    """Follows the nodes' functions, each on its own, and notes the sources that they act on.
-
-    What such code makes itself is left to the other guards. Where the owner of an attribute is not
-    known, as in `self.config.node_id`, it may be any object from import time that nodes can reach.
-    """
-
-    def __init__(
-        self, flow: ImportFlow, reached: dict[int, Any], is_harmless: Callable[[str], bool]
-    ) -> None:
-        from roamcheck.nodes.analysis.log_calls import LogCalls  # slow to import
-
-        super().__init__()
-        self.log_calls = LogCalls(self, [*flow.modules.values()])
-        self.flow = flow
-        self.reached = reached  # by address
-        self.is_harmless = is_harmless
-        self.read: dict[Source, None] = {}
-        self.fields: dict[object, list[Value]] = {}  # the owners, by the name of an attribute
-        self.named: set[Value] = set()
-        self.own_class: Any = None  # of the method that is being read, if known
-        self.self_value: Value | None = None
-        for module in flow.modules.values():
-            assert module.scope is not None
-            self.name_parts(module, str(module.scope.namespace.get("__name__")), "")
-        for function in flow.functions.values():  # their closures and defaults
-            assert function.scope is not None
-            variables = function.scope.variables if function.scope.parent else {}
-            for name, value in (variables | function.parts).items():
-                self.name_value(value, str(name), str(name))
-
-    def name_parts(self, owner: Value, module: str, prefix: str) -> None:
-        for name, part in owner.parts.items():
-            if owner.shape is not Shape.OBJECT and not owner.name:  # an item goes by its container
-                self.name_value(part, module, prefix.removesuffix("."))
-                continue
-            has_real = owner.real is not UNKNOWN and owner.real is not None
-            if has_real and part.real is UNKNOWN and type(name) is str:
-                part.real = stored_attribute(owner.real, name, UNKNOWN)
-            self.name_value(part, module, f"{prefix}{name}")
-            if prefix and self.is_in_use(owner, name, part):
-                self.fields.setdefault(name, []).append(owner)
-        if owner.member:
-            self.name_value(owner.member, module, prefix.removesuffix("."))
-
-    def name_value(self, value: Value, module: str, variable: str) -> None:
-        """Put the name of a variable into its sources, or drop them if it is `harmless`."""
-        if self.is_harmless(f"{module}.{variable}"):
-            for each in (value, *value.inner()):
-                each.content = each.order = None
-        if value in self.named or isinstance(value.definition, ast.Module):
-            return
-        self.named.add(value)
-        if type(value.real) in COLLECTIONS and len(value.real) < 2:
-            value.order = None
-        value.content = value.content and value.content._replace(variable=variable)
-        value.order = value.order and value.order._replace(variable=variable)
-        self.name_parts(value, module, f"{variable}.")
-
-    def is_in_use(self, owner: Value, name: object, part: Value) -> bool:
-        """Return whether an attribute varies, in an object that the nodes can reach."""
-        whole = derived([part], with_objects=False)
-        if not (whole.content or whole.order):
-            return False
-        if owner.definition is None:
-            return id(owner.real) in self.reached or owner.real is UNKNOWN
-        if id(owner.real) not in self.reached:
-            return False
-        # A default of the class does not count if each instance has been given something else.
-        instances = [each for each in self.reached.values() if type(each) is owner.real]
-        values = [stored_attribute(each, str(name), part.real) for each in instances]
-        is_default = any(value is part.real for value in values)
-        return is_default or not values or part.real is UNKNOWN
-
-    def sources_read(self, functions: Iterable[Function]) -> Iterator[Source]:
-        for function in functions:
-            scope = self.module(function.namespace).scope
-            assert scope is not None
-            value = self.flow.functions.get(function_key(function.tree, function.namespace))
-            owner = function.code.co_qualname.rpartition(".")[0]
-            self.own_class = function.namespace.get(owner)
-            arguments = [Value()] if is_a(self.own_class, type) and takes_self(function) else []
-            self.self_value = next(iter(arguments), None)
-            if value is None:  # defined after the import, so its closure is not known
-                scope = scope.child()
-                scope.variables.update({name: Value() for name in function.code.co_freevars})
-                value = self.define(function.tree, scope)
-            with suppress(RecursionError):
-                self.run_function(value, function.tree, arguments, {})
-        yield from self.read
-
-    @override
-    def module(self, namespace: dict[str, Any]) -> Value:
-        return self.flow.module(namespace)
-
-    @override
-    def source(self, cause: str, node: ast.AST, scope: Scope) -> None:
-        return None
-
-    @override
-    def truth(self, value: Value) -> None:
-        """Take every branch, since a step may have changed a global."""
-        return None
-
-    @override
-    def combine(self, values: Sequence[Value]) -> Value:
-        """To pass an object on is not to read its attributes."""
-        return derived(values, with_objects=False)
-
-    @override
-    def use(self, value: Value) -> None:
-        whole = self.combine([value])
-        if source := whole.content or whole.order:
-            self.read[source] = None
-
-    @override
-    def branch(self, test: Value, blocks: Sequence[Sequence[ast.stmt]], scope: Scope) -> None:
-        """Whether a collection is empty does not depend on its order."""
-        super().branch(Value(content=test.content), blocks, scope)
-
-    @override
-    def attribute(self, owner: Value, name: str) -> Value:
-        if owner.attribute(name) or owner.definition or owner.real is not UNKNOWN:
-            return super().attribute(owner, name)
-        holders = self.fields.get(name, [])
-        if owner is self.self_value:
-            holders = [holder for holder in holders if is_related(holder, self.own_class)]
-        elif owner.name:
-            holders = []
-        return either(super().attribute(owner, name), *(each.parts[name] for each in holders))
-
-    @override
-    def evaluate_call(self, node: ast.Call, scope: Scope) -> Value:
-        if self.log_calls.is_log(node, scope, self.self_value, self.own_class):
-            return Value()
-        return super().evaluate_call(node, scope)
-
-    @override
-    def enter(self, function: Value, arguments: list[Value], keywords: Keywords) -> Value:
-        """The function is read on its own, so only its arguments count here."""
-        for argument in (*arguments, *keywords.values()):
-            self.use(argument)
-        receiver = function.receiver
-        result = function.definition and self.flow.cached.get(function.definition)
-        return result or Value(content=receiver.content if receiver else None)
-
-    @override
-    def construct(self, kind: Value, arguments: list[Value], keywords: Keywords) -> Value:
-        instance = super().construct(kind, arguments, keywords)
-        for part in instance.parts.values():
-            self.use(part)
-        return instance
-
-    # A step's changes must not alter what is known of the import.
-
-    @override
-    def store(self, parts: dict[Any, Value], key: object, value: Value) -> None:
-        self.use(value)
-
-    @override
-    def extend(self, container: Value, member: Value, order: Source | None = None) -> None:
-        self.use(member)
-        self.use(Value(order=None if container.shape is Shape.SET else order))
-
-    @override
-    def reorder(self, sequence: Value, order: Source | None) -> None:
-        if sequence not in self.named:
-            super().reorder(sequence, order)
-
-
-def takes_self(function: Function) -> bool:
-    return function.code.co_varnames[:1] in (("self",), ("cls",))
-
-
-def is_related(holder: Value, kind: type) -> bool:
-    """Return whether `self` in a method of `kind` may be an object, or an instance of a class."""
-    real = holder.real if holder.definition else type(holder.real)
-    if holder.real is UNKNOWN:
-        real = holder.bases[0].real if holder.bases else None
-    return is_a(real, type) and (kind in real.__mro__ or real in kind.__mro__)

@@ -1,0 +1,70 @@
+"""Run a handler again for each of its choices. Most make none; see `calls.py`."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from typing import NamedTuple, TypeVar
+
+from roamcheck.nodes.errors import ModelError
+from roamcheck.nodes.outcomes import HandlerCall
+from roamcheck.nodes.values.set_order import SORT_OR_LIST, order_error
+
+from .calls import MAX_RUNS, Script, ScriptedCall
+
+T = TypeVar("T")
+
+
+def all_choices(
+    call: HandlerCall,
+    run: Callable[[Script], tuple[ScriptedCall, T]],
+    first: tuple[ScriptedCall, T],
+) -> Sequence[T]:
+    """Run a handler once for each sequence of its choices, and return all the results.
+
+    `run(script)` takes the option to pick at each of the first choices. It returns the finished
+    run, which knows the options it passed over, and a result, which is None if the handler deferred
+    (returned LATER). `first` is that of the empty script. Raises ModelError if there are too many
+    runs, or if the order of a set decides whether the handler must defer.
+    """
+    scripts: list[Script] = [()]
+    results = []
+    runs = []
+    for script in scripts:  # the list grows during the loop
+        finished, result = run(script) if script else first
+        results.append(result)
+        picks = script + (0,) * (len(finished.widths) - len(script))
+        runs.append(ChoicePath(picks, finished.order_choices, defers=result is None))
+        scripts += finished.alternatives()
+        if len(scripts) > MAX_RUNS:
+            raise ModelError(
+                f"{call} has more than {MAX_RUNS:,} combinations of choices and set orders; choose"
+                f" among fewer options, and {SORT_OR_LIST}"
+            )
+    # Deferring after some `choose` results is fine, since the others still let the event happen. An
+    # order of a set in which every choice defers could block it.
+    if len({run.defers for run in runs}) > 1 and may_block(runs):
+        raise order_error(call, "which decides whether it returns LATER")
+    return results
+
+
+class ChoicePath(NamedTuple):
+    """The choices that one run of a handler made."""
+
+    picks: Script
+    order_choices: set[int]  # the positions of those that picked a set order
+    defers: bool  # whether the run returned LATER
+
+
+def may_block(runs: Sequence[ChoicePath], position: int = 0) -> bool:
+    """Return whether some order of the sets makes the handler defer, whatever it chooses.
+
+    The runs form a tree of choices, and agree before `position`. At a choice of set order, one
+    blocking branch suffices; at a `choose`, all must block.
+    """
+    if len(runs) == 1:  # a leaf of the tree
+        return runs[0].defers
+    branches: dict[int, list[ChoicePath]] = {}
+    for run in runs:
+        branches.setdefault(run.picks[position], []).append(run)
+    combine = any if position in runs[0].order_choices else all
+    return combine(may_block(branch, position + 1) for branch in branches.values())

@@ -100,14 +100,16 @@ class RemoteStore(ClusterStore):
         text = "".join({row.value for row in rows})  # a repeated task leaves identical files
         return store.parse_manifest(text, f"{self.location}/{MANIFEST}")
 
-    def prepare(self, kind: str, asked: Mapping[str, Any], questions: int, resume: bool) -> None:
+    def prepare(
+        self, kind: str, asked: Mapping[str, Any], questions: int, resume: bool, **record: Any
+    ) -> None:
         """Write the manifest of a new sweep, or raise FileError unless the stored one can resume.
 
         `kind` is the type of work, `asked` holds the inputs that the rows depend on, and
         `questions` is the number of configurations. `resume` permits reusing stored rows.
         """
         stored = self.manifest()
-        text = json.dumps(store.make_manifest(kind, asked, questions))
+        text = json.dumps(store.make_manifest(kind, asked, questions) | record)
         if stored is None:
             self.create(text)
             if resume:

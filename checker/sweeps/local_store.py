@@ -49,6 +49,7 @@ from .parquet import (
     write_table,
 )
 from .schema import BOOKKEEPING, IDENTITY, JOBS, VIOLATIONS, JobRow, Row, violation_table
+from .seed_record import HYPOTHESIS
 from .seeds import RangeSet
 from .sharing import FolderMark, is_seen_by_executors
 from .spans import Span, StoredJobs
@@ -96,7 +97,9 @@ class LocalStore(Store):
         path = self.path / MANIFEST
         return min(path.glob("part-*"), default=path) if os.path.isdir(path) else path
 
-    def prepare(self, kind: str, asked: Mapping[str, Any], questions: int, resume: bool) -> None:
+    def prepare(
+        self, kind: str, asked: Mapping[str, Any], questions: int, resume: bool, **record: Any
+    ) -> None:
         """Write the manifest, after checking that any stored rows may be reused.
 
         `kind` is the type of work, `asked` holds the inputs that the rows depend on, and
@@ -106,7 +109,7 @@ class LocalStore(Store):
         """
         stored = self.manifest()
         # Through JSON and back, so that it compares equal to a stored one (tuples become lists).
-        current = json.loads(json.dumps(store.make_manifest(kind, asked, questions)))
+        current = json.loads(json.dumps(store.make_manifest(kind, asked, questions) | record))
         require_writable_folder(self.path)
         if stored is None:
             self.claim(current, resume)
@@ -117,9 +120,12 @@ class LocalStore(Store):
         elif self.files():
             store.require_same_inputs(self.location, stored, current, resume)
             current["format"] = stored["format"]  # see `export_lines`
+            if record or HYPOTHESIS in stored:
+                current[HYPOTHESIS] = stored.get(HYPOTHESIS)
             self.stored()  # reports a damaged file before any work
         # Its files would pass for those of this hunt.
-        if kind == store.HUNT and current != stored and (self.path / FINDINGS).exists():
+        is_other = stored is None or stored["asked"] != current["asked"]
+        if kind == store.HUNT and is_other and (self.path / FINDINGS).exists():
             raise FileError(f"{self.location}: has {FINDINGS}/ already; name another with --out")
         if current != stored:
             self.replace_manifest(current)

@@ -115,6 +115,7 @@ class JobRow(JobIdentity, total=False):
     # A hunt of a user's network has these in place of `brokers` and `scenario_text`.
     nodes: Int32
     graph: str  # as JSON
+    links: str | None  # in words, those that the function has built from it
     unjudged: list[str]  # the properties about which a seed says nothing
     convergence: float | None  # the least `converges_within` that a passing run on a clock meets
 

@@ -31,6 +31,7 @@ from .isolation import kept_process
 from .jobs import Batch, JobFunction, JobList
 from .local_store import LocalStore
 from .parquet import encode_table
+from .seed_record import hypothesis_version
 from .sharing import FolderMark
 from .store import Store
 from .tasks import TASKS_PER_SLOT, Task, TaskQueue, Timings, run_task
@@ -42,7 +43,9 @@ WAVES_PER_CLUSTER = 16  # fill its slots; more and smaller ones would keep the d
 MAX_WAVES = 256  # at a time; each has a thread
 BACKLOG = 1.5  # tasks per slot: one waits when a slot is free, or makes Spark add an executor
 POLL_SECONDS = 0.5
-RECEIPT = pa.field("receipt", pa.string())  # JSON: the task's index in its wave, and its timings
+RECEIPT = pa.field("receipt", pa.string())  # one item of `Receipts`, as JSON
+# By a task's index in its wave: its timings, and its executor's version of Hypothesis.
+Receipts = dict[int, tuple[Timings, str | None]]
 FILE = pa.schema([("file", pa.binary())])
 
 
@@ -64,7 +67,7 @@ def run_on_spark(
     # Nothing there survives a kill, and each wave lengthens the plan of the resulting DataFrame.
     is_cached = isinstance(store, CachedStore)
     queue = TaskQueue(batches, may_stop_early=not is_cached)
-    waves: dict[Action[dict[int, Timings]], list[Task]] = {}
+    waves: dict[Action[Receipts], list[Task]] = {}
     has_ended = Event()
     run_id = uuid4().hex
     total = sum(map(len, batches))
@@ -94,7 +97,8 @@ def run_on_spark(
                 check_interrupt()
                 for wave in [wave for wave in waves if wave.has_ended]:
                     tasks = waves.pop(wave)
-                    for index, timings in wave.result().items():
+                    for index, (timings, hypothesis) in wave.result().items():
+                        store.note_executor(hypothesis)
                         queue.finish(tasks[index], timings)
                         done += sum(count for count, _ in timings)
         finally:
@@ -103,8 +107,8 @@ def run_on_spark(
 
 def prepare_wave(
     store: Store, tasks: Sequence[Task], execute: JobFunction, run_id: str
-) -> Callable[[], dict[int, Timings]]:
-    """Return the Spark action that runs the tasks, stores their rows and returns their timings.
+) -> Callable[[], Receipts]:
+    """Return the Spark action that runs the tasks, stores their rows and returns their receipts.
 
     Tasks with the same `run_id` may share the process that runs their jobs.
     """
@@ -120,7 +124,9 @@ def prepare_wave(
         for index in (index for batch in indices for index in batch["id"].to_pylist()):
             rows, timings = run_task(tasks[index], kept_process(run_id, execute), schema)
             output = rows if folder is None else write_or_send(rows, *folder)
-            receipts = [json.dumps([index, timings])] + [None] * (len(output) - 1)
+            receipts = [json.dumps([index, (timings, hypothesis_version())])] + [None] * (
+                len(output) - 1
+            )
             yield from output.append_column(RECEIPT, pa.array(receipts)).to_batches()
 
     output_schema = spark_schema((schema if folder is None else FILE).append(RECEIPT))
@@ -145,7 +151,7 @@ def write_or_send(rows: pa.Table, folder: Path, mark: FolderMark) -> pa.Table:
     return pa.table([[None]], schema=FILE)
 
 
-def receive_files(store: LocalStore, frame: DataFrame) -> dict[int, Timings]:
+def receive_files(store: LocalStore, frame: DataFrame) -> Receipts:
     """Run a wave, and write the files that its executors could not."""
     outputs = frame.collect()
     for output in outputs:
@@ -155,7 +161,7 @@ def receive_files(store: LocalStore, frame: DataFrame) -> dict[int, Timings]:
     return dict(json.loads(output.receipt) for output in outputs)
 
 
-def store_rows(store: ClusterStore, frame: DataFrame) -> dict[int, Timings]:
+def store_rows(store: ClusterStore, frame: DataFrame) -> Receipts:
     """Run a wave into Spark's cache, and hand it to the store. No row passes the driver."""
     outputs = frame.select(RECEIPT.name).dropna().collect()
     store.keep(frame)

@@ -37,6 +37,7 @@ from roamcheck.nodes.quoting import printable, show
 
 from .frames import Summary, summarize_partitions
 from .schema import JOBS, JobRow, Row
+from .seed_record import HYPOTHESIS, warn_of_other_hypothesis
 from .spans import SPAN_COLUMNS, Span, StoredJobs, find_spans
 
 if TYPE_CHECKING:
@@ -65,6 +66,7 @@ class Store(ABC):
     session: SparkSession | None
     schema: pa.Schema
     memo: tuple[object, dict[object, Any]] | None = None  # a revision, and results for it
+    hypothesis: str | None = None  # the driver's version, if the rows depend on it
 
     @cached_property
     def slots(self) -> int:
@@ -74,6 +76,17 @@ class Store(ABC):
     @cached_property
     def watch(self) -> ExecutorWatch:
         return ExecutorWatch(self.session, advice=", then pass --resume to continue a sweep")
+
+    @cached_property
+    def hypothesis_versions(self) -> set[str | None]:
+        """Those that have been compared with the sweep's."""
+        return {self.hypothesis}
+
+    def note_executor(self, hypothesis: str | None) -> None:
+        if self.hypothesis is not None and hypothesis not in self.hypothesis_versions:
+            self.hypothesis_versions.add(hypothesis)
+            first = (self.manifest() or {}).get(HYPOTHESIS) or self.hypothesis
+            warn_of_other_hypothesis(first, hypothesis, "an executor")
 
     def run(self, action: Callable[[], T]) -> T:
         """Return the result of a Spark action, unless the cluster stays without executors."""
@@ -153,10 +166,13 @@ class Store(ABC):
         """Keep other runs from writing to the store. Only local folders have a lock."""
         return nullcontext()
 
-    def prepare(self, kind: str, asked: Mapping[str, Any], questions: int, resume: bool) -> None:
+    def prepare(
+        self, kind: str, asked: Mapping[str, Any], questions: int, resume: bool, **record: Any
+    ) -> None:
         """Write the manifest, or verify that the stored rows may be reused.
 
         `asked` holds what the rows depend on, and `questions` is the number of configurations.
+        `record` is a `seed_record`.
         """
 
     def export_violations(self) -> None:
@@ -218,6 +234,7 @@ def require_same_inputs(
     """Raise FileError unless `resume` is set and the two manifests describe the same work."""
     old, new = ({"kind": item.get("kind"), **item["asked"]} for item in (stored, current))
     require_resumable(location, old, new, kind=noun_for(current), resume=resume)
+    warn_of_other_hypothesis(stored.get(HYPOTHESIS), current.get(HYPOTHESIS), "this machine")
 
 
 def noun_for(manifest: Mapping[str, Any]) -> str:

@@ -17,6 +17,7 @@ from .jobs import Batch, Job, JobFunction, JobList, signature
 from .pipeline import ProgressCallback, run_batches, run_jobs
 from .results import is_large, json_results
 from .rows import JobLimits
+from .seed_record import HYPOTHESIS, seed_record
 from .seeds import seed_ranges
 from .store import HUNT as HUNT
 from .store import Store
@@ -38,7 +39,9 @@ class Plan:
 
     def prepare(self, store: Store, resume: bool) -> None:
         """Claim the store for this sweep, or verify that it can be resumed. Raises FileError."""
-        store.prepare(self.kind, self.asked, len(self.jobs), resume)
+        record = seed_record(sum(map(len, seed_ranges(self.limits.seeds))), self.limits.strategy)
+        store.prepare(self.kind, self.asked, len(self.jobs), resume, **record)
+        store.hypothesis = record.get(HYPOTHESIS)
 
     def at_losses(self, losses: Sequence[Loss]) -> Plan:
         """Return the plan that computes the probabilities of each configuration at each loss.

@@ -16,12 +16,13 @@ import networkx as nx
 
 from roamcheck.checker.core.networks.system import NetworkSystem
 from roamcheck.checker.core.support.text import plural
+from roamcheck.checker.core.system.system import System
 from roamcheck.checker.core.verdicts.unreached import Caveat
 from roamcheck.model.network import Network
 from roamcheck.nodes.errors import RoamcheckError, UsageError
 
 from .graphs import literal
-from .hunt import GRAPH, NetworkHunt
+from .hunt import GRAPH, NetworkHunt, link_list
 from .runs import Graph
 from .topology.parts import Topology
 from .topology.roles import captured_parameters, named_nodes
@@ -41,6 +42,18 @@ def built_graph(network: Network) -> Graph:
         if isinstance(link, tuple | list | set | frozenset) and len(ends := {*map(str, link)}) == 2:
             graph.add_edge(*ends)
     return literal(graph)
+
+
+def built_links(system: System, given: Graph) -> str:
+    """Describe the links that ran. A function may build others than those that it is `given`."""
+    assert isinstance(system, NetworkSystem)
+    built = built_graph(system.network)
+    if system.network.links is not None or built == given:
+        return link_list(built)
+    text = f"{', '.join(built)}, each with all others"
+    if given.keys() <= built.keys():  # the nodes may have been told their neighbours
+        text += f"; the function was given {link_list(given)}"
+    return text
 
 
 def ignores(hunt: NetworkHunt, sample: NetworkSystem, place: Callable[[object], object]) -> bool:

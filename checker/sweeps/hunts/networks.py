@@ -1,4 +1,4 @@
-"""The sweep of `--nodes`: a hunt of a user's network for each set of parameters and world."""
+"""The sweep of `--nodes` or `--graph`: a hunt of a network for each set of parameters and world."""
 
 from __future__ import annotations
 
@@ -18,6 +18,7 @@ from roamcheck.checker.hunts.networks.findings import (
     GraphHunter,
     GraphRun,
 )
+from roamcheck.checker.hunts.networks.graph_use import built_links
 from roamcheck.checker.hunts.networks.runs import Ending
 from roamcheck.checker.hunts.networks.search import (
     brief_note,
@@ -93,6 +94,7 @@ class GraphWorker(SeedWorker[GraphRun, GraphFinding]):
             "moves": finding.moves,
             "steps": 0 if finding.trace is None else finding.trace.length,
             "graph": json.dumps(finding.graph),
+            "links": built_links(finding.result.system, finding.graph),
         }
 
 

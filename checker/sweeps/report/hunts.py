@@ -209,7 +209,7 @@ def example_order(row: JobRow) -> tuple[int, ...]:
 def example_network(row: JobRow) -> Row:
     if row["graph"] is not None:
         graph = json.loads(row["graph"])
-        description = f"Links at the start: {link_list(graph)}."
+        description = f"Links at the start: {row.get('links') or link_list(graph)}."
         return {
             "nodes": len(graph),
             "graph": graph,

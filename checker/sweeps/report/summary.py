@@ -6,8 +6,10 @@ from collections.abc import Callable, Collection
 from typing import Any
 
 from roamcheck.checker.core.storage.filenames import safe_stem
+from roamcheck.checker.core.support.text import plural
 from roamcheck.checker.pubsub.variants.variant import is_variant_file
 from roamcheck.checker.sweeps.schema import Row
+from roamcheck.checker.sweeps.seed_record import planned_seeds
 from roamcheck.checker.sweeps.storage import LocalStore, Store
 from roamcheck.checker.sweeps.store import SCOPES
 from roamcheck.checker.sweeps.sweep import HUNT, NETWORK, PROBABILITY, SCENARIOS
@@ -102,15 +104,36 @@ def summarize(
         **results,
         "comparison": comparison,
     }
-    return {**summary, "result": result_sentences(summary)}
+    summary["result"] = result_sentences(summary)
+    return with_missing_seeds(summary, missing_searches(store, planned_seeds(manifest)))
+
+
+def missing_searches(store: Store, planned: int | None) -> int | None:
+    """Only an exploration that has ended incomplete is followed by random searches."""
+    if planned is None:
+        return None
+    stored = store.stored()
+    explorations = (span for span in stored.firsts.values() if not span.is_search)
+    searched = sum(not span.is_complete and not span.has_failed for span in explorations)
+    return max(0, planned * searched - stored.searches)
+
+
+def with_missing_seeds(summary: Row, missing: int | None) -> Row:
+    result = [*summary["result"]]
+    if missing:
+        seeds = plural(missing, "seed")
+        result.insert(0, f"Not finished: {seeds} missing; repeat the sweep with --resume.")
+    return {**summary, "missing_seeds": missing, "result": result}
 
 
 def hunt_summary(store: Store, on_progress: Callable[[str], None], is_brief: bool = False) -> Row:
     """Return the report of a hunt. A brief one leaves out what takes long; see `summarize_hunt`."""
-    asked = sweep_manifest(store)["asked"]
+    manifest = sweep_manifest(store)
     reader = open_reader(store, BRIEF_HUNT_LAYOUT if is_brief else HUNT_LAYOUT, on_progress)
-    summary = summarize_hunt(reader, asked, on_progress, is_brief)
-    return {"kind": HUNT, **summary}
+    summary = summarize_hunt(reader, manifest["asked"], on_progress, is_brief)
+    planned = planned_seeds(manifest)
+    missing = planned and sum(max(0, planned - hunt["seeds"]) for hunt in summary["hunts"])
+    return with_missing_seeds({"kind": HUNT, **summary}, missing)
 
 
 def add_traces(results: dict[str, list[Row]], reader: Reader, variant: str | None) -> None:

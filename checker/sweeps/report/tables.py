@@ -81,7 +81,7 @@ BRIEF_HUNT_LAYOUT = Layout(
         *("job", "number", "label", "seed", "outcome", "runs", "error", "seconds", *_KIND),
         *("brokers", "subscribers", "moves", "steps", "shrunk_seed", "scenario", "scenario_text"),
         *("cause_key", "cause_text", "cause_readings", "traces", "pair"),
-        *("cause_functions", "base_outcome", "blame", "nodes", "graph", "place"),
+        *("cause_functions", "base_outcome", "blame", "nodes", "graph", "links", "place"),
         *("convergence", "result"),
     ),
     {

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import csv
 import re
+import unicodedata
 from typing import NamedTuple
 
 import networkx as nx
@@ -44,7 +45,8 @@ def parse_edge_list(text: str) -> nx.Graph[str]:
     spellings: dict[str, str] = {}
     for line in links:
         for name in ends(line):
-            other = spellings.setdefault(name.casefold().removesuffix(".0"), name)
+            plain = unicodedata.normalize("NFKC", name).casefold().removesuffix(".0").rstrip(".")
+            other = spellings.setdefault(plain, name)
             if other != name:
                 raise line.error(f"has {show(name)}, which may be {show(other)}; use one spelling")
     return nx.Graph(map(ends, links))
@@ -53,6 +55,9 @@ def parse_edge_list(text: str) -> nx.Graph[str]:
 def split_lines(text: str) -> list[Line]:
     """Split at the separator that suits the most lines, and leave out empty rows and columns."""
     texts = [IGNORED.sub("", line) for line in text.replace("\xa0", " ").splitlines()]
+    for number, content in enumerate(texts, 1):
+        if content.count('"') % 2:
+            raise ValueError(f"line {number} has an unclosed quote; keep each link in one line")
     tables = {each: [split(line, each) for line in texts] for each in SEPARATORS}
     separator = max(tables, key=lambda each: sum(len(row) > 1 for row in tables[each]))
     if separator == "," and all(re.fullmatch(r"([^\s,]+ +){2}\d+,\d+ *|", each) for each in texts):
@@ -87,9 +92,9 @@ def is_matrix(rows: list[list[str]]) -> bool:
     if len(rows) < 3:
         return False
     if [row[0] for row in rows[1:]] in (rows[0], rows[0][1:]):  # names along both sides
-        return all(len(row) == len(rows) for row in rows[1:]) and has_zero_diagonal(
-            [row[1:] for row in rows[1:]]
-        )
+        # A spreadsheet may leave its zeros out.
+        padded = [row[1:] + [""] * (len(rows) - len(row)) for row in rows[1:]]
+        return has_zero_diagonal(padded)
     return has_zero_diagonal(rows) or (len(rows) > 3 and has_zero_diagonal(rows[1:]))
 
 
@@ -137,6 +142,8 @@ def without_header(lines: list[Line]) -> list[Line]:
     rest = nx.Graph(links[1:])
     if rest and not any(name in rest for name in links[0]):
         if has_titles_above_numbers(lines):
+            if lines[0].cells[1].lower() in ("weight", "cost"):
+                raise lines[0].error(f"names only one column of nodes; {ADD_HEADER}")
             lines = lines[1:]
         elif len(rest) > 2 and nx.is_connected(rest):
             raise lines[0].error(f"may be a header, or a link apart from all others; {ADD_HEADER}")

@@ -43,7 +43,7 @@ def read_topology(source: object) -> Topology:
 def as_networkx(source: object) -> nx.Graph[Any]:
     if isinstance(source, nx.Graph):
         return source
-    lists = list | tuple | set | frozenset | Mapping
+    lists = (list, tuple, set, frozenset, Mapping)
     if isinstance(source, Mapping) and all(isinstance(near, lists) for near in source.values()):
         return nx.from_dict_of_lists(dict(source))
     raise ValueError(

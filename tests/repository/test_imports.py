@@ -207,7 +207,7 @@ def checker_order_violations(file: str, tree: ast.AST) -> Iterator[str]:
         ):
             forbidden = [*FEATURES.keys() - FEATURES[part] - {part}]
             if part == "hunts":  # its two kinds share only what is above their folders
-                kinds = {"networks", "scenarios"} - {Path(file).parent.name}
+                kinds = {"networks", "scenarios"} - {Path(file).parts[2]}
                 forbidden += [f"hunts.{kind}" for kind in kinds]
         case _:
             return

@@ -25,7 +25,7 @@ HUNTS = {
 def speed(arguments: tuple[str, ...]) -> float:
     command = [*ROAMCHECK, "hunt", *arguments, "--json", "-"]
     run = run_timed(command, env={"PYTHONPATH": str(ROOT / "examples")})
-    return float(json.loads(run.output)["transitions"] / run.cpu)
+    return float(json.loads(run.output)["steps"] / run.cpu)
 
 
 def main() -> None:

@@ -15,9 +15,10 @@ from functools import partial
 from typing import Any
 
 from roamcheck.checker.core.live.executor import Unrepeatable
+from roamcheck.checker.core.networks.builder import NetworkBuilder
+from roamcheck.checker.core.networks.system import NetworkSystem
 from roamcheck.checker.core.results.assembly import make_result
 from roamcheck.checker.core.results.result import Result
-from roamcheck.checker.core.system.system import System
 from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
 from roamcheck.checker.core.verdicts.stats import Stats
 from roamcheck.checker.core.verdicts.unreached import unjudged_deadline_warnings
@@ -30,7 +31,8 @@ from roamcheck.checker.explorer.sampling.search import with_discoveries
 from roamcheck.checker.hunts.sizes import blocks
 from roamcheck.model.compiler.durations import MICROSECONDS
 from roamcheck.model.compiler.faults.common_clock import LONGEST_SECONDS
-from roamcheck.model.interface import Model, Property, PropertyKind
+from roamcheck.model.compiler.network_compiler import NetworkCompiler
+from roamcheck.model.interface import Model, Property, PropertyKind, Value
 from roamcheck.nodes.errors import HandlerError
 from roamcheck.nodes.overriding import override
 from roamcheck.programs.live.confirmation.confirmer import Confirmer
@@ -41,16 +43,42 @@ from roamcheck.programs.live.planned.improvised import Decisions, ImprovisedExec
 from roamcheck.programs.live.planned.plans import PASSING, End, Habits
 from roamcheck.programs.model.nodes import precision_in
 
-from .deviations.driver import ENGINE, common_clock_builder, found_verdicts
+from .deviations.driver import ENGINE, found_verdicts, use_common_clock
 from .deviations.outcomes import NEVER_QUIESCENT
 from .deviations.runner import failing, lead_of
 from .deviations.scrutiny import Evidence, ThoroughObserver
 from .random_deviations import RandomPrompter
 
 SEEDS_PER_SPOT_CHECK = 16  # a few steps on the guarded model cost as much as a whole run
+SPOT_CHECKED_NODES = 5  # at most; see `OneStartCompiler`
 RETRY_STEPS = 1_000  # after so many with deviations, a network gets no further try
 DROPPING_STEPS = 30_000  # for the runs that try a failure with fewer deviations
 NOT_REPEATED = Unknown("a run fails on live objects, but not in the guarded model")
+
+
+class OneStartCompiler(NetworkCompiler):
+    """If each of 20 programs can pause in its start, the model has a million initial states.
+
+    A live run starts its nodes by itself, so only the steps on the guarded model need them.
+    """
+
+    @override
+    def initial_states(self) -> Iterator[tuple[Value, ...]]:
+        branch = self.begin_step(next(self.states_before_start()))
+        for name in self.nodes:
+            branch = branch.start([name])[0]
+        yield self.started_state(branch)
+
+
+class HuntBuilder(NetworkBuilder):
+    has_all_starts = False
+
+    @override
+    def make_compiler(self, *arguments: Any) -> NetworkCompiler:
+        # Over a synchronous link, the nodes cannot start one by one.
+        if self.has_all_starts or self.system.network.synchronous:
+            return super().make_compiler(*arguments)
+        return OneStartCompiler(*arguments)
 
 
 class HuntObserver(ThoroughObserver):
@@ -71,8 +99,9 @@ class HuntObserver(ThoroughObserver):
 class ProgramHunt:
     """The `ForwardRuns` of programs. It keeps what has to survive a rebuild of the model."""
 
-    def __init__(self, system: System, strategy: str, max_steps: int | None) -> None:
-        self.builder = common_clock_builder(system)
+    def __init__(self, system: NetworkSystem, strategy: str, max_steps: int | None) -> None:
+        self.builder = HuntBuilder(system)
+        use_common_clock(self.builder)
         self.is_uniform = strategy == "random"
         self.max_steps = max_steps
         self.evidence = Evidence()
@@ -103,6 +132,9 @@ class ProgramHunt:
     # ---- running ---------------------------------------------------------------------------------
 
     def run(self, seed: int, tries: int) -> ForwardReport | None:
+        is_small = len(self.builder.system.network.initial_nodes()[0]) <= SPOT_CHECKED_NODES
+        self.builder.has_all_starts = is_small and not seed % SEEDS_PER_SPOT_CHECK
+
         def attempt(model: Model) -> ForwardReport | None:
             try:
                 return None if fails_to_start(model) else self.run_on(model, seed, tries)
@@ -116,7 +148,7 @@ class ProgramHunt:
         self.steps = 0
         self.leads = {}
         natural = last = self.natural_run(live)
-        if not seed % SEEDS_PER_SPOT_CHECK and not failing(natural):
+        if self.builder.has_all_starts and not failing(natural):
             Confirmer(live, Leads()).spot_check(natural.run)
 
         def prompter(number: int) -> Prompter:
@@ -189,6 +221,8 @@ class ProgramHunt:
         names = [*self.leads]
         self.steps = 0
         self.builder.with_model(partial(self.drop_deviations, name))
+        self.builder.has_all_starts = True
+        self.builder.discard_model()
         leads = Leads([[self.leads[each] for each in names]])
 
         def attempt(model: Model) -> Result:

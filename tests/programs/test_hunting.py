@@ -176,6 +176,15 @@ def test_what_no_run_judges_gets_a_caveat(kind, keywords):
     assert isinstance(result.warnings[0], Caveat)
 
 
+@pytest.mark.integration
+def test_a_run_does_not_list_every_way_to_start():
+    class Early(Greeter):
+        async def main(self):
+            self.heard = random.randint(1, 10)
+
+    assert hunt(Early, {"always": [has_heard]}, nodes=9, examples=1).judged_runs == {"has_heard": 1}
+
+
 def test_a_timer_beyond_every_run_gets_a_caveat():
     assert "before a timer of" in hunt(Lessee, {}, examples=1, seed=1, steps=40).warnings[0]
 

@@ -139,7 +139,8 @@ class GraphHunter(SeedHunter[GraphRun, GraphFinding]):
     def shrink(self, run: GraphRun) -> GraphRun:
         sizes = self.hunt.shrunk_sizes()
         if isinstance(run, SearchedRun):
-            return run if self.is_hurried else shrink_by_searches(self.hunt, run)
+            is_small_enough = self.is_hurried and len(run.graph) <= SMALL
+            return run if is_small_enough else shrink_by_searches(self.hunt, run)
         if not self.is_hurried or self.shrinker is None or self.shrinker.original != run:
             kind = Shrinker if run.timing is None else TimedShrinker
             self.shrinker = kind(self.fast.with_rounds(run.rounds), run, sizes[0])

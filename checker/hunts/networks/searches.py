@@ -37,7 +37,7 @@ from .system import system_for
 NODES_PER_SEARCH = 24  # a search has as many runs as make up this, so all sizes take alike
 STEPS_PER_NODE = 40
 SHRINKING_TRIES = 32  # forward runs on each smaller graph
-SEARCH_BUDGET = 40_000  # steps, for shrinking
+SEARCH_BUDGET = 25_000  # steps, for shrinking
 COMPILE_COST = 8  # likewise, for each pair of nodes
 GRAPHS_PER_SIZE = 4  # that are drawn for `search`
 T = TypeVar("T")

@@ -91,7 +91,10 @@ class Driver:
 
         Only a driver that `is_thorough` gathers the evidence that a `holds` needs.
         """
-        self.builder = builder = common_clock_builder(system)
+        builder = system.builder()
+        assert isinstance(builder, NetworkBuilder)
+        use_common_clock(builder)
+        self.builder = builder
         self.limit = limit
         self.first = first
         self.show = show
@@ -431,12 +434,9 @@ class Driver:
         )
 
 
-def common_clock_builder(system: System) -> NetworkBuilder:
-    builder = system.builder()
-    assert isinstance(builder, NetworkBuilder)
+def use_common_clock(builder: NetworkBuilder) -> None:
     builder.prepare(Uses(merged_dicts=False))  # which forgets what another search has learned
     builder.system = builder.system.with_learned(ANY_DELAYS)
-    return builder
 
 
 def place(prop: PropertyResult) -> str | None:

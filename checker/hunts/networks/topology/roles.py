@@ -11,17 +11,17 @@ from collections.abc import Iterable, Iterator, Mapping
 from contextlib import suppress
 from functools import partial
 from types import CodeType, FunctionType
-from typing import Any
 
 from roamcheck.checker.hunts.networks.runs import Graph
 from roamcheck.model.compiler.predicates.properties import required_parameters
+from roamcheck.model.compiler.user_code import property_functions
 from roamcheck.model.network import Network, kind_of
 
 
 def named_nodes(
     function: object, params: Iterable[object], network: Network, graph: Graph
 ) -> frozenset[str]:
-    properties = property_functions(network)
+    properties = [*filter(callable, property_functions(network))]
     code = [function, *properties, *map(kind_of, network.initial_nodes()[0].values())]
     modules = {getattr(each, "__module__", None) for each in code}
     names = {name for each in properties for name in required_parameters(each)} - {"net"}
@@ -60,19 +60,12 @@ def constants(code: CodeType, namespace: Mapping[str, object]) -> Iterator[objec
         yield from constants(value, namespace) if isinstance(value, CodeType) else [value]
 
 
-def property_functions(network: Network) -> list[Any]:
-    """Return the functions whose parameters may name nodes."""
-    lists = network.always, network.when_quiescent, network.eventually_always, network.sometimes
-    groups: list[Iterable[Any]] = [*lists, *network.leads_to, [network.constraint]]
-    return [each for group in groups for each in group if callable(each)]
-
-
 def captured_parameters(network: Network, graph: Graph) -> list[str]:
     """`a: Peer` stands for every peer, until a topology happens to have a node called a."""
     kinds = [*map(kind_of, network.initial_nodes()[0].values())]
     captured = {
         name
-        for function in property_functions(network)
+        for function in filter(callable, property_functions(network))
         for name, kind in required_parameters(function).items()
         if name in graph and name != "net" and kind is not None
         if sum(kind in each.__mro__ for each in kinds) != 1

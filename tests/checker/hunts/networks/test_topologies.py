@@ -183,13 +183,15 @@ def test_a_finding_lists_the_links_that_ran(tmp_path):
 def test_a_sweep_replays_and_resumes_only_on_the_same_graph(tmp_path):
     model = f"{__file__}:by_names"
 
-    # A file that a model names counts among its data, so this one has a computed name.
-    file = tmp_path / f"{ROOT}.csv"
+    file = tmp_path / "elsewhere" / "site.csv"  # or it would count among the model's data
+    file.parent.mkdir()
+    work = tmp_path / "a" / "b"
+    work.mkdir(parents=True)
 
     def sweep(text):
         file.write_text(text)
-        words = f"--graph={file.name} --seeds=2 --master=none --out=out --resume"
-        return command("sweep", model, *words.split(), "--json=-", cwd=tmp_path)
+        words = f"--graph={file} --seeds=2 --master=none --out={tmp_path}/out --resume"
+        return command("sweep", model, *words.split(), "--json=-", cwd=work)
 
     finding = json.loads(sweep("a 1,b.2\nb.2,c-3").stdout)["hunts"][0]["findings"][0]
     assert "b.2" in finding["graph"]

@@ -11,6 +11,7 @@ from collections.abc import Iterable, Iterator, Mapping
 from contextlib import suppress
 from functools import partial
 from types import CodeType, FunctionType
+from typing import Any
 
 from roamcheck.checker.hunts.networks.runs import Graph
 from roamcheck.model.compiler.predicates.properties import required_parameters
@@ -21,7 +22,7 @@ from roamcheck.model.network import Network, kind_of
 def named_nodes(
     function: object, params: Iterable[object], network: Network, graph: Graph
 ) -> frozenset[str]:
-    properties = [*filter(callable, property_functions(network))]
+    properties: list[Any] = [*filter(callable, property_functions(network))]
     code = [function, *properties, *map(kind_of, network.initial_nodes()[0].values())]
     modules = {getattr(each, "__module__", None) for each in code}
     names = {name for each in properties for name in required_parameters(each)} - {"net"}
@@ -63,9 +64,10 @@ def constants(code: CodeType, namespace: Mapping[str, object]) -> Iterator[objec
 def captured_parameters(network: Network, graph: Graph) -> list[str]:
     """`a: Peer` stands for every peer, until a topology happens to have a node called a."""
     kinds = [*map(kind_of, network.initial_nodes()[0].values())]
+    properties: list[Any] = [*filter(callable, property_functions(network))]
     captured = {
         name
-        for function in filter(callable, property_functions(network))
+        for function in properties
         for name, kind in required_parameters(function).items()
         if name in graph and name != "net" and kind is not None
         if sum(kind in each.__mro__ for each in kinds) != 1

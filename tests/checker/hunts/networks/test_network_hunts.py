@@ -298,7 +298,7 @@ def test_a_function_that_ignores_its_graph_gets_a_warning():
     def fixed(graph):
         return network_of(Counter)({"n00": ["n01"], "n01": ["n00"]})
 
-    assert "only 2 nodes" in hunt(fixed, examples=3).warnings[0]
+    assert "--graph" in hunt(fixed, examples=3).warnings[0]
 
 
 @pytest.mark.parametrize(

@@ -56,6 +56,7 @@ if TYPE_CHECKING:
     from roamcheck.model.network import Tell as Tell
     from roamcheck.model.network import Walk as Walk
     from roamcheck.nodes.class_node import Node as Node
+    from roamcheck.nodes.counting import counter as counter
     from roamcheck.nodes.errors import EngineSetupError as EngineSetupError
     from roamcheck.nodes.errors import ModelError as ModelError
     from roamcheck.nodes.errors import ReplayMismatch as ReplayMismatch
@@ -82,6 +83,7 @@ _IMPORT_TIME = time()  # a user's module that is edited after this must be impor
 
 _EXPORTS = {
     "roamcheck.nodes.class_node": ("Node",),
+    "roamcheck.nodes.counting": ("counter",),
     "roamcheck.programs.program": ("Program",),
     "roamcheck.nodes.interface": (
         "IN_RANGE",

@@ -6,6 +6,7 @@ from collections.abc import Container, Mapping
 from enum import Enum
 from typing import Any
 
+from roamcheck.nodes.counting import Symbolic
 from roamcheck.nodes.errors import ModelError
 from roamcheck.nodes.inspection import is_a
 from roamcheck.nodes.objects.forms import former_form
@@ -20,6 +21,8 @@ from roamcheck.nodes.values.sets import CHOICE_SETS
 
 class FrozenPacket(Packet):
     """A message in its frozen form."""
+
+    symbols: list[str] | None = None  # of its counters, once `renumbering.py` has listed them
 
     def __init__(self, form: Form, references: References) -> None:
         self.form = form
@@ -98,8 +101,10 @@ def is_immutable(value: Any, constants: Container[int] = ()) -> bool:
     The objects at the addresses in `constants` do not qualify: `is` tells them from their copies.
     """
     kind = type(value)
-    if is_atomic(value) or is_a(value, Enum) or (kind is float and value == value):  # no NaN
+    if is_atomic(value) or is_a(value, (Enum, Symbolic)):
         return True
+    if kind is float:
+        return bool(value == value)  # no NaN
     if id(value) in constants:
         return False
     if is_a(value, tuple | frozenset):

@@ -164,11 +164,13 @@ def sortable(value: Any) -> Any:
 
 def is_same(first: Any, second: Any) -> bool:
     """Return whether two values are interchangeable, unlike 1 and True, or 0.0 and -0.0."""
+    if first is second:
+        return True
     if type(first) is not type(second):
         return False
     if isinstance(first, tuple):
         return len(first) == len(second) and all(map(is_same, first, second))
-    return repr(first) == repr(second) if type(first) in SCALARS else first is second
+    return type(first) in SCALARS and repr(first) == repr(second)
 
 
 def is_only_displayed(frame: FrameType) -> bool:

@@ -24,6 +24,7 @@ from roamcheck.nodes.analysis.origins import (
 )
 from roamcheck.nodes.analysis.syntax_trees import Compiled
 from roamcheck.nodes.class_node import Node
+from roamcheck.nodes.counting import COUNTING
 from roamcheck.nodes.inspection import is_a
 from roamcheck.nodes.mutation import ACTIVE
 from roamcheck.nodes.objects.class_layout import is_native
@@ -119,6 +120,8 @@ class FunctionGuards(Guards):
         calls = self.trial.calls
         readings = self.readings
         shared = self.shared
+        if (ledger := COUNTING.value) is not None:
+            function = partial(ledger.run_scanned, shared.scan, function)
         is_sampled = calls <= FIRST_SAMPLES or not calls % SAMPLE_INTERVAL
         # A property runs too often to compare each time, and no change is blamed on one call.
         compares = not self.may_remember

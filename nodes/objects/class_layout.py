@@ -13,6 +13,7 @@ from typing import Any, NewType, TypeVar
 
 from roamcheck.nodes.class_caches import class_cache
 from roamcheck.nodes.class_node import Blueprint, Node
+from roamcheck.nodes.counting import Symbolic
 from roamcheck.nodes.inspection import MISSING, NATIVE_FIELDS, class_member
 from roamcheck.nodes.records import record
 from roamcheck.nodes.values.identity import ExactTuple, is_standard
@@ -26,7 +27,7 @@ CACHED_HASH = "_attrs_cached_hash"  # depends on the hash seed; attrs recomputes
 TWIN_OF = "_twin_of"  # the attribute in which a subclass that a check has made names its base
 # Instances of these are part of the program, except for closures and bound methods.
 PROGRAM_TYPES: tuple[Any, ...] = (
-    *(type, Enum, Logger, TypeVar, NewType, _lru_cache_wrapper),
+    *(type, Enum, Symbolic, Logger, TypeVar, NewType, _lru_cache_wrapper),
     *(types.ModuleType, types.FunctionType, types.BuiltinFunctionType),
     *(types.MethodDescriptorType, types.WrapperDescriptorType, types.MemberDescriptorType),
     *(types.GetSetDescriptorType, types.EllipsisType, types.NotImplementedType),

@@ -30,6 +30,7 @@ from roamcheck.nodes.analysis.origins import (
     module_origin,
 )
 from roamcheck.nodes.class_node import Node
+from roamcheck.nodes.counting import Symbolic
 from roamcheck.nodes.inspection import is_a, own_dict
 from roamcheck.nodes.records import record
 from roamcheck.nodes.runtime import Hashes, Hooks, runtime_of
@@ -179,6 +180,8 @@ class References:
             return self.terms[id(item)]
         if is_a(item, Enum):
             return self._enum_term(item)
+        if is_a(item, Symbolic):
+            return self._define(item._symbol, item)
         if is_a(item, logging.Logger):
             name = LOGGER + self.portable_path(item.name)
             self.objects.setdefault(name, item)

@@ -31,12 +31,13 @@ from types import (
 )
 from typing import Any
 
+from roamcheck.nodes.analysis.operands import CALL, Operands, operands_in
 from roamcheck.nodes.analysis.origins import Origin, origin_of
 from roamcheck.nodes.per_thread import PerThread
 from roamcheck.programs.runtime.precision import Precision
 
 from .dates import DATE_CLASSES, UNITS, has_fields, holds_date, is_timestamp
-from .tracing import CALL, FrameWatch, Operands, operands_in, tracing
+from .tracing import FrameWatch, tracing
 from .uses import LIBRARY, is_header, module_of, note_decision
 
 # These only format, parse or copy a date. SQLAlchemy leaves its decisions to SQL.

@@ -24,11 +24,12 @@ from json import JSONDecodeError
 from types import CodeType, FrameType, TracebackType
 from typing import Any, Self
 
+from roamcheck.nodes.analysis.operands import CALL, Operands, operands_in
 from roamcheck.nodes.overriding import override
 from roamcheck.nodes.recording import MONITORING, claim_tool
 
 from .stand_ins import INDIFFERENT, STAND_INS, Source
-from .tracing import CALL, FrameWatch, Operands, operands_in, tracing
+from .tracing import FrameWatch, tracing
 from .uses import module_of
 
 NAMED = re.compile(rf"\b({'|'.join(kind.__name__ for kind in STAND_INS)})\b")

@@ -1,0 +1,88 @@
+"""Read the values that a traced instruction is about to take.
+
+No event shows an instruction's operands, so `Operands` reads them from the frame's stack. A running
+frame does not store its stack's height in every version, but the bytecode determines it.
+"""
+
+from __future__ import annotations
+
+import ctypes
+import dis
+import sys
+from collections.abc import Callable
+from types import CodeType, FrameType
+from typing import Any, NamedTuple
+
+WORD = ctypes.sizeof(ctypes.c_void_p)
+TAG_BITS = 3  # from Python 3.14, they mark a reference as borrowed, or as no reference at all
+# No instruction follows these.
+ENDS = {"RETURN_VALUE", "RETURN_CONST", "RAISE_VARARGS", "RERAISE"}
+ENDS |= {"JUMP_FORWARD", "JUMP_BACKWARD", "JUMP_BACKWARD_NO_INTERRUPT"}
+# The target of END_ASYNC_FOR only tells a debugger where the loop began.
+JUMPS = {dis.opname[opcode] for opcode in dis.hasjrel} - {"END_ASYNC_FOR"}
+# In Python 3.11, the operands of a call are complete at PRECALL.
+CALL = "PRECALL" if "PRECALL" in dis.opmap else "CALL"
+
+
+def address_of(frame: FrameType) -> int:
+    """Return where the interpreter keeps a frame's data. That pointer follows `f_back`."""
+    return ctypes.c_size_t.from_address(id(frame) + object.__basicsize__ + WORD).value
+
+
+def header_size(first_variable: object) -> int:
+    """Return how many words of a frame's data precede its variables, which precede its stack."""
+    words = (ctypes.c_size_t * 12).from_address(address_of(sys._getframe()))
+    return [word & ~TAG_BITS for word in words].index(id(first_variable))
+
+
+HEADER = header_size(object())
+
+
+class Operands(NamedTuple):
+    """An instruction, and the height of the stack before it, in words from the frame's start."""
+
+    instruction: dis.Instruction
+    height: int
+
+    def read(self, frame: FrameType, count: int) -> list[Any]:
+        """Return the top values, from a frame that is about to run this. NULL is left out."""
+        start = address_of(frame) + (self.height - count) * WORD
+        words = (ctypes.c_size_t * count).from_address(start)
+        addresses = [word & ~TAG_BITS for word in words if word & TAG_BITS != TAG_BITS]
+        return [ctypes.cast(address, ctypes.py_object).value for address in addresses if address]
+
+
+def operands_in(
+    code: CodeType, is_wanted: Callable[[dis.Instruction], bool]
+) -> dict[int, Operands]:
+    """Return the wanted instructions, by the `f_lasti` of their trace event."""
+    bytecode: Any = dis.Bytecode(code)
+    instructions = [*bytecode]
+    index_of = {each.offset: index for index, each in enumerate(instructions)}
+    base = HEADER + len({*code.co_varnames, *code.co_cellvars}) + len(code.co_freevars)
+    heights: dict[int, int] = {}
+    pending = [(0, base)]
+    for entry in bytecode.exception_entries:  # a handler starts with the error on the stack
+        pending.append((index_of[entry.target], base + entry.depth + entry.lasti + 1))
+    while pending:
+        index, height = pending.pop()
+        if index in heights:
+            continue
+        heights[index] = height
+        each = instructions[index]
+        if each.opname in JUMPS:
+            effect = dis.stack_effect(each.opcode, each.arg, jump=True)
+            pending.append((index_of[each.argval], height + effect))
+        if each.opname == "RETURN_GENERATOR":  # it resumes with a value, which `dis` may not count
+            pending.append((index + 1, height + 1))
+        elif each.opname not in ENDS:
+            effect = dis.stack_effect(each.opcode, each.arg, jump=False)
+            pending.append((index + 1, height + effect))
+    found = {}
+    for index, height in heights.items():
+        if is_wanted(each := instructions[index]):
+            found[each.offset] = Operands(each, height)
+            while instructions[index - 1].opname == "EXTENDED_ARG":  # which may get the event
+                index -= 1
+                found[instructions[index].offset] = found[each.offset]
+    return found

@@ -1,0 +1,66 @@
+"""The normal forms of the counters in a state.
+
+With a gap of 2, the numbers 7, 8 and 15 become 0 and 1 on level 1, and 3 on level 2. If a step then
+adds one to the 8, it moves into an open gap. What is left of that gap may be exactly 1, or still at
+least 2, so the successor has two normal forms. With only the second, a stale number could never
+catch up, and real bugs would pass.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+from itertools import groupby
+from operator import itemgetter
+
+from .ledger import Ledger, Resolution
+from .number import Point
+
+
+def normal_forms(points: Iterable[Point], ledger: Ledger) -> list[dict[Point, Point]]:
+    """Return each form as a map to the new points. Exact points have only one form."""
+    forms: list[dict[Point, Point]] = [{}]
+    for _, family in groupby(sorted(set(points)), key=itemgetter(0)):
+        ways = family_forms([*family], ledger)
+        forms = [form | way for form in forms for way in ways]
+    return forms
+
+
+def family_forms(points: list[Point], ledger: Ledger) -> list[dict[Point, Point]]:
+    """Place the sorted points of one family, each at its distance from the one below."""
+    modulus, floor = ledger.has.modulus, ledger.has.floor
+    family, level, least = below = points[0]
+    if floor is None:
+        if level == 0 and points[-1][1]:  # `counter` was called again, as after a restart
+            ledger.need_floor(0)
+        top = family, 1, least % modulus
+        placed = {below: top}
+    else:
+        below = top = family, 0, floor
+        placed = {point: point for point in points if point <= top}
+    forms = [(placed, top)]
+    for point in points[len(placed) :]:
+        distance = point[2] - below[2]
+        if distance < 0:  # a step may have jumped over the gap, so the order is not known
+            increments = ledger.increments
+            if floor is not None or below[1]:
+                ledger.need_gap(-distance, increments[max(increments)] if increments else "")
+            distance %= modulus
+        longer = []
+        for rise, gap in gaps(distance, point[1] != below[1], ledger.has):
+            for form, (_, level, least) in forms:
+                top = family, level + rise, least + gap
+                longer.append((form | {point: top}, top))
+        forms = longer
+        below = point
+    return [form for form, _ in forms]
+
+
+def gaps(least: int, is_open: bool, resolution: Resolution) -> Iterator[tuple[int, int]]:
+    """Yield what a distance may be in a normal form: the rise in level, and its least size."""
+    gap, modulus = resolution.gap, resolution.modulus
+    if least < gap and not is_open:
+        yield 0, least
+        return
+    for size in range(least, gap, modulus):
+        yield 0, size
+    yield 1, gap + (least - gap) % modulus

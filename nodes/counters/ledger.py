@@ -1,0 +1,184 @@
+"""What one search knows of its counters, and what the protocol's code has asked beyond that."""
+
+from __future__ import annotations
+
+import sys
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import contextmanager
+from enum import IntEnum
+from math import lcm
+from types import CodeType, FrameType
+from typing import Any, NamedTuple, TypeVar
+
+from roamcheck.nodes.analysis.origins import Origin, location, origin_of
+from roamcheck.nodes.counting import COUNTING
+from roamcheck.nodes.guards.reachability import Scan
+from roamcheck.nodes.recording import untraced
+
+from .number import Number, number_at
+from .watching import OperandWatch, holds_probe, is_generated, may_tell_types
+
+T = TypeVar("T")
+# Each multiplies the states, so a search beyond these would hardly end.
+MAX_GAP = 64
+MAX_MODULUS = 256
+MAX_FLOOR = 2048
+# These limit the guesses, which may not help at all.
+MAX_GUESSED_GAP = 8
+MAX_GUESSED_MODULUS = 4
+MAX_RISES = 6  # of the floor, for one line: its "constant" then is a number without a mark
+
+
+class Watched(IntEnum):
+    """Watching is slow, so it begins only when the code gives a reason."""
+
+    NOTHING = 0
+    TYPES = 1
+    TABLES = 2  # and types
+
+
+class Resolution(NamedTuple):
+    gap: int = 1  # smaller gaps are exact; any other is "at least this"
+    modulus: int = 1  # residues are exact
+    floor: int | None = None  # numbers up to it are exact; None if no constant is ever compared
+    watched: Watched = Watched.NOTHING
+
+
+class Ledger:
+    """Memoized calls do not ask again, so a new ledger needs new memos."""
+
+    def __init__(self, has: Resolution | None = None, rises: Iterable[str] = ()) -> None:
+        self.has = self.needs = has or Resolution()
+        self.refused: dict[str, None] = {}  # such as "model.py:7 multiplies a counter"
+        self.families: set[str] = set()
+        self.increments: dict[int, str] = {}  # by size, the first place that adds or subtracts it
+        self.earlier_rises = [*rises]  # the places that have raised the floor, once per search
+        self.rises: set[str] = set()
+        self.is_running = False  # whether the protocol's code is, as opposed to the checker's
+        self.texts: list[str] = []  # refusals that lapse if the running property fails
+        self.scanned: dict[object, int] = {}  # by `Scan`, its size at the last look
+        self.watch = OperandWatch(self.refuse, self.has.watched is Watched.TABLES)
+
+    @property
+    def is_exact(self) -> bool:
+        """Whether every answer so far is right for all real values."""
+        return self.needs == self.has and not self.refused
+
+    def refined(self) -> Ledger:
+        """Return the ledger for a search that has what this one needs."""
+        return Ledger(self.needs, [*self.earlier_rises, *self.rises])
+
+    def sharpened(self) -> Ledger | None:
+        """Return a ledger to try after a failure that ints do not repeat, if any is left."""
+        needs = self.needs
+        modulus = lcm(needs.modulus, *filter(None, self.increments))  # such as DSDV's parity
+        if needs.modulus < modulus <= MAX_GUESSED_MODULUS:
+            return Ledger(needs._replace(modulus=modulus), self.earlier_rises)
+        if needs.gap < MAX_GUESSED_GAP:
+            return Ledger(needs._replace(gap=2 * needs.gap), self.earlier_rises)
+        return None
+
+    def new_number(self, family: str, start: int) -> Number:
+        self.families.add(family)
+        return number_at((family, 0, start))
+
+    # ---- calls of the protocol's code ------------------------------------------------------------
+
+    def run(self, function: Callable[..., T], *arguments: Any) -> T:
+        """Call a handler, a move or a property."""
+        outer = self.is_running, self.texts
+        self.is_running = True
+        self.texts = []
+        try:
+            if self.has.watched:
+                return self.watch.run(function, *arguments)
+            return function(*arguments)
+        except Exception as error:
+            if isinstance(error.__cause__ or error, TypeError):  # C code may have wanted an int
+                self.need_watch(Watched.TYPES)
+            raise
+        finally:
+            for text in self.texts:
+                self.refused[text] = None
+            self.is_running, self.texts = outer
+
+    def run_scanned(self, scan: Scan, function: Callable[..., T], *arguments: Any) -> T:
+        """As `run`, for code that the guards cover with a `Scan`, which grows as the code runs."""
+        try:
+            return self.run(function, *arguments)
+        finally:
+            size = len(scan.code) + len(scan.visited)
+            if not self.needs.watched and self.scanned.get(scan) != size:
+                self.scanned[scan] = size
+                untraced(self.inspect, [code for code, _ in scan.code.values()])
+                if untraced(holds_probe, scan):
+                    self.need_watch(Watched.TYPES)
+
+    def inspect(self, codes: Iterable[CodeType]) -> None:
+        """Ask for a watch if this code could tell a Number from an int."""
+        if any(map(may_tell_types, codes)):
+            self.need_watch(Watched.TYPES)
+
+    def callers(self) -> Iterator[FrameType]:
+        """Yield the frames of the running call that are not the checker's, from the innermost."""
+        frame: FrameType | None = sys._getframe()
+        while self.is_running and frame and frame.f_code is not Ledger.run.__code__:
+            if origin_of(frame.f_globals) is not Origin.CHECKER and not is_generated(frame.f_code):
+                yield frame
+            frame = frame.f_back
+
+    def place(self) -> str:
+        for frame in self.callers():
+            if origin_of(frame.f_globals).is_checked:
+                return location(frame.f_code, frame.f_lineno)
+        return "a step"
+
+    # ---- needs and refusals ----------------------------------------------------------------------
+
+    def refuse(self, what: str, place: str = "") -> None:
+        self.refused[f"{place or self.place()} {what}"] = None
+
+    def need_watch(self, watched: Watched = Watched.TABLES) -> None:
+        if watched > self.needs.watched:
+            self.needs = self.needs._replace(watched=watched)
+
+    def need_gap(self, more: int, place: str = "") -> None:
+        gap = self.has.gap + more
+        if gap > MAX_GAP:
+            self.refuse(f"needs exact gaps of over {MAX_GAP} between counters", place)
+        elif gap > self.needs.gap:
+            self.needs = self.needs._replace(gap=gap)
+
+    def need_exact_distance(self, what: str) -> None:
+        """Try wider gaps before refusing, since the distance may be bounded."""
+        if self.has.gap < MAX_GUESSED_GAP:
+            self.need_gap(1)
+        else:
+            self.refuse(f"{what} the distance between two counters")
+
+    def need_modulus(self, divisor: int) -> None:
+        modulus = lcm(self.needs.modulus, divisor)
+        if modulus > MAX_MODULUS:
+            self.refuse(f"takes a counter modulo {divisor}")
+        else:
+            self.needs = self.needs._replace(modulus=modulus)
+
+    def need_floor(self, floor: int, constant: object = 0) -> None:
+        place = self.place()
+        if floor > MAX_FLOOR:
+            self.refuse(f"compares a counter with {constant}")
+        elif self.earlier_rises.count(place) >= MAX_RISES:
+            self.refuse("compares a counter with a plain int that grows; start that as counter(0)")
+        else:
+            self.rises.add(place)
+            self.needs = self.needs._replace(floor=max(floor, self.needs.floor or 0))
+
+
+@contextmanager
+def counting(ledger: Ledger | None) -> Iterator[None]:
+    """Make `counter` give Numbers that report to this ledger, or ints for None."""
+    outer = COUNTING.set(ledger)
+    try:
+        yield
+    finally:
+        COUNTING.reset(outer)

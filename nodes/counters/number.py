@@ -1,0 +1,351 @@
+"""The value of a counter in a search: it answers only what is true for every slack."""
+
+from __future__ import annotations
+
+import math
+import operator
+import sys
+from collections.abc import Callable
+from numbers import Number as Numeric
+from typing import Any, NamedTuple, TypeAlias
+
+from roamcheck.nodes.analysis.origins import Origin, origin_of
+from roamcheck.nodes.analysis.plain_values import SCALARS
+from roamcheck.nodes.counting import COUNTING, Symbolic
+from roamcheck.nodes.recording import untraced
+from roamcheck.nodes.values.identity import encoders
+
+from .texts import is_only_shown
+
+Point: TypeAlias = tuple[str, int, int]  # family, level, least value
+Test: TypeAlias = Callable[[Any, Any], Any]
+OPEN_HASH = 0x5EC_0DE  # arbitrary; all open Numbers share it, so that a table compares them
+# The checker's modules that put keys into the protocol's own sets and dicts.
+TABLE_BUILDERS = (".thawing", ".rewriting", ".sets", ".set_orders")
+
+
+class Formula(NamedTuple):
+    """Stands for `known + slack[plus] - slack[minus]`.
+
+    A counter has only `plus`, its negation only `minus`, and a *distance* has both.
+    """
+
+    family: str
+    plus: int | None
+    minus: int | None
+    known: int
+
+    @property
+    def is_open(self) -> bool:
+        return bool(self.plus or self.minus)
+
+    @property
+    def is_distance(self) -> bool:
+        return self.plus is not None and self.minus is not None
+
+
+class Number(Symbolic):
+    """Not a subclass of int, since `range(n)` and `items[n]` would read one unnoticed.
+
+    It has no public attribute that an int lacks, since code may ask a message with `hasattr`.
+    """
+
+    __slots__ = ("_formula",)
+    _formula: Formula
+
+    @property  # type: ignore[misc]
+    def __class__(self) -> type:
+        return int  # for `isinstance`, `match` and `singledispatch`
+
+    def __eq__(self, other: object) -> Any:
+        if self is other:
+            return True
+        ledger = COUNTING.value
+        if ledger is not None and ledger.is_running:
+            return compare(operator.eq, self, other)
+        # The checker compares values of different states, whose slacks are unrelated.
+        is_comparable = type(other) is not Number and not self._formula.is_open
+        return is_comparable and self._formula.known == other
+
+    def __lt__(self, other: Any) -> Any:
+        return compare(operator.lt, self, other)
+
+    def __le__(self, other: Any) -> Any:
+        return compare(operator.le, self, other)
+
+    def __gt__(self, other: Any) -> Any:
+        return compare(operator.gt, self, other)
+
+    def __ge__(self, other: Any) -> Any:
+        return compare(operator.ge, self, other)
+
+    def __bool__(self) -> bool:
+        return not compare(operator.eq, self, 0)
+
+    def __hash__(self) -> int:
+        if (ledger := COUNTING.value) is not None and not ledger.watch.has_tables:
+            frame = sys._getframe(1)
+            while frame.f_code.co_name == "__hash__" and frame.f_back:
+                frame = frame.f_back
+            is_protocol = ledger.is_running and origin_of(frame.f_globals) is not Origin.CHECKER
+            if is_protocol or frame.f_globals.get("__name__", "").endswith(TABLE_BUILDERS):
+                ledger.need_watch()
+        return OPEN_HASH if self._formula.is_open else hash(self._formula.known)
+
+    def __add__(self, other: Any) -> Any:
+        if type(other) is Number:
+            return total(self, other)
+        if not is_plain_int(other):
+            return computed(operator.add, "computes with", self, other)
+        if (ledger := COUNTING.value) is not None and abs(other) not in ledger.increments:
+            ledger.increments[abs(other)] = ledger.place()
+        family, plus, minus, known = self._formula
+        return interned(family, plus, minus, known + other)
+
+    def __radd__(self, other: Any) -> Any:
+        if is_plain_int(other):
+            return self + other
+        return computed(operator.add, "computes with", other, self)
+
+    def __sub__(self, other: Any) -> Any:
+        if type(other) is Number or is_plain_int(other):
+            return self + -other
+        return computed(operator.sub, "computes with", self, other)
+
+    def __rsub__(self, other: Any) -> Any:
+        if is_plain_int(other):
+            return -self + other
+        return computed(operator.sub, "computes with", other, self)
+
+    def __neg__(self) -> Number:
+        family, plus, minus, known = self._formula
+        return interned(family, minus, plus, -known)
+
+    def __invert__(self) -> Any:
+        return -self - 1
+
+    def __abs__(self) -> Number:
+        return self if self >= 0 else -self
+
+    def __mod__(self, divisor: Any) -> Any:
+        if not (is_plain_int(divisor) and divisor):
+            return computed(operator.mod, "divides", self, divisor)
+        ledger = COUNTING.value
+        if ledger is not None and self._formula.is_open and ledger.has.modulus % divisor:
+            ledger.need_modulus(divisor)
+        return self._formula.known % divisor
+
+    def __and__(self, mask: Any) -> Any:
+        if type(mask) is int and mask >= 0:
+            return self % (1 << mask.bit_length()) & mask
+        return computed(operator.and_, "masks", self, mask)
+
+    def __or__(self, mask: Any) -> Any:
+        if type(mask) is int and mask >= 0:  # as in `n | 1`, the next odd number
+            return self + (mask - (self & mask))
+        return computed(operator.or_, "masks", self, mask)
+
+    __rand__ = __and__
+    __ror__ = __or__
+
+    def __pos__(self) -> Number:
+        return self
+
+    __copy__ = __trunc__ = __floor__ = __ceil__ = __pos__
+
+    def __deepcopy__(self, memo: object) -> Number:
+        return self
+
+    def __round__(self, digits: int | None = None) -> Any:
+        return self if digits is None else round(value_of(self, "rounds"), digits)
+
+    def __index__(self) -> int:
+        return value_of(self, "needs the exact value of")
+
+    def __float__(self) -> float:
+        return float(value_of(self, "makes a float of"))
+
+    def __int__(self) -> int:
+        return shown(self, "needs the exact value of")  # "%d" calls this
+
+    def __repr__(self) -> str:
+        return str(shown(self, "formats"))
+
+    def __format__(self, specification: str) -> str:
+        return format(shown(self, "formats"), specification)
+
+    def __reduce_ex__(self, protocol: object) -> tuple[Any, ...]:
+        if (ledger := COUNTING.value) is not None and ledger.is_running:
+            ledger.refuse("pickles a counter")
+        return interned, tuple(self._formula)
+
+    def __getattr__(self, name: str) -> Any:
+        getattr(0, name)  # raises the AttributeError of an int
+        return getattr(value_of(self, f"uses .{name} of"), name)
+
+
+NUMBERS: dict[tuple[Any, ...], Number] = {}  # by formula; forms know them by address
+BY_SYMBOL: dict[str, Number] = {}
+SCALARS.add(Number)  # `sorted` of a set of counters does not depend on the set's order
+encoders[Number] = operator.attrgetter("_symbol")
+
+
+def interned(*formula: Any) -> Number:
+    if (number := NUMBERS.get(formula)) is None:
+        number = Number()
+        number._formula = Formula(*formula)
+        number._symbol = f"counter{formula}"
+        number = NUMBERS[formula] = BY_SYMBOL.setdefault(number._symbol, number)
+    return number
+
+
+def number_at(point: Point) -> Number:
+    family, level, least = point
+    return interned(family, level, None, least)
+
+
+def point_of(number: Number) -> Point:
+    """Return the point of a stored counter, or of the one that it negates."""
+    family, plus, minus, known = number._formula
+    if minus is None:
+        return family, plus or 0, known
+    if plus is not None:
+        value_of(number, "stores or sends")
+    return family, minus, -known
+
+
+def moved_to(number: Number, point: Point) -> Number:
+    return number_at(point) if number._formula.minus is None else -number_at(point)
+
+
+def is_plain_int(value: Any) -> bool:
+    """Return whether a value computes and compares as an int does, like a bool or an IntEnum."""
+    kind = type(value)
+    if kind is int or kind is bool:
+        return True
+    return issubclass(kind, int) and all(getattr(kind, n) is getattr(int, n) for n in INT_METHODS)
+
+
+INT_METHODS = [
+    f"__{name}__" for name in ("radd", "rsub", "rmod", "neg", "eq", "lt", "le", "gt", "ge")
+]
+
+
+def value_of(number: Number, what: str) -> int:
+    """Return the value, for a use that needs all of it. That of an open Number is only a guess."""
+    formula = number._formula
+    if formula.is_open and (ledger := COUNTING.value) is not None:
+        if formula.is_distance:
+            ledger.need_exact_distance(what)
+        else:
+            ledger.refuse(f"{what} a counter")
+    return formula.known
+
+
+def shown(number: Number, what: str) -> int:
+    """As `value_of`, but a guess will do for a text that only people read."""
+    ledger = COUNTING.value
+    is_guess = ledger is not None and ledger.is_running and number._formula.is_open
+    if ledger is not None and is_guess and not untraced(is_only_shown, ledger.callers()):
+        ledger.texts.append(f"{ledger.place()} {what} a counter")
+    return number._formula.known
+
+
+def computed(operation: Callable[..., Any], what: str, *operands: Any) -> Any:
+    return operation(*[value_of(x, what) if type(x) is Number else x for x in operands])
+
+
+def uncancelled(
+    added: tuple[int | None, ...], subtracted: tuple[int | None, ...]
+) -> tuple[list[int], list[int]]:
+    """Return the levels whose slacks remain in a sum."""
+    plus = [level for level in added if level is not None]
+    minus = []
+    for level in subtracted:
+        if level in plus:
+            plus.remove(level)
+        elif level is not None:
+            minus.append(level)
+    return plus, minus
+
+
+def total(first: Number, second: Number) -> Any:
+    a, b = first._formula, second._formula
+    if a.family != b.family:
+        return computed(operator.add, "mixes another family (`of`) with", first, second)
+    plus, minus = uncancelled((a.plus, b.plus), (a.minus, b.minus))
+    if len(plus) > 1 or len(minus) > 1:
+        return computed(operator.add, "adds a counter to", first, second)
+    if not plus and not minus:
+        return a.known + b.known
+    ledger = COUNTING.value
+    if plus and minus and 0 in plus + minus and ledger is not None and ledger.has.floor is None:
+        ledger.need_floor(0)
+    return interned(a.family, *plus or [None], *minus or [None], a.known + b.known)
+
+
+def compare(test: Test, number: Number, other: Any) -> Any:
+    """Return `test(number, other)` for the least slacks, and tell the ledger if others differ."""
+    a = number._formula
+    if type(other) is Number:
+        b = other._formula
+        if a.family != b.family:
+            return computed(test, "compares another family (`of`) with", number, other)
+    elif is_plain_int(other) or (type(other) is float and math.isfinite(other)):
+        b = Formula(a.family, None, None, other)
+    elif type(other) is float:
+        return test(0, other)
+    elif type(other) is not str and isinstance(other, Numeric):
+        return computed(test, f"compares a {type(other).__name__} with", number, other)
+    else:
+        return NotImplemented
+    if a.plus != b.plus or a.minus != b.minus:
+        require_decided(test, a, b)
+    return test(a.known, b.known)
+
+
+def require_decided(test: Test, a: Formula, b: Formula) -> None:
+    """Ask for the resolution at which a comparison has one answer, unless it has one already."""
+    if (ledger := COUNTING.value) is None:
+        return
+    plus, minus = uncancelled((a.plus, b.minus), (a.minus, b.plus))
+    # Widening the gap below a level adds to the slack of that level, and of all above it.
+    slopes = [
+        sum(map(level.__le__, plus)) - sum(map(level.__le__, minus))
+        for level in filter(None, plus + minus)
+    ]
+    if not slopes:
+        return
+    difference = a.known - b.known
+    low = -math.inf if min(slopes) < 0 else difference
+    high = math.inf if max(slopes) > 0 else difference
+    is_decided = test(low, 0) == test(high, 0) and not low < 0 < high
+    is_relative = len(plus) == len(minus)
+    constant = b.known if a.is_open else a.known
+    floor = ledger.has.floor
+    if floor is None and (not is_relative or 0 in plus + minus):
+        # Without a floor, nothing is known of a counter's size.
+        ledger.need_floor(0, constant)
+    elif is_decided:
+        return
+    elif low == -high:
+        ledger.need_exact_distance("computes with")
+    elif is_relative:
+        ledger.need_gap(max(1, math.ceil(abs(difference))))
+    else:
+        least = (floor or 0) + max(1, math.ceil(abs(difference)))
+        ledger.need_floor(max(least, math.floor(abs(constant))), constant)
+
+
+def define_inexact(name: str, operation: Callable[..., Any], what: str) -> None:
+    """Give Number an operator that only exact values have."""
+    if f"__{name}__" not in vars(Number):
+        setattr(Number, f"__{name}__", lambda *operands: computed(operation, what, *operands))
+    setattr(Number, f"__r{name}__", lambda right, left: computed(operation, what, left, right))
+
+
+define_inexact("mul", operator.mul, "multiplies")
+define_inexact("divmod", divmod, "divides")
+define_inexact("pow", pow, "computes with")
+for _name in ("floordiv", "truediv", "mod", "xor", "lshift", "rshift"):
+    define_inexact(_name, getattr(operator, _name), "computes with")

@@ -1,0 +1,254 @@
+"""Watch for what Python does with a Number without asking it.
+
+`type(n)`, `n is m` and the C code of `json` can tell it from an int, and a table skips comparisons
+(`tables.py`). No special method sees those. So a trace function looks at the operands of each
+instruction that could do so. It judges the real objects, however they were named or computed.
+"""
+
+from __future__ import annotations
+
+import gc
+import operator
+import sys
+from collections.abc import Callable, Sequence
+from dis import Instruction, get_instructions, stack_effect
+from functools import _lru_cache_wrapper, lru_cache, partial
+from itertools import pairwise, permutations
+from types import BuiltinFunctionType, CodeType, FrameType, FunctionType, MethodType
+from types import MethodWrapperType as SlotMethod
+from typing import Any, TypeVar
+
+from roamcheck.nodes.analysis.bytecode import CONSTANT_LOADS
+from roamcheck.nodes.analysis.operands import CALL, Operands, operands_in
+from roamcheck.nodes.analysis.origins import Origin, origin_of, top_level
+from roamcheck.nodes.guards.reachability import Scan
+from roamcheck.nodes.inspection import is_a
+from roamcheck.nodes.objects.class_layout import is_native
+
+from . import tables
+from .number import Number
+from .rewriting import NOT_DATA, holds_number, parts_of
+
+T = TypeVar("T")
+# A *probe* is a function that tells a Number from an int. By address, since operands may not hash.
+PROBES = {
+    id(probe): probe.__name__
+    for probe in (type, id, hash, dir, sys.getsizeof, operator.is_, operator.is_not)
+}
+INT_OPERATORS = {*vars(int)} & {*vars(Number)} - {"__doc__", "__repr__"}  # as in `(5).__lt__(n)`
+ENCODERS = {"dump", "dumps", "iterencode", "JSONEncoder", "numpy"}  # with a fallback for any object
+SUSPECT_NAMES = {*INT_OPERATORS, *ENCODERS, "__ne__", "builtins", "getsizeof", "is_", "is_not"}
+# Their C code treats all objects alike, or asks them through special methods.
+GENERIC_MODULES = {"builtins", "operator", "collections", "itertools", "functools", "heapq"}
+GENERIC_MODULES |= {"bisect", "math", "abc", "types", "typing", "weakref", "queue", "roamcheck"}
+KEY_METHODS = {"get", "pop", "setdefault", "add", "remove", "discard", "index", "count"}
+KEY_METHODS |= {"move_to_end", "__contains__", "__getitem__", "__setitem__", "__delitem__"}
+# These leave all keys in one table, where `compare_own_keys` finds them.
+MERGING_METHODS = {"update", "union"}
+BOUND = (BuiltinFunctionType, MethodType, SlotMethod)
+CALLS = {CALL, "CALL_KW", "CALL_FUNCTION_EX"}
+SUBSCRIPTS = {"BINARY_SUBSCR", "STORE_SUBSCR", "DELETE_SUBSCR"}
+BINARY = {*SUBSCRIPTS, "IS_OP", "CONTAINS_OP", "COMPARE_OP", "BINARY_OP", "MATCH_KEYS"}
+READS = {"GET_ITER", "GET_YIELD_FROM_ITER", "GET_LEN", "LIST_EXTEND"}
+READS |= {"UNPACK_SEQUENCE", "UNPACK_EX"}
+
+
+def is_generated(code: CodeType) -> bool:
+    """Return whether `dataclasses` has written a method."""
+    return "__create_fn__" in code.co_qualname
+
+
+@lru_cache(4096)
+def may_tell_types(code: CodeType) -> bool:
+    """Return whether code names a probe, has an `is`, or could catch the TypeError of C code."""
+    if is_generated(code):
+        return False
+    for previous, op in pairwise(get_instructions(code)):
+        is_literal = previous.opname in CONSTANT_LOADS and type(previous.argval) is not int
+        if op.opname == "IS_OP" and (op.is_jump_target or not is_literal):
+            return True
+        if op.opname in ("LOAD_GLOBAL", "LOAD_NAME") and op.argval in PROBES.values():
+            return True
+        if op.opname == "PUSH_EXC_INFO":
+            return True
+    return not SUSPECT_NAMES.isdisjoint(code.co_names)
+
+
+def holds_probe(scan: Scan) -> bool:
+    """Return whether code can reach a probe under another name."""
+    data = [value for value in scan.visited.values() if not is_a(value, NOT_DATA)]
+    held = [*gc.get_referents(*data), *(value for _, value in scan.variables)]
+    return not PROBES.keys().isdisjoint(map(id, held))
+
+
+class OperandWatch:
+    def __init__(self, refuse: Callable[[str], None], has_tables: bool) -> None:
+        self.refuse = refuse
+        self.has_tables = has_tables
+        self.wanted = CALLS | BINARY | READS if has_tables else CALLS | {"IS_OP"}
+        self.tracers: dict[int, tuple[CodeType, Any]] = {}  # by the address of the code
+        self.caches: set[Any] = set()
+
+    def run(self, function: Callable[..., T], *arguments: Any) -> T:
+        previous = sys.gettrace()
+        tracer = self.trace_call
+        sys._getframe().f_trace_opcodes = True  # or else Python 3.12 reports no instructions
+        sys.settrace(tracer)
+        try:
+            return function(*arguments)
+        finally:
+            if sys.gettrace() is not tracer:
+                self.refuse("could not be watched, as under a debugger")
+            sys.settrace(previous)
+            while self.caches:  # a Number means something else in the next call
+                self.caches.pop().cache_clear()
+
+    def trace_call(self, frame: FrameType, event: str, _: object) -> Any:
+        code = frame.f_code
+        if (known := self.tracers.get(id(code))) is None:
+            known = self.tracers[id(code)] = code, self.tracer_of(frame)
+        if known[1] is None:
+            return None
+        caller: FrameType | None = frame
+        while caller and origin_of(caller.f_globals) is Origin.STANDARD:
+            caller = caller.f_back
+        if caller is None or not origin_of(caller.f_globals).is_checked:
+            return None  # the standard library works for the checker, or for a logger
+        frame.f_trace = known[1]
+        frame.f_trace_lines = False
+        frame.f_trace_opcodes = True
+        return known[1]
+
+    def tracer_of(self, frame: FrameType) -> Any:
+        origin = origin_of(frame.f_globals)
+        if origin in (Origin.CHECKER, Origin.DIAGNOSTIC) or is_generated(frame.f_code):
+            return None
+        sites = operands_in(frame.f_code, lambda op: op.opname in self.wanted)
+        # The standard library probes for its own bookkeeping, as `deepcopy` does.
+        may_probe = not origin.is_checked or frame.f_code.co_name == "__hash__"
+
+        def trace(frame: FrameType, event: str, _: object) -> None:
+            if event == "opcode" and frame.f_lasti in sites:
+                self.observe(frame, sites[frame.f_lasti], may_probe)
+            elif event == "return":
+                frame.f_trace = None  # a suspended generator may become part of a state
+
+        return trace if sites else None
+
+    def observe(self, frame: FrameType, site: Operands, may_probe: bool) -> None:
+        op = site.instruction
+        name = op.opname
+        operands = site.read(frame, operand_count(op))
+        if name in CALLS:
+            function, *arguments = operands
+            if name == "CALL_FUNCTION_EX":
+                tables.compare_own_keys(arguments[0])
+                arguments[:1] = tables.members(arguments[0]) or parts_of(arguments[0])
+            self.observe_call(function, arguments, may_probe)
+        elif name == "IS_OP":
+            are_ints = all(type(operand) in (int, Number) for operand in operands)
+            if are_ints and Number in map(type, operands) and not may_probe:
+                self.refuse("compares a counter with `is`; use ==")
+        elif name in READS:
+            tables.compare_own_keys(*operands)
+        elif name in SUBSCRIPTS or op.argrepr == "[]":
+            tables.look_up(*operands)
+        elif name == "CONTAINS_OP":
+            tables.look_up(*reversed(operands))
+        elif name == "COMPARE_OP":
+            tables.compare_tables(operands[0], operands[1], set())
+        else:
+            for table, keys in permutations(operands):
+                self.look_up_all(table, [keys])
+
+    def observe_call(self, function: Any, arguments: list[Any], may_probe: bool) -> None:
+        while type(function) is partial:
+            arguments = [*function.args, *arguments, *function.keywords.values()]
+            function = function.func
+        if is_a(function, BOUND) and not is_a(function.__self__, (type(sys), type(None))):
+            arguments = [function.__self__, *arguments]
+        if type(function) is MethodType:
+            function = function.__func__
+        if type(function) is _lru_cache_wrapper:
+            if holds_number(arguments):
+                function.cache_clear()
+                self.caches.add(function)
+            return
+        if not may_probe:
+            self.refuse_probes(function, arguments)
+        if type(function) is FunctionType:  # it is watched itself, unless it is the checker's
+            is_hidden = function.__module__ == "roamcheck.nodes.values.sets"
+        else:
+            is_hidden = True
+            module = native_module(function)
+            if module not in GENERIC_MODULES and holds_number(arguments):
+                self.refuse(f"passes a counter to {module}")
+        if self.has_tables and is_hidden and arguments:
+            self.observe_lookups(function, arguments)
+
+    def refuse_probes(self, function: Any, arguments: list[Any]) -> None:
+        if name := probe_name(function):
+            if tables.is_open(arguments) if "hash" in name else Number in map(type, arguments):
+                advice = "; use isinstance" if function is type else ""
+                self.refuse(f"calls {name}() on a counter{advice}")
+        elif type(function) is not FunctionType and function is not isinstance:
+            for name in filter(None, map(probe_name, arguments)):  # as in `map(type, message)`
+                if holds_number(arguments):
+                    self.refuse(f"may call {name}() on a counter")
+
+    def observe_lookups(self, function: Any, arguments: list[Any]) -> None:
+        """Make the comparisons that the tables in a call of C code may skip."""
+        name = getattr(function, "__name__", "")
+        owner, *others = arguments
+        if name in KEY_METHODS and others:
+            tables.look_up(owner, others[0])
+            return
+        for part in parts_of(arguments) if function is not isinstance else ():
+            tables.compare_own_keys(part)
+        if native_module(function) == "operator":  # an `itemgetter` holds its keys
+            others += gc.get_referents(function) if not name else ()
+            self.look_up_all(owner, [others, *others])
+            for other in others:
+                tables.compare_tables(owner, other, set())
+        elif type(function) is FunctionType or hasattr(type(owner), name):
+            self.look_up_all(owner, () if name in MERGING_METHODS else others)
+        for method in arguments:  # as in `map(table.get, keys)`
+            if is_a(method, BOUND) and is_a(method.__self__, tables.TABLES):
+                self.look_up_all(method.__self__, [arguments, *arguments])
+
+    def look_up_all(self, table: Any, collections: Sequence[Any]) -> None:
+        if is_a(table, tables.TABLES):
+            tables.compare_own_keys(table)
+            if not all(tables.look_up_all(table, keys) for keys in collections):
+                self.refuse("looks counters up through an iterator; make it a list")
+
+
+def operand_count(op: Instruction) -> int:
+    if op.opname == CALL:
+        return (op.arg or 0) + 2  # with the function, and `self` or NULL
+    if op.opname in CALLS:
+        return 1 - stack_effect(op.opcode, op.arg)
+    return 2 if op.opname in BINARY else 1
+
+
+def probe_name(function: Any) -> str | None:
+    """Return the name of a probe, or of a method of int or float, which accepts no Number."""
+    if function is Number.__hash__:
+        return "hash"
+    if type(function) in (SlotMethod, type(int.__add__), type(int.to_bytes)):
+        is_probe = function.__objclass__ in (int, float) or function.__name__ == "__hash__"
+        return function.__qualname__ if is_probe else None
+    return PROBES.get(id(function))
+
+
+def native_module(function: Any) -> str:
+    """Return the package of a callable's C code. For Python code, that is "builtins"."""
+    if is_a(function, BuiltinFunctionType) and function.__module__:
+        return top_level(function.__module__).lstrip("_")
+    owner = function
+    if is_a(function, BOUND):
+        owner = function.__self__
+    elif type(function) in (type(int.__add__), type(int.to_bytes)):
+        owner = function.__objclass__
+    kind = owner if is_a(owner, type) else type(owner)
+    return top_level(next(filter(is_native, kind.__mro__)).__module__).lstrip("_")

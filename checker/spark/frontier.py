@@ -467,7 +467,8 @@ class DistributedSearch:
                 if predicate >= AFTER_EXPANSION:
                     steps = steps[:-1]
                 path = initial, steps
-                result[prop.name] = finite_counterexample(self.model, path, prop.predicates)
+                last = state_after(self.model, *path)
+                result[prop.name] = finite_counterexample(path, last, prop.predicates)
         return result
 
     def failure(self) -> StepFailed:

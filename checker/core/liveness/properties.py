@@ -20,7 +20,7 @@ from typing import TYPE_CHECKING, Any, TypeAlias
 
 from roamcheck.checker.core.verdicts.findings import Findings
 from roamcheck.checker.core.verdicts.verdict import Counterexample, nontermination
-from roamcheck.model.interface import Model, Predicate, Property, PropertyKind, State, state_after
+from roamcheck.model.interface import Model, Predicate, Property, PropertyKind, State
 from roamcheck.nodes.records import record
 from roamcheck.nodes.violation import Violation
 
@@ -218,7 +218,7 @@ class Refutation:
             failing = failing | graph.failing(predicate, recurrent)
         # States are numbered breadth first, so the first one has the shortest path.
         for state in graph.members(failing & graph.terminal)[:1]:
-            self.add(finite_counterexample(graph.model, graph.path(state), prop.predicates))
+            self.add(finite_counterexample(graph.path(state), graph.vector(state), prop.predicates))
         self.add_lasso(graph.fair_region(graph.states, failing), failing)
         return self
 
@@ -234,7 +234,8 @@ class Refutation:
         if late:
             start, steps = paths.path_into(min(late), deadline)
             initial, stem = graph.path(start)
-            self.add(finite_counterexample(graph.model, (initial, (*stem, *steps)), predicates))
+            path = initial, (*stem, *steps)
+            self.add(finite_counterexample(path, graph.vector(min(late)), predicates))
             self.lower_bound = min(self.lower_bound, graph.depth(min(late)))
 
     def misses_goal(self, premise: Predicate, goal: Predicate) -> None:
@@ -255,7 +256,7 @@ class Refutation:
         # goal does not. It can end in a terminal state, or lead into a cycle.
         stems = Stems(graph, triggered, waiting, bound)
         if ends and stems.length(end := min(ends, key=stems.length)) < bound:
-            self.add(finite_counterexample(graph.model, stems.path(end), ()))
+            self.add(finite_counterexample(stems.path(end), graph.vector(end), ()))
         self.add_lasso(region.sorted_by(stems.length), stuck, stems)
         # The premise may also hold for the first time inside the cycle.
         inside = [scc for scc in region.sccs if any(map(partial(graph.contains, triggered), scc))]
@@ -316,10 +317,9 @@ class Stems:
 
 
 def finite_counterexample(
-    model: Model, path: Path, predicates: Iterable[Predicate]
+    path: Path, state: State, predicates: Iterable[Predicate]
 ) -> Counterexample:
-    """Return `path` with the violation of the first predicate that is false at its end."""
-    state = state_after(model, *path)
+    """Return `path` with the violation of the first predicate that is false in its last `state`."""
     violations = (p.check(tuple(state[slot] for slot in p.reads)) for p in predicates)
     # With no false predicate, the failure is that the run ends. Its loop is None: it has no cycle.
     default = Violation("the run ends here", describes_failure=True)

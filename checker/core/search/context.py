@@ -10,6 +10,8 @@ from roamcheck.checker.core.verdicts.findings import NO_FINDINGS, Findings
 if TYPE_CHECKING:
     from roamcheck.model.compiler.cut_offs import CutOffs
 
+    from .normal_form import NormalForm
+
 T = TypeVar("T")
 Row = tuple[int, ...]  # a state, as one value id per slot
 
@@ -65,6 +67,7 @@ class SearchContext(NamedTuple):
     symmetry: SymmetryGroup | None = None  # if there is one, the search must reduce by it
     cut_offs: CutOffs | None = None  # is told of steps that stay within the state constraint
     max_memory: int | None = None  # the bytes at which a search in Python stops
+    form: NormalForm | None = None  # the compiled engine then knows states by their normal forms
 
 
 NO_CONTEXT = SearchContext()

@@ -6,13 +6,16 @@ other slot holds the one below it. So each value has a set of *marks*, such as "
 and a `Rule` rewrites the values with certain marks if no slot has certain others. A search then
 needs only the marks of each value, and the memoized result of each rule on it.
 
-The semantics is `form.of(fire(model, step, state))`. Whoever supplies the form must show that it
+A `Renumbering` follows the rules. It may forget how far apart two numbers are, so that a step which
+brings them closer has several results: they are still far apart, or no longer.
+
+The semantics is `form.all(fire(model, step, state))`. Whoever supplies the form must show that it
 preserves the steps and the properties.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, NamedTuple
 
@@ -32,21 +35,53 @@ class Rule(NamedTuple):
     rewrite: Callable[[Slot, Any], Value]
 
 
+class Renumbering(NamedTuple):
+    """How to replace the numbers of a state. A number is any hashable value."""
+
+    numbers: Callable[[Slot, Any], tuple[Any, ...]]
+    # For all numbers of a state, one mapping for each normal form. Normal ones map to themselves.
+    forms: Callable[[frozenset[Any]], Sequence[Mapping[Any, Any]]]
+    renumbered: Callable[[Slot, Any, Mapping[Any, Any]], Value]
+    # A step has changed some values, yet a form of its result is its source. This gets the numbers
+    # of those values before and after.
+    on_return: Callable[[frozenset[Any], frozenset[Any]], None] = lambda old, new: None
+    verify: Callable[[], None] = lambda: None  # is called often, and may raise to end the search
+
+    def numbers_at(self, state: State, slots: Iterable[Slot]) -> frozenset[Any]:
+        return frozenset(number for slot in slots for number in self.numbers(slot, state[slot]))
+
+    def applied(self, state: State, mapping: Mapping[Any, Any]) -> State:
+        values = [*state]
+        for slot, value in enumerate(state):
+            if any(mapping[number] != number for number in self.numbers(slot, value)):
+                values[slot] = self.renumbered(slot, value, mapping)
+        return ExactTuple(values)
+
+
 @dataclass(frozen=True, kw_only=True)
 class NormalForm:
     """A terminating system of rules. A set of marks is an integer with a bit for each."""
 
-    rules: Sequence[Rule]
-    marks: Callable[[Slot, Any], int]
+    rules: Sequence[Rule] = ()
+    marks: Callable[[Slot, Any], int] = lambda slot, value: 0
     load: Callable[[Slot, Any], int] = lambda slot, value: 0
     limit: int = 1  # a state is LOADED if the loads of its values add up to this
     # States that differ by a renaming count as one too. `keys` gives a value's Zobrist key under
     # each renaming, eight bytes each, and is not called if there is only the identity.
     renamings: int = 1
     keys: Callable[[Slot, Any], bytes] = lambda slot, value: b""
+    renumbering: Renumbering | None = None  # it must not make a rule apply
+
+    def all(self, state: State) -> list[State]:
+        """Return a state's normal forms. This is the reference for the compiled search."""
+        state = self.of(state)
+        if (renumbering := self.renumbering) is None:
+            return [state]
+        numbers = renumbering.numbers_at(state, range(len(state)))
+        return [renumbering.applied(state, mapping) for mapping in renumbering.forms(numbers)]
 
     def of(self, state: State) -> State:
-        """Return a state's normal form. This is the reference for the kernels."""
+        """Apply the rules until none is left."""
         while True:
             marks = [self.marks(slot, value) for slot, value in enumerate(state)]
             load = sum(self.load(slot, value) for slot, value in enumerate(state))

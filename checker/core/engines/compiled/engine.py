@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import replace
+from functools import partial
 from time import monotonic
 from typing import Any
 from weakref import proxy
@@ -68,10 +69,16 @@ def explore(
     safety_model = invariants_only(model) if derives_quiescence else model
     reduce = options.reduce and model.semantics.declares_independence and is_reducible(model)
 
+    kind: Callable[..., CompiledSearch] = CompiledSearch
+    if context.form is not None:
+        from .renumbering_search import RenumberingSearch
+
+        kind = partial(RenumberingSearch, form=context.form)
+
     def new_search(*, reduce: bool, previous: CompiledSearch | None = None) -> CompiledSearch:
-        search = CompiledSearch(
+        search = kind(
             safety_model,
-            options,
+            options=options,
             reduce=reduce,
             checkpoint=checkpoint,
             previous=previous,
@@ -205,7 +212,7 @@ def record_violations(search: CompiledSearch, model: Model) -> dict[str, Counter
         for prop in search.violations:
             paths[search.model.properties[prop].name] = search.counterexample(prop)
         if search.quiescence is not None:
-            paths.update(search.quiescence.counterexamples(search.path))
+            paths.update(search.quiescence.counterexamples(search.path, search.vector))
         are_shortest = search.reduction is None
         search.context.findings.record(model, paths, count(search), are_shortest)
     return paths

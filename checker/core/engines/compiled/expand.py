@@ -125,6 +125,13 @@ class BatchExpander(StateGraph):
         total: I64 = self.fired_by_range.sum(axis=0)
         return total
 
+    def expand_again(self, batch: Chunk) -> None:
+        """Write all successors of some visited states, under the fingerprints that they had."""
+        self.expand(batch, np.ones(len(batch), np.uint8))
+
+    def finish_rebuilt(self, states: Chunk, state_ids: Integers) -> None:
+        """Turn the results of the recorded steps into the states with these ids, if they differ."""
+
     def _fill_candidates(
         self,
         batch: Chunk,

@@ -87,7 +87,7 @@ def expand_again(search: BatchExpander, recording: RecordedGraph, count: int) ->
     states = rebuild(search, np.arange(count))
     for first in range(0, count, search.memory.batch):
         batch = states.part(first, first + search.memory.batch)
-        search.expand(batch, np.ones(len(batch), np.uint8))
+        search.expand_again(batch)
         _, indices = search.candidates.by_row(len(batch))
         # As a signed number, UNKNOWN is -1: outside the graph.
         target = look_up_targets(search, len(batch))[indices].view(np.int32)

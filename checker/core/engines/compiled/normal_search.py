@@ -125,7 +125,7 @@ def grown(array: NDArray[Any], size: int) -> NDArray[Any]:
 
 
 class NormalSearch(CompiledSearch):
-    """Knows a state by its normal form. It takes fingerprints of 64 bits.
+    """Knows a state by its normal form. Rules and renamings take fingerprints of 64 bits.
 
     A new state is stored and checked as `fire` leaves it, and is normalised when it is expanded.
     It is never renamed. So commits and paths are those of any search.
@@ -135,6 +135,7 @@ class NormalSearch(CompiledSearch):
         initial_states = tuple(map(form.of, model.initial_states))
         super().__init__(replace(model, initial_states=initial_states), **keywords)
         self.normal = NormalTables(self.tables, form, self.threads)
+        self.has_rules = bool(form.rules) or form.renamings > 1
         # The shortcut of `cycle_candidates` assumes that only steps change values. It would miss a
         # cycle on which a step raises a number, and a rule lowers it.
         self.has_edge_reactions = False
@@ -144,12 +145,16 @@ class NormalSearch(CompiledSearch):
 
     def _distinct_initial_states(self) -> Chunk:
         states = super()._distinct_initial_states()
+        if not self.has_rules:
+            return states
         fingerprints = self.normal.fingerprints(states.rows)
         first = np.sort(np.unique(fingerprints, return_index=True)[1])
         self.initial = [self.initial[k] for k in first]
         return Chunk(states.rows[first], fingerprints[first], states.busy[first], first=0)
 
     def expand(self, batch: Chunk, full: U8, only_step: U16 = NO_STEPS) -> I64:
+        if not self.has_rules:
+            return super().expand(batch, full, only_step)
         self.normal.normalise(batch.rows)
         fired = super().expand(batch, full, only_step)
         self.normal.run(

@@ -83,6 +83,7 @@ def rebuild(search: BatchExpander, state_ids: Integers) -> Chunk:
                 steps[begin:end],
                 out=states.part(begin, end),
             )
+            search.finish_rebuilt(states.part(begin, end), needed[begin:end])
     # Move the requested states to the front, over their ancestors.
     kernels.compact_states(position[state_ids], states.rows, states.fingerprints, states.busy)
     return states.part(0, len(state_ids))
@@ -190,4 +191,6 @@ def look_up_targets(search: BatchExpander, n: int) -> U32:
             kernels.find_candidates(
                 shard_addresses(shards), candidates.fingerprints, first, last, targets
             )
+    for _, outside in candidates.outside:
+        targets[outside] = kernels.UNKNOWN_STATE
     return targets

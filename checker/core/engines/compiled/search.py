@@ -13,7 +13,7 @@ from __future__ import annotations
 
 from bisect import bisect_right
 from collections import deque
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from functools import partial
@@ -324,7 +324,7 @@ class CompiledSearch(BatchExpander):
         # The edges are written while the states are built, but logged only if the search goes on.
         write_edges, keep_edges = self.edge_writers(expansion)
         side_tasks = [*self.memory.flush_tasks(self), *write_edges]
-        new = build_new_states(self, expansion.batch, candidates, new_count, side_tasks)
+        new = self.new_states(expansion, new_count, side_tasks)
         kept = new.kept
         stop = new.ends_search or expansion.failed is not None
         fired = expansion.fired
@@ -362,6 +362,11 @@ class CompiledSearch(BatchExpander):
         self.memory.spill_edges(self)
         if stop:
             raise StopSearch
+
+    def new_states(
+        self, expansion: ExpandedBatch, count: int, side_tasks: Sequence[Callable[[], None]]
+    ) -> NewStates:
+        return build_new_states(self, expansion.batch, expansion.candidates, count, side_tasks)
 
     def _add_to_counts(self, new: NewStates, fired: I64) -> None:
         total_fired = self.fired + fired  # not in place: another thread may be reporting progress

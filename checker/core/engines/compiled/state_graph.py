@@ -204,12 +204,16 @@ class StateGraph:
             i = self.parent[i]
         return self.initial[i], tuple(reversed(steps))
 
+    def vector(self, i: int) -> State:
+        """Return state i, by the reference semantics."""
+        return state_after(self.model, *self.path(i))
+
     def counterexample(self, prop: int) -> Counterexample:
         """Return a violated property's counterexample, replayed with the reference semantics."""
         i, check = self.violations[prop]
         initial, steps = self.path(i)
         predicate = self.tables.checks.predicates[check]
-        state = state_after(self.model, initial, steps)
+        state = self.vector(i)
         violation = predicate.check(tuple(state[slot] for slot in predicate.reads))
         assert violation is not None, "the memoized violation did not replay"
         # None: the path is finite, so it has no loop.
@@ -223,7 +227,7 @@ class StateGraph:
         # Fall back on the recorded error: fingerprinting a value can fail where `fire` does not.
         cause = self.tables.causes[step]
         try:
-            fire(self.model, self.model.steps[step], state_after(self.model, initial, steps))
+            fire(self.model, self.model.steps[step], self.vector(i))
         except Exception as raised:
             cause = raised
         return StepFailed(self.model.steps[step], step, initial, steps, cause)

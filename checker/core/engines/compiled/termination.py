@@ -114,8 +114,7 @@ def protocol_graph(search: BatchExpander, states: Chunk, is_spent: Mask) -> tupl
     batches = []
     for lo in range(0, len(states), search.memory.batch):
         batch = states.part(lo, lo + search.memory.batch)
-        # The ones ask for all enabled steps of each state, without partial-order reduction.
-        search.expand(batch, np.ones(len(batch), np.uint8))
+        search.expand_again(batch)
         row, indices = search.candidates.by_row(len(batch))
         source = (lo + row).astype(np.int32)
         step = search.candidates.step[indices]

@@ -14,7 +14,7 @@ from roamcheck.checker.core.engines.compiled.storage.store import Chunk
 from roamcheck.checker.core.engines.compiled.tables.predicates import BatchPredicates
 from roamcheck.checker.core.liveness.properties import LIVENESS, Path, finite_counterexample
 from roamcheck.checker.core.verdicts.verdict import Counterexample
-from roamcheck.model.interface import Model, PropertyKind
+from roamcheck.model.interface import Model, PropertyKind, State
 from roamcheck.native.extension import IS_FAIR, IS_NODE_STEP
 
 from .recording import RecordedGraph
@@ -58,9 +58,9 @@ class QuiescenceChecker:
                     required_failed |= prop.required
         return required_failed
 
-    def counterexamples(self, path: Callable[[int], Path]) -> Iterator[tuple[str, Counterexample]]:
+    def counterexamples(self, path: Callable[[int], Path], vector: Callable[[int], State]) -> Iterator[tuple[str, Counterexample]]:
         """Yield the name and replayed counterexample of each violated property."""
         for prop in self.model.properties:
             if prop.name in self.violations:
-                steps = path(self.violations[prop.name])
-                yield prop.name, finite_counterexample(self.model, steps, prop.predicates)
+                state = self.violations[prop.name]
+                yield prop.name, finite_counterexample(path(state), vector(state), prop.predicates)

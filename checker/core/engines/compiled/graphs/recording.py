@@ -63,6 +63,8 @@ class RecordedGraph:
             row = np.repeat(np.arange(count), degree)
             # Drop the self-loops of the steps that count only if they change the state.
             kept = (row + self.count != target) | ~self.needs_effect[step]
+            if candidates.has_effect is not None:
+                kept |= candidates.has_effect[: len(kept)]
             degree[:] = np.bincount(row[kept], minlength=count)
             target, step = target[kept], step[kept]
         # Append an edge for each pruned step to the edges of the states in which it was pruned.

@@ -10,7 +10,7 @@ from numpy.typing import DTypeLike, NDArray
 
 from roamcheck.native.extension import MissLog
 
-from .arrays import I64, U8, U32, Integers
+from .arrays import I64, U8, U32, Integers, Mask
 from .store import Chunk, SpilledChunk
 
 CACHE_LINE_WORDS = 16  # 64-bit words that a processor fetches together
@@ -60,6 +60,8 @@ class Candidates:
         # candidates that leave the state constraint.
         self.pruned: dict[int, Integers] = {}
         self.outside: list[tuple[Integers, Integers]] = []
+        # In the order of `by_row`, if a step may change a state and yet have its normal form.
+        self.has_effect: Mask | None = None
 
     @classmethod
     def small(cls, width: int) -> Candidates:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import sys
-from collections.abc import Hashable
+from collections.abc import Callable, Hashable
 from dis import get_instructions
 from inspect import CO_OPTIMIZED
 from itertools import count
@@ -28,6 +28,12 @@ class Symbolic:
 
     __slots__ = ("_symbol",)
     _symbol: str
+
+
+def watch_calls() -> Callable[[], bool]:
+    """Return a test of whether `counter` has been called since."""
+    before = repr(CALLS)  # `next` would look like a call to every other watch
+    return lambda: repr(CALLS) != before
 
 
 def counter(start: int = 0, of: Hashable = "") -> int:

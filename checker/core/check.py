@@ -7,9 +7,11 @@ from contextlib import AbstractContextManager, nullcontext, suppress
 from dataclasses import field, replace
 from functools import partial
 from time import monotonic
-from typing import TYPE_CHECKING, NoReturn
+from typing import TYPE_CHECKING, NoReturn, cast
 
 from roamcheck.model.interface import Model
+from roamcheck.model.network import ALL
+from roamcheck.nodes.counting import watch_calls
 from roamcheck.nodes.errors import RebuildModel, RoamcheckError
 from roamcheck.nodes.guards.barrier import as_callback
 from roamcheck.nodes.records import record
@@ -44,8 +46,10 @@ from .verdicts.findings import Findings
 from .verdicts.stats import Stats
 from .verdicts.unreached import Caveat
 from .verdicts.verdict import (
+    COUNTERS,
     SYMMETRY,
     Exploration,
+    Progress,
     Unknown,
     Violated,
 )
@@ -53,6 +57,8 @@ from .verdicts.verdict import (
 if TYPE_CHECKING:
     from roamcheck.model.compiler.faults.ticks import Scale
 
+    from .counters.search import CounterSearch
+    from .networks.builder import NetworkBuilder
     from .refinement import Refinement, WideningWatch
 
 MAX_STATES_TO_SHORTEN = 1_000_000
@@ -184,6 +190,8 @@ class Procedure:
     ) -> Exploration:
         """Search one build of the model, for `Check.run`."""
         check = self.check
+        if has_endless_moves(check.builder.system):
+            return check.explore_endless_moves(model, progress, context)
         return dispatch.explore(
             check.builder, model, check.engine, check.options, progress, context
         )
@@ -212,8 +220,10 @@ class Check:
     on_violation: ViolationListener | None = None
     announcer: Announcer | None = None  # None if nobody wants violations before the result
     refinement: Refinement | None = None  # of the time scale, if the network is timed
+    counters: CounterSearch | None = None  # once the model is known to have some
 
     def __post_init__(self) -> None:
+        self.has_called_counter = watch_calls()
         self.procedure = self.kind(self)
         system = self.builder.system
         if isinstance(system, BuildableNetwork) and system.network.latency is not None:
@@ -330,6 +340,31 @@ class Check:
         self.earlier = result
         raise ExcludeFailure(error)
 
+    def explore_endless_moves(
+        self, model: Model, progress: Observer | None, context: SearchContext
+    ) -> Exploration:
+        """Search with ints until a counter turns up, usually at once, and then on normal forms."""
+        builder = cast("NetworkBuilder", self.builder)
+
+        def observe(report: Progress) -> None:
+            if self.has_called_counter():
+                raise CounterFound
+            if progress is not None:
+                progress(report)
+
+        if self.counters is None:
+            if not self.has_called_counter() and not was_built_with_counters(builder.system):
+                with suppress(CounterFound):
+                    found = dispatch.explore(
+                        builder, model, self.engine, self.options, observe, context
+                    )
+                    if found.interrupted or not self.has_called_counter():
+                        return found
+            from .counters.search import CounterSearch
+
+            self.counters = CounterSearch(builder, self.engine, self.options)
+        return self.counters.explore(model, progress, context)
+
     def on_finding(self, watch: WideningWatch | None, model: Model, is_urgent: bool) -> None:
         if self.announcer is not None:
             self.announcer.announce(model, is_urgent)
@@ -372,7 +407,7 @@ class Check:
         verdicts = dict(exploration.verdicts)
         shortest = {*shortest_traces(model, exploration)}
         if failure is not None:
-            if exploration.reductions in ((), (SYMMETRY,)):
+            if exploration.reductions in ((), (SYMMETRY,), (COUNTERS,)):
                 shortest.add(NO_EXCEPTION)
             else:  # the reduction may have skipped a shorter path to an exception
                 repeated = self.explore_unreduced(model)
@@ -403,6 +438,20 @@ class Check:
         return dispatch.explore(
             builder, model, self.engine, options, self.progress, builder.context
         )
+
+
+class CounterFound(Exception):
+    """A handler has made the model's first counter."""
+
+
+def has_endless_moves(system: System) -> bool:
+    if not isinstance(system, BuildableNetwork):
+        return False
+    return system.network.concurrent_moves != ALL and system.network.at_most == ALL
+
+
+def was_built_with_counters(system: BuildableNetwork) -> bool:
+    return system.remake is not None
 
 
 def procedure_class(runtime: Runtime, options: EngineOptions) -> type[Procedure]:

@@ -53,18 +53,13 @@ def explore(
     context: SearchContext,
 ) -> Exploration:
     """Explore `model`, the latest one of `builder`."""
-    # With `first`, a search that has only reachability goals ends once all are reached. If the user
-    # also selected `no_exception`, it must go on looking for a handler that raises.
-    awaits_exception = NO_EXCEPTION in builder.system.selected and all(
-        prop.kind is PropertyKind.REACHABILITY for prop in model.properties
-    )
     bound = engine.bound(builder, model, options)
     model, context = builder.with_symmetry(model, context)
     search = partial(
         bound,
         max_states=options.max_states,
         max_depth=options.max_depth,
-        first=options.first and not awaits_exception,
+        first=stops_at_first(builder, model, options),
         observe=progress,
         context=context,
     )
@@ -78,6 +73,15 @@ def explore(
 
         return vacuity.explore_with_vacuity(search, model)
     return search(model)
+
+
+def stops_at_first(builder: ModelBuilder, model: Model, options: EngineOptions) -> bool:
+    # With `first`, a search that has only reachability goals ends once all are reached. If the user
+    # also selected `no_exception`, it must go on looking for a handler that raises.
+    awaits_exception = NO_EXCEPTION in builder.system.selected and all(
+        prop.kind is PropertyKind.REACHABILITY for prop in model.properties
+    )
+    return options.first and not awaits_exception
 
 
 class ReferenceEngine(Engine):

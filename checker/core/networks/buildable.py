@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from dataclasses import field
 from typing import TYPE_CHECKING
 
@@ -30,6 +31,8 @@ class BuildableNetwork(System):
     # Why `Network.symmetric` is not used; None if it is.
     symmetry_obstacle: str | None = field(default=ONLY_CHECK, kw_only=True)
     pairing: Pairing = field(default=Pairing.DISTINCT, kw_only=True)
+    # Builds `network` again. It is set only if that calls `counter`, whose ints bear no mark.
+    remake: Callable[[], Network] | None = field(default=None, kw_only=True, compare=False)
 
     @property
     def scale(self) -> Scale | None:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from contextlib import nullcontext
+from functools import partial
 from typing import Any
 
 from roamcheck.checker.core.loading.factories import (
@@ -14,6 +15,7 @@ from roamcheck.checker.core.loading.factories import (
 from roamcheck.checker.core.loading.projects import FILE_TARGET, Project, model_errors
 from roamcheck.checker.core.storage.files import FileError
 from roamcheck.nodes.analysis.origins import is_source_name, top_level
+from roamcheck.nodes.counting import watch_calls
 from roamcheck.nodes.errors import UsageError
 from roamcheck.nodes.records import record
 
@@ -62,12 +64,16 @@ class NetworkFactory:
         """Call the function. Raises UsageError and ModelError."""
         texts = param_texts(params)
         imports = nullcontext() if self.project is None else self.project.imports()
+        has_counters = watch_calls()
         with model_errors(self.file or self.function), imports:
             network = build_network(self.name, self.function, params)
         if self.project is not None:
             # Building the network may have imported files that no import statement names.
             self.project.add_dynamic_sources()
-        return NetworkSystem(network, self.name, texts, self.project, file=self.file)
+        remake = (
+            partial(build_network, self.name, self.function, params) if has_counters() else None
+        )
+        return NetworkSystem(network, self.name, texts, self.project, file=self.file, remake=remake)
 
 
 def load_factory(target: Any, params: Mapping[str, object], recorded: str = "") -> NetworkFactory:

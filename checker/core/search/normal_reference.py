@@ -38,7 +38,9 @@ class NormalReferenceSearch(ReferenceSearch):
                 if state not in self.ids:
                     self.add(state, i, step)
                 elif state == source != after:
-                    slots = [s for s, old in enumerate(source) if identity(old) != identity(after[s])]
+                    slots = [
+                        s for s, old in enumerate(source) if identity(old) != identity(after[s])
+                    ]
                     numbers = form.renumbering.numbers_at
                     form.renumbering.on_return(numbers(source, slots), numbers(after, slots))
                 steps.append(step)

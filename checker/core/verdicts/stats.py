@@ -11,7 +11,7 @@ from roamcheck.checker.core.support.text import plural
 from roamcheck.nodes.records import record
 
 from .failures import NO_EXCEPTION
-from .verdict import SYMMETRY, Exploration, Growth
+from .verdict import COUNTERS, SYMMETRY, Exploration, Growth
 
 if TYPE_CHECKING:
     from .diagnosis import Diagnosis
@@ -158,7 +158,7 @@ class Stats:
                 "symmetry reduction skipped renamings of explored states; the symmetry was verified"
                 " (--no-reduction explores every state)"
             )
-        elif self.reductions:
+        elif self.reductions not in ((), (COUNTERS,)):  # that one has a note
             lines.append(
                 f"{', '.join(self.reductions)} reduction skipped states that cannot change a"
                 " verdict; shorter traces may exist (--no-reduction explores every state)"

@@ -174,6 +174,7 @@ class Counts:
 
 
 SYMMETRY = "symmetry"  # in `Exploration.reductions`; it preserves the lengths of shortest traces
+COUNTERS = "counters"  # likewise
 RECURRENCE_KINDS = (PropertyKind.RECURRENT, PropertyKind.STABILIZATION)
 LIVENESS_KINDS = (
     PropertyKind.RUN,

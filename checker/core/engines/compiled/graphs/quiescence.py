@@ -58,7 +58,9 @@ class QuiescenceChecker:
                     required_failed |= prop.required
         return required_failed
 
-    def counterexamples(self, path: Callable[[int], Path], vector: Callable[[int], State]) -> Iterator[tuple[str, Counterexample]]:
+    def counterexamples(
+        self, path: Callable[[int], Path], vector: Callable[[int], State]
+    ) -> Iterator[tuple[str, Counterexample]]:
         """Yield the name and replayed counterexample of each violated property."""
         for prop in self.model.properties:
             if prop.name in self.violations:

@@ -1,0 +1,12 @@
+"""Check a network whose counters grow for ever, under any number of moves.
+
+The check itself stays an ordinary one, of a model with ints. Only its search runs on a *twin* of
+that model, in which `counter` returns a `Number`, and states are known by their normal forms. The
+twin has the form of every real execution, so what holds there holds. But it may have others too,
+so each of its paths is followed with ints, and only the real path reaches the check. Traces, the
+audit and the refinement of ticks thus never see a `Number`.
+
+* `twin.py` builds that model, for one resolution.
+* `search.py` raises the resolution until the verdicts are certain.
+* `real_paths.py` follows a path with ints.
+"""

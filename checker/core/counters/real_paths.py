@@ -1,0 +1,95 @@
+"""Follow a path through normal forms with real numbers.
+
+Outcomes and unordered messages are numbered by their values, which differ between the two models.
+So a step stands for all those of its action, though the one with the same index nearly always fits.
+"""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterator, Sequence
+
+from roamcheck.checker.core.traces.spaces import ReferenceSpace
+from roamcheck.checker.core.traces.violations import find_violations
+from roamcheck.checker.core.verdicts.verdict import Counterexample, StepFailed
+from roamcheck.model.interface import Disabled, Model, Property, State, Step, StepKey, fire
+from roamcheck.nodes.errors import HandlerError
+
+# A cycle of forms may need a few turns before the real gaps are as wide as the forms say.
+TURNS = 6
+MAX_DETOURS = 5_000  # states beside the path; to give up only leaves the verdict unknown
+MAX_JUDGED_CYCLES = 100  # likewise
+
+
+def action_of(step: Step) -> StepKey:
+    return step.action, tuple(pair for pair in step.arguments if pair[0] not in ("way", "which"))
+
+
+def real_runs(
+    model: Model, initial: int, wanted: Sequence[int]
+) -> Iterator[tuple[int, list[int], list[State]]]:
+    """Yield the start, steps and states of each run that follows a prefix of `wanted`.
+
+    The search is depth first, and reuses the two lists.
+    """
+    alike = defaultdict[StepKey, list[int]](list)
+    for index, step in enumerate(model.steps):
+        alike[action_of(step)].append(index)
+    seen: set[tuple[int, State]] = set()
+    for start in sorted(range(len(model.initial_states)), key=initial.__ne__):
+        steps: list[int] = []
+        states = [model.initial_states[start]]
+        if not model.satisfies_constraints(states[0]):
+            continue
+        untried: list[tuple[int, int]] = []  # a position, and a step for it
+        while len(seen) <= len(wanted) + MAX_DETOURS:
+            if (len(steps), states[-1]) not in seen:
+                seen.add((len(steps), states[-1]))
+                yield start, steps, states
+                if len(steps) < len(wanted):
+                    best = wanted[len(steps)]
+                    others = sorted(alike[action_of(model.steps[best])], key=best.__eq__)
+                    untried += [(len(steps), index) for index in others]
+            if not untried:
+                break
+            position, index = untried.pop()
+            del steps[position:], states[position + 1 :]
+            try:
+                after = fire(model, model.steps[index], states[-1])
+            except HandlerError:  # the search finds that by itself
+                continue
+            if not isinstance(after, Disabled) and model.satisfies_constraints(after):
+                steps.append(index)
+                states.append(after)
+
+
+def real_path(model: Model, prop: Property, path: Counterexample) -> Counterexample | None:
+    """Return a counterexample or witness in `model` that takes the actions of the twin's `path`."""
+    cycle = () if path.loop is None else path.steps[path.loop :]
+    space = ReferenceSpace(model)
+    judged = 0
+    for start, steps, states in real_runs(model, path.initial, path.steps + cycle * TURNS):
+        extra = len(steps) - path.length
+        if extra < 0 or (cycle and extra % len(cycle)):
+            continue
+        loop = len(steps) - len(cycle) if cycle else None
+        violations = find_violations(space, prop, steps, states, loop)
+        if not isinstance(violations, str):
+            return Counterexample(start, tuple(steps), loop, violations[0])
+        if cycle and (judged := judged + 1) == MAX_JUDGED_CYCLES:
+            break
+    return None
+
+
+def real_failure(model: Model, failed: StepFailed) -> StepFailed | None:
+    """Return an exception that `model` raises after the same actions as its twin."""
+    for start, steps, states in real_runs(model, failed.initial, failed.steps):
+        if len(steps) < len(failed.steps):
+            continue
+        for index, step in enumerate(model.steps):
+            if action_of(step) == action_of(failed.step):
+                try:
+                    fire(model, step, states[-1])
+                except HandlerError as error:
+                    return StepFailed(step, index, start, tuple(steps), error)
+    return None

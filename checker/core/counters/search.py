@@ -1,0 +1,211 @@
+"""Search the twin again and again, until its resolution suffices.
+
+Two things raise it. An operation asks for more, which voids the search at once. Or real numbers
+cannot follow a path; what the search has proved then stays true, and only the rest is repeated.
+If no resolution would do, ints are searched for a while, which can still find a violation.
+"""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from functools import partial
+
+from roamcheck import native
+from roamcheck.checker.core import dispatch
+from roamcheck.checker.core.dispatch import Engine, Observer, ReferenceEngine
+from roamcheck.checker.core.engines.handover import explore_compiled
+from roamcheck.checker.core.engines.symmetry.applicability import SymmetryUnavailable
+from roamcheck.checker.core.networks.builder import NetworkBuilder
+from roamcheck.checker.core.search.context import SearchContext
+from roamcheck.checker.core.search.normal_reference import NormalReferenceSearch
+from roamcheck.checker.core.support.options import EngineOptions
+from roamcheck.checker.core.support.time_limit import never_forced
+from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION, summarize
+from roamcheck.checker.core.verdicts.findings import Findings
+from roamcheck.checker.core.verdicts.verdict import (
+    COUNTERS,
+    Counterexample,
+    Exploration,
+    Holds,
+    Reachable,
+    Unknown,
+    Unreachable,
+    Verdict,
+    Violated,
+    is_outcome_decided,
+)
+from roamcheck.model.interface import Model
+from roamcheck.nodes.counters.ledger import Ledger, counting
+from roamcheck.nodes.errors import EngineSetupError, RebuildModel, UsageError
+
+from .real_paths import real_failure, real_path
+from .twin import Twin
+
+# After a refusal, unless the user has set a limit. Nearly each of them runs a handler.
+STATES_WITH_INTS = 10_000
+UNCONFIRMED = Unknown("it has a path if counters are renumbered, which ints did not confirm")
+
+
+class CounterSearch:
+    """Takes the place of `dispatch.explore` in one check."""
+
+    def __init__(self, builder: NetworkBuilder, engine: Engine, options: EngineOptions) -> None:
+        self.builder = builder
+        self.engine = engine
+        self.options = options
+        self.twin = Twin(builder, Ledger())
+        self.refusal: str | None = None
+        self.followed: dict[tuple[str, Counterexample], Counterexample | None] = {}
+
+    def explore(
+        self, model: Model, progress: Observer | None, context: SearchContext
+    ) -> Exploration:
+        """Return an exploration of `model`, whose counts are those of normal forms."""
+        if not self.engine.is_local or self.options.checkpoint is not None:
+            option = "--checkpoint" if self.engine.is_local else f"--engine {self.engine.name}"
+            raise UsageError(f"{option} cannot renumber counters; leave it out, or set at_most")
+        if self.builder.uses_symmetry:
+            raise SymmetryUnavailable("it is not combined with the renumbering of counters")
+        self.followed.clear()
+        decided: dict[str, Verdict] = {}
+        while self.refusal is None:
+            if (found := self.search_twin(model, progress, context.findings)) is None:
+                continue
+            real = self.with_real_paths(found, model, context.findings)
+            real = replace(real, verdicts={**real.verdicts, **decided})
+            is_failure_unreal = found.failed is not None and real.failed is None
+            is_doubtful = is_failure_unreal or UNCONFIRMED in real.verdicts.values()
+            is_over = self.options.first and is_outcome_decided(model, real.paths)
+            is_over = is_over or real.interrupted or real.failed is not None
+            if is_doubtful and not is_over and (ledger := self.twin.ledger.sharpened()):
+                final = Holds | Unreachable | Violated | Reachable
+                decided = {name: v for name, v in real.verdicts.items() if isinstance(v, final)}
+                self.twin = Twin(self.builder, ledger)
+            elif found.failed is not None and is_failure_unreal:
+                self.refuse(found.failed.cause)
+            else:
+                self.builder.reviewer = self.twin
+                model.exceeded_bounds.update(self.twin.model.exceeded_bounds)
+                return replace(real, reductions=(COUNTERS,), notes=(*real.notes, *self.notes()))
+        return self.explore_ints(model, progress, context, self.refusal)
+
+    def search_twin(
+        self, model: Model, progress: Observer | None, findings: Findings
+    ) -> Exploration | None:
+        """Return the twin's exploration, or None after replacing the twin or giving it up."""
+        twin = self.twin
+        ledger = twin.ledger
+        own = Findings()
+        own.listener = partial(self.pass_on, own, model, findings)
+        try:
+            twin.follow(model)
+            with counting(ledger):
+                found = self.run_engine(progress, own)
+                if found.failed is not None and not model.semantics.is_failure(found.failed.cause):
+                    raise found.failed.cause
+                twin.builder.verify()  # it may run handlers
+            if found.interrupted and not ledger.is_exact:
+                raise KeyboardInterrupt
+            twin.require_exact()
+        except (RebuildModel, MemoryError, UsageError, EngineSetupError):
+            raise
+        except Exception as error:  # if it is the model's own fault, ints raise it too
+            if ledger.refused:
+                self.refusal = next(iter(ledger.refused))
+            elif ledger.is_exact:
+                self.refuse(error)
+            else:
+                self.twin = Twin(self.builder, ledger.refined())
+            return None
+        # A search that ends early leaves its cycles only in the findings.
+        cycles = {f.name: Violated(f.path) for f in own.found if f.name not in found.paths}
+        not_shortest = found.not_shortest.union(cycles)
+        return replace(found, verdicts={**found.verdicts, **cycles}, not_shortest=not_shortest)
+
+    def refuse(self, error: BaseException) -> None:
+        place = getattr(error, "place", None) or "the model"
+        self.refusal = f"with a renumbered counter, {place} raises {summarize(error)}"
+
+    def run_engine(self, progress: Observer | None, findings: Findings) -> Exploration:
+        twin = self.twin
+        first = dispatch.stops_at_first(self.builder, twin.model, self.options)
+        options = replace(self.options, first=first, reduce=False)
+        context = twin.builder.context._replace(findings=findings, form=twin.form)
+        if isinstance(self.engine, ReferenceEngine) or not native.is_built():
+            limits = options.max_states, options.max_depth, first
+            return NormalReferenceSearch(twin.model, *limits, context).explore(progress)
+        return explore_compiled(
+            twin.model,
+            options,
+            search=None,
+            hand_back_after=None,
+            context=context,
+            observe=progress,
+        )
+
+    def pass_on(self, own: Findings, model: Model, findings: Findings, is_urgent: bool) -> None:
+        """Let the check announce those paths of a running search that are real."""
+        with counting(None):
+            for finding in own.found:
+                self.confirmed(finding.name, finding.path, model, findings)
+            findings.publish()
+
+    def confirmed(
+        self, name: str, path: Counterexample, model: Model, findings: Findings
+    ) -> Counterexample | None:
+        """Return the real path for one of the twin's, and keep it whatever ends the check."""
+        if (name, path) not in self.followed:
+            prop = next(prop for prop in model.properties if prop.name == name)
+            real = self.followed[name, path] = real_path(model, prop, path)
+            if real is not None:
+                findings.record(model, {name: real}, are_provisional=True)
+        return self.followed[name, path]
+
+    @never_forced()
+    def with_real_paths(self, found: Exploration, model: Model, findings: Findings) -> Exploration:
+        verdicts = dict(found.verdicts)
+        not_shortest = set(found.not_shortest)
+        for name, path in found.paths.items():
+            if (real := self.confirmed(name, path, model, findings)) is None:
+                verdicts[name] = UNCONFIRMED
+                continue
+            verdicts[name] = (Reachable if isinstance(verdicts[name], Reachable) else Violated)(
+                real
+            )
+            if real.length > path.length:
+                not_shortest.add(name)
+        failed = None if found.failed is None else real_failure(model, found.failed)
+        return replace(
+            found, verdicts=verdicts, failed=failed, not_shortest=frozenset(not_shortest)
+        )
+
+    def explore_ints(
+        self, model: Model, progress: Observer | None, context: SearchContext, refusal: str
+    ) -> Exploration:
+        self.builder.reviewer = None
+        options = self.options
+        if options.max_states in (None, self.builder.system.default_max_states):
+            options = replace(options, max_states=STATES_WITH_INTS)
+        found = dispatch.explore(self.builder, model, self.engine, options, progress, context)
+        if found.complete or found.failed is not None:
+            return found
+        names = [name for name in found.verdicts or [NO_EXCEPTION] if name not in found.paths]
+        verdicts = {**found.verdicts, **dict.fromkeys(names, Unknown(refusal))}
+        note = f"counters were searched as ints, which may never end: {refusal}"
+        return replace(found, verdicts=verdicts, notes=(*found.notes, note))
+
+    def notes(self) -> list[str]:
+        gap, modulus, floor, _ = self.twin.ledger.has
+        kept = ["their order"]
+        if gap > 1:
+            kept.append(f"gaps below {gap}")
+        if modulus > 1:
+            kept.append(f"residues modulo {modulus}")
+        if floor is not None:
+            kept.append(f"values up to {floor}")
+        notes = [f"counters of any size are covered; states keep {', '.join(kept)}"]
+        if not self.options.reduce:
+            notes.append("--no-reduction still renumbers them; at_most makes them plain ints")
+        if self.twin.shares_fairness:
+            notes.append("assumes: for fairness, messages that differ only in counters are one")
+        return notes

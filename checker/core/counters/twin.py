@@ -1,0 +1,143 @@
+"""The model with a `Number` for each counter, and its normal form."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Hashable, Iterator, Mapping
+from dataclasses import replace
+from functools import partial
+from typing import Any
+
+from roamcheck.checker.core.networks.builder import NetworkBuilder
+from roamcheck.checker.core.search.normal_form import NormalForm, Renumbering
+from roamcheck.checker.core.system.system import OtherMeaning, Review
+from roamcheck.checker.core.verdicts.unreached import Unreached
+from roamcheck.checker.core.verdicts.verdict import Exploration
+from roamcheck.model.compiler.faults.base import node_classes
+from roamcheck.model.interface import Layout, Model, Slot, StepContext
+from roamcheck.model.network import Network
+from roamcheck.model.renumbering import numbers_in, renumbered
+from roamcheck.nodes.counters.forms import normal_forms
+from roamcheck.nodes.counters.ledger import Ledger, counting
+from roamcheck.nodes.counters.number import Point
+from roamcheck.nodes.errors import ModelError
+
+
+class Inexact(Exception):
+    """An operation on a counter had no certain answer, so the twin's states mean nothing."""
+
+
+class Twin(Review):
+    """Follows the rebuilds of `original`, and answers for its review, since it ran the handlers.
+
+    A memoized call does not tell the ledger of its needs again, so each ledger has its own twin.
+    """
+
+    model: Model
+
+    def __init__(self, original: NetworkBuilder, ledger: Ledger) -> None:
+        self.original = original
+        self.ledger = ledger
+        with counting(ledger):
+            self.network = network_with_numbers(original)
+        builder = replace(original.system, network=self.network).builder()
+        assert isinstance(builder, NetworkBuilder)
+        builder.recorder = original.recorder
+        builder.handler_functions = original.handler_functions
+        self.builder = builder
+        self.followed: Layout | None = None  # only a rebuild that just adds steps keeps it
+        self.shares_fairness = False  # whether a fairness class has named a counter
+        renumbering = Renumbering(
+            numbers=lambda slot, value: numbers_in(value),
+            forms=lambda points: normal_forms(points, ledger),
+            renumbered=self.renumbered,
+            on_return=self.tell_apart,
+            verify=self.require_exact,
+        )
+        self.form = NormalForm(renumbering=renumbering)
+
+    def follow(self, real: Model) -> None:
+        """Build the twin of the original's latest model, whose steps then have the same indices."""
+        if real.layout is not self.followed:
+            self.builder.discard_model()
+            self.followed = real.layout
+        self.builder.system = replace(self.original.system, network=self.network)
+        with counting(self.ledger):
+            model, _ = self.builder.build()
+        if [*map(str, model.steps)] != [*map(str, real.steps)]:
+            raise ModelError("the network does not start as it does with ints")
+        steps = [
+            replace(step, fairness_class=partial(self.fairness_class, step.fairness_class))
+            if step.fairness_class is not None
+            else step
+            for step in model.steps
+        ]
+        self.model = replace(model, steps=tuple(steps))
+
+    def renumbered(self, slot: Slot, value: Any, mapping: Mapping[Point, Point]) -> Any:
+        return renumbered(value, mapping, self.model.layout.slots[slot])
+
+    def fairness_class(self, of: Callable[[StepContext], Hashable], inputs: StepContext) -> Any:
+        """Keep only the order of the numbers in a class, which may name a message.
+
+        Otherwise a message could wait under one name and arrive under another, and a fair cycle
+        would look unfair.
+        """
+        key = of(inputs)
+        if not (points := numbers_in(key)):
+            return key
+        self.shares_fairness = True
+        return renumbered(key, {point: (point[0], 0, rank) for rank, point in enumerate(points)})
+
+    def tell_apart(self, old: frozenset[Point], new: frozenset[Point]) -> None:
+        """Ask for wider gaps if a step may have changed no real number, which decides quiescence.
+
+        `x = y + 1` is such a step where x is known to be at least y + 1.
+        """
+        if all(may_equal(p, new) for p in old) and all(may_equal(p, old) for p in new):
+            self.ledger.need_gap(1)
+
+    def require_exact(self) -> None:
+        if not self.ledger.is_exact:
+            raise Inexact
+
+    def warnings(self, model: Model | None, exploration: Exploration | None) -> Iterator[str]:
+        with counting(self.ledger):
+            return iter([*self.builder.review().warnings(model and self.model, exploration)])
+
+    def unreached(self, model: Model, exploration: Exploration) -> Iterator[Unreached]:
+        with counting(self.ledger):
+            return iter([*self.builder.review().unreached(self.model, exploration)])
+
+    def guard_bounds(self) -> list[str]:
+        return self.builder.review().guard_bounds()
+
+    def has_skipped_orders(self) -> bool:
+        return self.original.own_review().has_skipped_orders()
+
+    def doubts(self) -> Iterator[str]:
+        return self.original.own_review().doubts()
+
+    def other_meanings(self) -> Iterator[OtherMeaning]:
+        return self.original.own_review().other_meanings()
+
+
+def may_equal(point: Point, others: frozenset[Point]) -> bool:
+    """Return whether a number may be one of the others. A higher level may have more slack."""
+    family, level, least = point
+    return any(
+        least == its_least or (level - its_level) * (least - its_least) < 0
+        for its_family, its_level, its_least in others
+        if its_family == family
+    )
+
+
+def network_with_numbers(builder: NetworkBuilder) -> Network:
+    """Return the network, built again if its function has called `counter` itself."""
+    system = builder.system
+    if system.remake is None:
+        return system.network
+    fresh = system.remake()
+    # Classes that the function defines are new too, and only its new properties know them.
+    if [*node_classes(fresh)] != [*node_classes(system.network)]:
+        return fresh
+    return replace(system.network, nodes=fresh.nodes)

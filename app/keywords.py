@@ -31,7 +31,7 @@ if TYPE_CHECKING:
     from roamcheck.checker.sweeps.frames import SparkSession
 
     @dataclass(frozen=True, kw_only=True)
-    class CheckCall(checks.Scopes, checks.Check, checks.Deviations):
+    class CheckCall(checks.Scopes, checks.GraphScopes, checks.Check, checks.Deviations):
         progress: Callable[[Progress], None] | None = None
 
     @dataclass(frozen=True, kw_only=True)

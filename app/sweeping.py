@@ -33,6 +33,7 @@ from roamcheck.checker.questions.sweeps import (
     ALL,
     DeviationSweep,
     GraphHuntSweep,
+    GraphScopeSweep,
     GridSweep,
     HuntSweep,
     ProtocolAxes,
@@ -116,6 +117,12 @@ def plan_of(question: Sweep) -> Plan:
 
         sizes = question.values(*SCOPE_BOUNDS)
         return plan_scopes(axes_of(question), axis(question, "mutant"), question.max_states, sizes)
+    if isinstance(question, GraphScopeSweep):
+        from roamcheck.checker.sweeps.graph_scopes import plan_graph_scopes
+
+        bounds = question.values("nodes", "concurrent_moves") | {"properties": question.selected}
+        worlds = axis(question, "world")
+        return plan_graph_scopes(target, points_of(question), worlds, question.max_states, bounds)
     assert isinstance(question, SeededSweep)
     runs = {"strategy": question.strategy, "max_steps": question.steps}
     if isinstance(question, HuntSweep):

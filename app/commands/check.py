@@ -21,7 +21,7 @@ from roamcheck.checker.core.support.options import (
 from roamcheck.checker.core.support.time_limit import TimeLimitReached
 from roamcheck.checker.core.verdicts.exit_code import worst
 from roamcheck.checker.core.verdicts.verdict import ExitCode
-from roamcheck.checker.questions.checks import Check, Deviations, Enumeration, Scopes
+from roamcheck.checker.questions.checks import Check, Deviations, Enumeration, GraphScopes, Scopes
 from roamcheck.checker.questions.question import BOTH_WORLDS
 from roamcheck.model.worlds import WORLDS
 from roamcheck.nodes.errors import UsageError
@@ -30,7 +30,7 @@ from roamcheck.nodes.errors import UsageError
 @click.command(
     cls=QuestionCommand,
     everyday="--set --property --losses --strict --first --seconds --deviations --max-states"
-    " --world --protocol --open --traces --json",
+    " --nodes --world --protocol --open --traces --json",
     epilog="Example: roamcheck check protocol.py --losses 2 --open",
 )
 @click.argument("models", nargs=-1, metavar="MODEL…")
@@ -42,8 +42,8 @@ def check(models: tuple[str, ...], without: tuple[str, ...], **flags: Any) -> No
 
     MODEL is FILE.py, FILE.py:NAME, package.module:NAME, FILE.toml or a bundled scenario.
 
-    With --brokers 2-3 and no MODEL, check a publish/subscribe protocol on every network of those
-    sizes, under any number of moves.
+    With --nodes 3, check MODEL on every graph of that size, under any number of moves. With
+    --brokers 2-3 and no MODEL, do so for a publish/subscribe protocol.
 
     Exit code: 0 all hold, 1 a property is violated, 2 bad input, 3 undecided, 130 interrupted.
     """
@@ -55,11 +55,11 @@ def check(models: tuple[str, ...], without: tuple[str, ...], **flags: Any) -> No
         from .papers.enumerate import check_all
 
         check_all(question)  # exits
-    assert isinstance(question, Check | Deviations | Scopes)
+    assert isinstance(question, Check | Deviations | Scopes | GraphScopes)
     reporter = Reporter(question.json, question.traces, question.tell)
     reporter.hides_output = not question.debug
-    if isinstance(question, Scopes):
-        from .papers.scopes import check_sizes
+    if isinstance(question, Scopes | GraphScopes):
+        from .scopes import check_sizes
 
         code = reporter.answer_each(question, partial(check_sizes, reporter), "closure")
     else:

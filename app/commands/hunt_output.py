@@ -76,8 +76,9 @@ class FindingOutput(ABC, Generic[F]):
     def finish(self, result: SeedResult[F]) -> None:
         reporter = self.reporter
         paths = {name: path for name in result if (path := self.trace_file(result, name))}
-        try:
-            paths |= save_traces(replace(result, properties={}), reporter.folder)  # of warnings
+        goals = {name: result[name] for name in result.traces if result[name].ok}
+        try:  # witnesses and the traces of warnings have no finding
+            paths |= save_traces(replace(result, properties=goals), reporter.folder)
         except FileError as error:
             reporter.codes.append(refuse(error))
         findings = [finding.to_json(self.saved(finding)) for finding in result.findings]

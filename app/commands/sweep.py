@@ -33,6 +33,7 @@ from roamcheck.checker.questions.sweeps import (
     GENERATION_BOUNDS,
     DeviationSweep,
     GraphHuntSweep,
+    GraphScopeSweep,
     HuntSweep,
     ProtocolAxes,
     ScenarioSweep,
@@ -74,7 +75,7 @@ def sweep(models: tuple[str, ...], **flags: Any) -> None:
     \b
     These options choose other kinds of job:
       --nodes, --graph, or only --brokers   a hunt, with one run per seed
-      --brokers with --concurrent-moves     the scopes of `check`
+      --concurrent-moves, with such sizes   the scopes of `check`
       --deviations                          the executions of `check --deviations`
       --loss                                what `probability` computes
 
@@ -119,12 +120,12 @@ def sweep(models: tuple[str, ...], **flags: Any) -> None:
                 from .sweep_hunt import print_hunt
 
                 code = print_hunt(plan, store, total, seconds, lines)
-            elif is_grid:
-                code = print_grid(models[0], plan, store, lines)
-            elif isinstance(question, ScopeSweep):
+            elif isinstance(question, ScopeSweep | GraphScopeSweep):
                 from .sweep_scopes import print_scopes
 
                 code = print_scopes(plan, store, total, seconds, lines)
+            elif is_grid:
+                code = print_grid(models[0], plan, store, lines)
             else:
                 code = print_totals(store, total, seconds, lines)
     sys.exit(early_code or code)

@@ -26,7 +26,7 @@ def print_scopes(
     folder = store.location if out.startswith("file:") else out
     for cause in summary["causes"]:
         stem = Path(folder, FINDINGS, cause["scenario"])
-        cause["scenario_file"] = f"{stem}.toml" if has_files else None
+        cause["scenario_file"] = f"{stem}.toml" if has_files and cause["scenario_text"] else None
         cause["trace"] = f"{stem}.jsonl" if has_files and cause["trace"] else None
     results = {name: summary[name] for name in ("result", "scopes", "causes", "errors")}
     lines.add({**total, **results, "exit_code": int(code), "seconds": round(seconds, 3)})

@@ -386,13 +386,13 @@ def print_scope_report(location: str, summary: Row) -> None:
             if cause["label"] == entry["label"]:
                 print_text(f"cause: {hunt_overview.cause_title(cause)}")
                 print_text(scopes.cause_extent(cause), INDENT)
-                if cause["scenario_file"]:
+                if cause["scenario_file"] or cause["trace"]:
                     report.say(INDENT + escape_controls(hunt_overview.cause_command(cause)))
         report.say("asked for:")
         for line in entry["bounds"]:
             print_text(line, INDENT)
     report.say("")
-    print_text(scopes.LEGEND)
+    print_text(scopes.legend(summary))
 
 
 # ---- hunts ---------------------------------------------------------------------------------------

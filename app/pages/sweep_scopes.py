@@ -33,7 +33,7 @@ def render_scopes(location: str, summary: Row, traces: Traces) -> str:
         for title, markup in parts.items():
             if markup:
                 sections[title] += f"<h3>{escape(entry['label'])}</h3>{markup}"
-    sections["Scopes"] = note(scopes.LEGEND) + sections["Scopes"]
+    sections["Scopes"] = note(scopes.legend(summary)) + sections["Scopes"]
     sections["Errors"] = errors(summary)
     states = plural(sum(row["states"] or 0 for row in summary["scopes"]), "state")
     return document(location, states, summary["result"], "", sections)

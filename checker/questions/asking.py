@@ -30,6 +30,7 @@ MISSING_MODEL = {
 }
 FOR_SCENARIOS = {"cost": "--cost", "guide": "--guide z3"}
 GRAPH_OPTIONS = {"nodes", "graph"}  # either asks for a hunt of a model
+GRAPH_SCOPE = {"nodes", "concurrent_moves"}  # where `nodes` alone is a hunt
 ONE_MODEL = "--deviations sweeps the executions of one model"
 
 
@@ -109,7 +110,8 @@ def conflicts_of(entry: Entry, question: Question, foreign: Sequence[str]) -> It
         usual = f"it is for {' or '.join(owners)}" if len(owners) <= 2 else "leave it out"
         advice = question.advice.get(name, entry.worded(usual))
         yield Conflict([name], f"does not apply to {entry.worded(question.noun)}; {advice}")
-    if entry == ("check", PYTHON) and is_python_or_loaded(question.target):
+    takes_loaded = "nodes" not in question.asked.given
+    if entry == ("check", PYTHON) and takes_loaded and is_python_or_loaded(question.target):
         yield ONLY_BY_LOAD
     yield from question.conflicts()
 
@@ -140,6 +142,8 @@ def kind_for(entry: Entry, targets: Sequence[Any], given: Mapping[str, Any]) -> 
         return "GraphHunt" if targets else "Hunt"
     if verb == "search":
         return search_kind(targets, given)
+    if "nodes" in given:
+        return "GraphScopes"
     if "enumerate" in given:
         return "Enumeration"
     if not targets:
@@ -151,7 +155,7 @@ def verb_of_test(given: Mapping[str, Any]) -> str:
     """pytest has one fixture for all verbs. A test's own bounds outrank the suite's engine."""
     engine = given.get("engine", "tabled")
     require_choice("engine", engine, (*ENGINES, "search"))
-    if given.keys() & GRAPH_OPTIONS:
+    if given.keys() & GRAPH_OPTIONS and not given.keys() >= GRAPH_SCOPE:
         return "search"
     if given.keys() & OVERLAP_BOUNDS:
         return "check"
@@ -183,6 +187,8 @@ def sweep_kind(targets: Sequence[Any], given: Mapping[str, Any]) -> str:
     if is_python_model:
         if len(targets) > 1:
             raise UsageError("a Python or loaded model must be the only target of a sweep")
+        if given.keys() >= GRAPH_SCOPE:
+            return "GraphScopeSweep"
         return "GraphHuntSweep" if given.keys() & GRAPH_OPTIONS else "GridSweep"
     if targets or given.keys() & {"generate", "enumerate"}:
         return "ScenarioSweep"

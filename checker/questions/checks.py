@@ -21,7 +21,9 @@ from .question import (
     LocalQuestion,
     NoEffect,
     OfModel,
+    OfNetwork,
     OfProtocol,
+    Sizes,
     Traced,
     command_option,
     like,
@@ -33,6 +35,8 @@ if TYPE_CHECKING:
     from roamcheck.checker.core.dispatch import Engine
     from roamcheck.checker.core.results.result import Result
     from roamcheck.checker.core.support.time_limit import TimeLimit
+    from roamcheck.checker.scopes.networks.check import ResultOfGraphScopes
+    from roamcheck.checker.scopes.networks.system import GraphScopesSystem
     from roamcheck.checker.scopes.result import ResultOfScopes
     from roamcheck.checker.scopes.scopes import ScopesSystem
 
@@ -231,6 +235,39 @@ class Scopes(ScopeSizes, Exhaustive, StoresStates, OfProtocol):
         from roamcheck.checker.scopes.check import check_scopes
 
         return check_scopes(system, self.limits(), progress or ignore, on_found or ignore, limit)
+
+    def answer(self, progress: Listener = None) -> Result:
+        return super().answer(lambda _, snapshot: (progress or ignore)(snapshot))
+
+
+@record(frozen=True, kw_only=True)
+class GraphScopes(Exhaustive, StoresStates, OfNetwork):
+    noun = "a check of every graph"
+    chosen_by = "a Python model and --nodes"
+    section = "Search"
+    advice: ClassVar = {**Scopes.advice, "pending": "bound the concurrent moves instead"}
+
+    nodes: Sizes | None = option(None, "N|A-B", "Check the model on every `graph` of these sizes.")
+    concurrent_moves: int | None = like(
+        ScopeSizes, "concurrent_moves", None, shown="the model's, else 2"
+    )
+    max_memory: int | None = like(Check, "max_memory", None)
+    audit: int | None = like(Check, "audit", None)
+
+    def load(self) -> GraphScopesSystem:
+        from roamcheck.checker.scopes.networks.system import load_graph_scopes
+
+        keywords = self.values("nodes", "concurrent_moves") | self.load_keywords()
+        return load_graph_scopes(self.target, properties=self.selected, **keywords)
+
+    def examine(
+        self, system: Any, limit: TimeLimit, progress: Listener = None, on_found: Listener = None
+    ) -> ResultOfGraphScopes:
+        """`progress` gets the scope too."""
+        from roamcheck.checker.scopes.networks.check import check_graph_scopes
+
+        listeners = progress or ignore, on_found or ignore
+        return check_graph_scopes(system, self.limits(), *listeners, limit)
 
     def answer(self, progress: Listener = None) -> Result:
         return super().answer(lambda _, snapshot: (progress or ignore)(snapshot))

@@ -11,13 +11,14 @@ from .released import LIBRARY_DEFAULTS, NOT_IN_SEARCH, UNTAUGHT_BY_SEARCH
 
 # By verb and module, so that a check defines no other kinds. The help begins with the first kind.
 KINDS = {
-    "check": {"checks": "Check Deviations Scopes Enumeration"},
+    "check": {"checks": "Check Deviations GraphScopes Scopes Enumeration"},
     "hunt": {"samples": "GraphHunt Hunt"},
     "search": {"samples": "Sample Hunt GraphHunt Costs Reach Generation"},
     "sweep": {
-        "sweeps": "GridSweep HuntSweep GraphHuntSweep ScopeSweep ScenarioSweep DeviationSweep"
+        "sweeps": "GridSweep HuntSweep GraphHuntSweep ScopeSweep GraphScopeSweep ScenarioSweep"
+        " DeviationSweep"
     },
-    "test": {"checks": "Check Deviations Scopes", "samples": "Sample Hunt GraphHunt"},
+    "test": {"checks": "Check Deviations GraphScopes Scopes", "samples": "Sample Hunt GraphHunt"},
 }
 
 

@@ -33,6 +33,7 @@ LENIENCIES = (
         (PYTEST,), f"Sample {HUNTS}", allows={"engine": "search", "audit": 0, "reduce": False}
     ),
     Leniency(DOORS, f"{CHECKS} Enumeration", allows={"engine": "tabled", "fingerprint_bits": 64}),
+    Leniency(DOORS, "GraphScopes", allows={"engine": "tabled"}),
     Leniency((PYTHON,), HUNTS, allows={"compare": 0}),
     Leniency(
         (PYTHON,),

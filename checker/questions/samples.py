@@ -181,6 +181,10 @@ class GraphHunt(HuntedGraphs, AnyHunt, OfNetwork):
     def search(self, system: Any, **options: Any) -> SeedResult[Any]:
         from roamcheck.checker.hunts.networks.search import GraphSearch
 
+        if self.asked.verb == "hunt" and self.seconds is not None:
+            from roamcheck.checker.scopes.networks.rungs import run_graph_hunt
+
+            return run_graph_hunt(system, **options)
         return GraphSearch(system, **options).run()
 
 
@@ -216,7 +220,7 @@ class Hunt(AnyHunt, ProtocolRuns):
     )
 
     def search(self, system: Any, **options: Any) -> SeedResult[Any]:
-        from roamcheck.checker.scopes.ladder import run_hunt
+        from roamcheck.checker.scopes.rungs import run_hunt
 
         return run_hunt(system, **options)
 

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, ClassVar
 
 from roamcheck.nodes.records import record
 
-from .checks import Check, Deviations, Scopes
+from .checks import Check, Deviations, GraphScopes, Scopes
 from .question import (
     COMMAND,
     PYTHON,
@@ -197,6 +197,17 @@ class ScopeSweep(ScopeSizes, ProtocolAxes):
     def conflicts(self) -> Iterator[Conflict]:
         yield from super().conflicts()
         yield Conflict(["losses"], f"does not apply to scopes; {self.advice['loss']}")
+
+
+@record(frozen=True, kw_only=True)
+class GraphScopeSweep(Sweep):
+    noun = "a model's scopes"
+    chosen_by = "--nodes and --concurrent-moves"
+    section = "Search"
+
+    nodes: Sizes | None = like(GraphScopes, "nodes", None)
+    concurrent_moves: int | None = like(ScopeSizes, "concurrent_moves", None)
+    max_states: int | None = like(GridSweep, "max_states", None)
 
 
 @record(frozen=True, kw_only=True)

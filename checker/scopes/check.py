@@ -17,10 +17,8 @@ from roamcheck.checker.core.support.time_limit import TimeLimit
 from roamcheck.checker.core.verdicts.unreached import Caveat
 from roamcheck.checker.core.verdicts.verdict import (
     Holds,
-    HoldsWithin,
     NotApplicable,
     Progress,
-    Unknown,
     Verdict,
 )
 from roamcheck.checker.hunts.interface import best_finding
@@ -35,9 +33,10 @@ from roamcheck.model.pubsub.properties import NOTHING_DUE, SUBSCRIBER_PREDICATES
 from roamcheck.nodes.errors import UsageError
 from roamcheck.spec.properties import delivered
 
-from .result import ResultOfScopes, ScopeResult, ScopesStats
-from .scopes import STORED_NAME, Scope, ScopesSystem, moves_of
+from .result import ResultOfScopes, ScopeResult
+from .scopes import Scope, ScopesSystem, moves_of
 from .unreached import VariantLines, never_run
+from .verdict import STORED_NAME, ScopesStats, open_verdict, stats_of
 
 
 def check_scopes(
@@ -121,22 +120,15 @@ def validate(options: EngineOptions) -> None:
 def statistics(
     system: ScopesSystem, scopes: Sequence[ScopeResult], is_interrupted: bool, seconds: float
 ) -> ScopesStats:
-    closed = sum(scope.is_closed for scope in scopes)
+    stats = stats_of(system.scopes, scopes, is_interrupted, seconds)
     # Two states collide if any renaming of the one has the fingerprint of the other.
     pairs = sum(each.states**2 / 2 * factorial(each.scope.sizes.brokers) for each in scopes)
-    return ScopesStats(
-        states=sum(scope.states for scope in scopes),
-        transitions=sum(scope.transitions for scope in scopes),
-        depth=max((scope.depth for scope in scopes), default=0),
+    return replace(
+        stats,
         quiescent=sum(scope.rest_states for scope in scopes),
-        complete=closed == len(system.scopes),
-        interrupted=is_interrupted,
-        seconds=seconds,
         reductions=tuple(r.value for r in Reduction if any(r in s.reductions for s in scopes)),
         collision_bound=min(1.0, pairs / 2**64),
-        bounds=" and ".join(dict.fromkeys(scope.bound() for scope in system.scopes)),
-        closed_scopes=closed,
-        scopes=len(system.scopes),
+        has_tested_reductions=stats.complete,
     )
 
 
@@ -146,11 +138,7 @@ def verdict_without_finding(
     if why := system.config.not_applicable(name):
         return NotApplicable(why)
     if not stats.complete:
-        return (
-            Unknown("not every scope is closed")
-            if name in NEVER_AT_REST
-            else HoldsWithin(f"not violated in {stats.states:,} states")
-        )
+        return open_verdict(stats, is_judged=name not in NEVER_AT_REST)
     if all(name in scope.without_subject for scope in scopes):
         return Holds(NO_SUBJECT)
     is_due = any(scope.has_owed_event for scope in scopes)

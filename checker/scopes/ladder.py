@@ -6,127 +6,48 @@ cannot know which kind a protocol has, so a hunt that is limited by time alone t
 
 from __future__ import annotations
 
+from abc import ABC, abstractmethod
 from collections.abc import Generator
-from dataclasses import fields, replace
 from time import monotonic
 from typing import Any
 
-from roamcheck import native
-from roamcheck.checker.core.support.options import EngineOptions
-from roamcheck.checker.hunts.scenarios.findings import SeedFinding
-from roamcheck.checker.hunts.scenarios.hunt import Hunt
-from roamcheck.checker.hunts.scenarios.result import HuntResult
-from roamcheck.checker.hunts.scenarios.search import HuntSearch
-from roamcheck.checker.hunts.scenarios.system import HuntSystem
+from roamcheck.checker.hunts.search import SeedSearch
 
-from .check import caveats
-from .result import ResultOfScopes
-from .scopes import Scope, Sizes
-
-# The cheapest first, by the times of the repair. Neighbours of one size share their tables.
-RUNGS = (
-    Scope(Sizes(1), 2),
-    Scope(Sizes(2), 3),
-    Scope(Sizes(2), 2, counts_pending=True),
-    Scope(Sizes(2, filters=2), 1, varies_events=False),
-    Scope(Sizes(2, filters=2), 2, varies_events=False, counts_pending=True),
-    Scope(Sizes(3), 2),
-    Scope(Sizes(2, events=2), 3),
-    Scope(Sizes(3, filters=2), 2, varies_events=False),
-    Scope(Sizes(2, filters=2), 2, counts_pending=True),
-    Scope(Sizes(2), 3, counts_pending=True),
-    Scope(Sizes(2, subscribers=2), 1),
-    Scope(Sizes(4), 1),
-    Scope(Sizes(3), 2, counts_pending=True),
-    Scope(Sizes(3, events=2), 2),
-    Scope(Sizes(3), 3),
-    Scope(Sizes(4, filters=2), 1, varies_events=False),
-)
-DOUBTFUL_STATES = 200_000  # fewer than in a check, since a later scope may have the bug
 # The runs come first, since they find a shallow bug within a second or two. Then the ladder gets
 # most of the time until it has had its half, so that `--first` need not wait long for a deep bug.
 HEAD_START = 2.0  # seconds, or a tenth of the hunt
 LADDER_PACE = 4  # its seconds for each of the runs
 
 
-def run_hunt(system: HuntSystem, **options: Any) -> HuntResult:
-    """Hunt, with a ladder if only `seconds` limits it. `options` are those of `HuntSearch`."""
-    search = HuntSearch(system, **options)
-    scopes = rungs_within(system.hunt)
-    if search.max_runs is not None or not scopes or not native.is_built():
-        return search.run()
-    ladder = Ladder(search, scopes)
-    result = search.run(between_batches=ladder.take_turn)
-    ladder.steps.close()
-    disagreements = (*result.disagreements, *ladder.scope_search.disagreements)
-    if ladder.inherited is not None:
-        base = system.config.protocol
-        note = f"the scopes are left out, since {base} violates {ladder.inherited} in them"
-        return replace(result, notes=(note,), disagreements=disagreements)
-    results = tuple(each for each in ladder.scope_search.results if each.states)
-    closed = [each for each in results if each.is_closed]
-    parts = {field.name: getattr(result, field.name) for field in fields(result)}
-    parts["warnings"] = tuple(dict.fromkeys((*result.warnings, *caveats(closed))))
-    parts["disagreements"] = disagreements
-    return ResultOfScopes(**parts, scopes=results)
+class Ladder(ABC):
+    """Takes turns with the runs of a hunt."""
 
-
-def rungs_within(hunt: Hunt) -> list[Scope]:
-    """Return the scopes whose networks a hunt can draw. None has a limited number of moves."""
-    if hunt.limits_moves:
-        return []
-    return [
-        scope
-        for scope in RUNGS
-        if scope.sizes.brokers in hunt.brokers
-        and scope.sizes.subscribers in (hunt.subscribers or range(1, scope.sizes.brokers + 1))
-    ]
-
-
-class Ladder:
-    """Takes turns with the runs of a hunt, and stops at its first failure."""
-
-    def __init__(self, search: HuntSearch, scopes: list[Scope]) -> None:
-        from .search import ScopeSearch  # which needs the extension
-
+    def __init__(self, search: SeedSearch[Any, Any, Any]) -> None:
         assert search.options.seconds is not None
         self.search = search
-        self.scopes = scopes
-        self.head_start = min(HEAD_START, search.options.seconds / 10)
-        self.allowance = search.options.seconds / 2
+        self.seconds = search.options.seconds
+        self.head_start = min(HEAD_START, self.seconds / 10)
+        self.allowance = self.seconds / 2
         self.spent = 0.0
-        self.inherited: str | None = None  # with `regressions`, what the base violates in a scope
-        hunt = search.system.hunt
-        if hunt.limits_losses:  # a scope would lose any number of messages
-            scenario = hunt.config.scenario
-            scenario = replace(scenario, free=replace(scenario.free, losses=0))
-            hunt = replace(hunt, config=replace(hunt.config, scenario=scenario))
-        options = EngineOptions(first=True, workers=search.worker_count)
-        self.scope_search = ScopeSearch(hunt, self.keep, options, doubtful_states=DOUBTFUL_STATES)
+        self.seconds_left = 0.0  # at the start of the current turn
         self.steps = self.climb()
 
-    def keep(self, finding: SeedFinding) -> None:
-        """A scope cannot be searched beyond a failure, so one of the base's ends the ladder."""
-        if self.search.regressions and finding.blame == "inherited":
-            self.inherited = finding.name
-        else:
-            self.search.keep(finding)
-
+    @abstractmethod
     def climb(self) -> Generator[None, None, None]:
-        for scope in self.scopes:
-            if not self.scope_search.is_over:
-                yield from self.scope_search.close(scope)
+        """Search the scopes, and yield wherever the runs may go on."""
+
+    def advance(self) -> None:
+        if next(self.steps, StopIteration) is StopIteration:
+            self.allowance = 0
 
     def take_turn(self) -> None:
-        """Search levels until the runs are due again."""
+        """Climb until the runs are due again."""
         search = self.search
-        while self.spent < self.allowance and not search.is_over():
-            if self.spent > LADDER_PACE * (search.elapsed - self.spent - self.head_start):
+        while not search.is_over():
+            self.seconds_left = min(self.allowance - self.spent, self.seconds - search.elapsed)
+            is_ahead = self.spent > LADDER_PACE * (search.elapsed - self.spent - self.head_start)
+            if is_ahead or self.seconds_left <= 0:
                 return
             began = monotonic()
-            self.scope_search.deadline = began + self.allowance - self.spent
-            if next(self.steps, StopIteration) is StopIteration:
-                self.allowance = 0
+            self.advance()
             self.spent += monotonic() - began
-            if self.scope_search.results:
-                search.show_progress(f"closing {self.scope_search.results[-1].scope.label()}")

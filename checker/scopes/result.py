@@ -4,28 +4,21 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterator, Mapping
 from dataclasses import dataclass, field, replace
-from pathlib import Path
 from typing import Any
 
 from roamcheck.checker.core.support.text import plural
-from roamcheck.checker.core.verdicts.stats import Stats
 from roamcheck.checker.hunts.scenarios.result import HuntResult
 from roamcheck.checker.pubsub.normal.form import Reduction
 
 from .scopes import Scope
+from .verdict import ListsScopes, SearchedScope
 
 
 @dataclass
-class ScopeResult:
+class ScopeResult(SearchedScope[Scope]):
     """The counts are those of the last search of the scope."""
 
-    scope: Scope
-    why_open: str | None = "the search was interrupted"  # None: the scope is closed
-    states: int = 0
     rest_states: int = 0
-    transitions: int = 0
-    depth: int = 0
-    seconds: float = 0.0
     reductions: Collection[Reduction] = ()
     refuted: dict[Reduction, str] = field(default_factory=dict)  # with the call that shows it
     fired: Collection[str] = ()  # the kinds of move
@@ -37,10 +30,6 @@ class ScopeResult:
     remembers: str | None = None  # which node keeps a finished event
     warnings: Collection[str] = ()  # of a variant's guards
 
-    @property
-    def is_closed(self) -> bool:
-        return self.why_open is None
-
     def despite(self, doubts: Mapping[Reduction, str]) -> ScopeResult:
         """Return this result as a pass that rests on doubtful premises."""
         warnings = [
@@ -51,30 +40,23 @@ class ScopeResult:
             self, why_open=None, refuted={**self.refuted}, warnings=(*self.warnings, *warnings)
         )
 
-    def lines(self) -> Iterator[str]:
-        yield f"{'closed' if self.is_closed else 'not closed'}: {self.scope}"
-        counts = f"{plural(self.states, 'state')}, {self.rest_states:,} at rest"
-        yield f"  {counts}; {self.seconds:.1f} s"
+    def counts(self) -> str:
+        return f"{plural(self.states, 'state')}, {self.rest_states:,} at rest"
+
+    def remarks(self) -> Iterator[str]:
         for reduction, why in self.refuted.items():
-            yield f"  searched without {reduction.value}: {why}"
+            yield f"searched without {reduction.value}: {why}"
         if self.max_publications is not None:
             yield (
-                f"  at most {plural(self.max_publications, 'publication')} between two moments of"
+                f"at most {plural(self.max_publications, 'publication')} between two moments of"
                 f" rest, since {self.echo} answers an event without naming it"
             )
         if self.max_copies is not None:
-            yield f"  no more moves once a queue has over {self.max_copies} copy of an event"
-        if not self.is_closed:
-            yield f"  {self.why_open}"
+            yield f"no more moves once a queue has over {self.max_copies} copy of an event"
 
     def to_json(self) -> dict[str, Any]:
-        return self.scope.to_json() | {
-            "closed": self.is_closed,
-            "why_open": self.why_open,
-            "states": self.states,
+        return super().to_json() | {
             "rest_states": self.rest_states,
-            "transitions": self.transitions,
-            "seconds": round(self.seconds, 3),
             "reductions": [each.value for each in Reduction if each in self.reductions],
             "refuted": {each.value: why for each, why in self.refuted.items()},
             "max_publications": self.max_publications,
@@ -83,41 +65,6 @@ class ScopeResult:
         }
 
 
-@dataclass(frozen=True)
-class ScopesStats(Stats):
-    closed_scopes: int = 0
-    scopes: int = 0
-
-    def coverage(self) -> str:
-        total = "" if self.complete else f"{self.closed_scopes} of "
-        return f"{total}{plural(self.scopes, 'scope')} closed, {plural(self.states, 'state')}"
-
-    def extent(self) -> str:
-        return self.coverage()
-
-    def summary(self) -> list[str]:
-        lines = [f"{self.extent()}, {plural(self.transitions, 'transition')}; {self.seconds:.2f} s"]
-        if self.reductions:
-            tested = ", each tested on every handler call" if self.complete else ""
-            lines.append(f"reductions{tested}: {', '.join(self.reductions)}")
-        if self.collision_bound:
-            lines.append(f"fingerprints collide with probability < {self.collision_bound:.0e}")
-        return [*lines, *self.notes]
-
-
 @dataclass(frozen=True, repr=False, kw_only=True)
-class ResultOfScopes(HuntResult):
-    """The result of a check of scopes, or of a hunt with its ladder."""
-
+class ResultOfScopes(ListsScopes, HuntResult):
     scopes: tuple[ScopeResult, ...]
-    unfired: tuple[str, ...] = ()  # the kinds of move that no closed scope has
-
-    def footer(self) -> list[str]:
-        lines = [line for scope in self.scopes for line in scope.lines()]
-        if self.unfired:
-            lines.append(f"moves that never fired: {', '.join(self.unfired)}")
-        return [*lines, *super().footer()]
-
-    def outcome_json(self, paths: Mapping[str, Path] | None = None) -> dict[str, Any]:
-        scopes = [scope.to_json() for scope in self.scopes]
-        return super().outcome_json(paths) | {"scopes": scopes, "unfired_moves": [*self.unfired]}

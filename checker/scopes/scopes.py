@@ -6,7 +6,7 @@ from dataclasses import dataclass, replace
 from itertools import product
 from typing import Any, NamedTuple
 
-from roamcheck.checker.core.support.options import as_sizes, require_integer
+from roamcheck.checker.core.support.options import as_sizes
 from roamcheck.checker.core.support.text import plural
 from roamcheck.checker.hunts.scenarios.hunt import Hunt
 from roamcheck.checker.hunts.scenarios.system import HuntSystem, load_hunt
@@ -16,9 +16,8 @@ from roamcheck.checker.pubsub.system import ScenarioSystem
 from roamcheck.nodes.errors import UsageError
 from roamcheck.spec.protocols import OVERLAY
 
-STORED_NAME = "closure"  # what released JSON, digests and saved findings call a check of scopes
-DEFAULT_CONCURRENT_MOVES = 2
-MAX_OVERLAP = 16
+from .verdict import DEFAULT_CONCURRENT_MOVES, STORED_NAME, require_overlap
+
 # Only protocols without mobility close near these. Each state has a key for each order of brokers.
 MAX_SIZES = {"brokers": 6, "subscribers": 4, "filters": len(FILTER_NAMES), "events": 4}
 NOT_WITH_SCOPES = {
@@ -150,9 +149,7 @@ def load_scopes(
         concurrent_moves = DEFAULT_CONCURRENT_MOVES
     bounds = {False: concurrent_moves, True: pending}
     for name, overlap in zip(("concurrent_moves", "pending"), bounds.values(), strict=True):
-        require_integer(name, overlap, 1)
-        if overlap is not None and overlap > MAX_OVERLAP:
-            raise UsageError(f"{name} must be at most {MAX_OVERLAP}, got {overlap}")
+        require_overlap(name, overlap)
     # Each further broker or subscriber multiplies the states more than a filter or an event does.
     all_sizes = sorted((Sizes(*each) for each in product(*ranges)), key=lambda s: (sum(s[:2]), s))
     scopes = [

@@ -7,6 +7,7 @@ row is what `check` says of its scope alone, wherever and in whatever order it w
 from __future__ import annotations
 
 import json
+from abc import abstractmethod
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from itertools import product
@@ -20,6 +21,7 @@ from roamcheck.checker.pubsub.coverage.substitution import require_unassigned
 from roamcheck.checker.pubsub.radio import Radio
 from roamcheck.checker.scopes.check import check_scopes, validate
 from roamcheck.checker.scopes.scopes import Scope, ScopesSystem, load_scopes
+from roamcheck.checker.scopes.verdict import ListsScopes
 from roamcheck.model.scenario import ASSUMPTIONS
 from roamcheck.nodes.errors import UsageError
 
@@ -46,10 +48,9 @@ class ScopePlan(Plan):
 
 
 @dataclass(frozen=True)
-class ScopeChecker(ReportsDeaths):
+class ScopeWorker(ReportsDeaths):
     """Runs jobs whose payload is the index of a configuration, and one of its scopes."""
 
-    systems: Sequence[ScopesSystem]
     names: Sequence[JobRow]  # the columns that name each configuration
     options: EngineOptions
 
@@ -64,32 +65,51 @@ class ScopeChecker(ReportsDeaths):
         return {
             **DEFAULTS,
             **self.names[index],
-            "place": SCOPES,
             "scenario": scope.label(),
             "engine": SCOPES,
             "version": __version__,
-            "reading_values": self.systems[index].config.reading_values(include_unused=True),
-            "brokers": scope.sizes.brokers,
-            "subscribers": scope.sizes.subscribers,
+            **self.size_columns(index, scope),
         }
 
     def death_row(self, job: Job, how: str) -> JobRow:
         return self.blank_row(job) | error_columns(f"its process {how}", ExitCode.UNDECIDED)
 
+    @abstractmethod
+    def size_columns(self, index: int, scope: Any) -> JobRow: ...
+
+    @abstractmethod
+    def columns(self, index: int, scope: Any) -> JobRow: ...
+
+
+@dataclass(frozen=True)
+class ScopeChecker(ScopeWorker):
+    systems: Sequence[ScopesSystem]
+
+    def size_columns(self, index: int, scope: Scope) -> JobRow:
+        return {
+            "place": SCOPES,
+            "reading_values": self.systems[index].config.reading_values(include_unused=True),
+            "brokers": scope.sizes.brokers,
+            "subscribers": scope.sizes.subscribers,
+        }
+
     def columns(self, index: int, scope: Scope) -> JobRow:
         system = replace(self.systems[index], scopes=(scope,))
-        result = check_scopes(system, self.options)
-        if result.stats.interrupted:  # so that no partial result is stored
-            raise KeyboardInterrupt
-        row = result_columns(result, result.system_json(), saves_traces=system.mutant is None)
-        for entry in row["traces"]:
-            if finding := result.finding(entry["property"]):
-                entry["cause"] = finding.cause.key
-        record = json.loads(row["result"] or "")
-        del record["scopes"][0]["seconds"]  # only the column of that name depends on the machine
-        _title, _counts, *notes = result.scopes[0].lines()
-        record["notes"] = [note.strip() for note in notes]
-        return row | {"result": json.dumps(record)}
+        return scope_columns(check_scopes(system, self.options), saves_traces=system.mutant is None)
+
+
+def scope_columns(result: ListsScopes, saves_traces: bool = True) -> JobRow:
+    if result.stats.interrupted:  # so that no partial result is stored
+        raise KeyboardInterrupt
+    row = result_columns(result, result.system_json(), saves_traces)
+    for entry in row["traces"]:
+        if finding := result.finding(entry["property"]):
+            entry["cause"] = finding.cause.key
+    record = json.loads(row["result"] or "")
+    del record["scopes"][0]["seconds"]  # only the column of that name depends on the machine
+    _title, _counts, *notes = result.scopes[0].lines()
+    record["notes"] = [note.strip() for note in notes]
+    return row | {"result": json.dumps(record)}
 
 
 def parse_scope_radio(text: str) -> Radio:
@@ -155,7 +175,7 @@ def plan_scopes(
         )
         for number, ((index, key), scope) in enumerate(product(enumerate(systems), scopes))
     )
-    checker = ScopeChecker(list(systems.values()), names, options)
+    checker = ScopeChecker(names, options, list(systems.values()))
     return ScopePlan(SCOPES, asked, jobs, JobLimits(seeds=()), checker)
 
 

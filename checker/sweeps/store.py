@@ -199,7 +199,8 @@ def make_manifest(kind: str, asked: Mapping[str, Any], questions: int) -> dict[s
     marker = markers.get(kind, formats.SWEEP_2)
     if asked.get("regressions"):  # older releases would take inherited failures for findings
         marker = formats.SWEEP_5
-    if kind == HUNT and "nodes" in asked:  # they would clear a property that was never judged
+    # They would clear a property that was never judged, or look for a scope's scenarios.
+    if kind in (HUNT, SCOPES) and "nodes" in asked:
         marker = formats.SWEEP
     return {"format": marker, "kind": kind, "asked": inputs, "questions": questions}
 

@@ -11,11 +11,13 @@ from roamcheck.checker.core.hooks import CheckerHooks
 from roamcheck.checker.core.live.executor import Unrepeatable
 from roamcheck.checker.core.live.networks import NetworkExecutor
 from roamcheck.checker.core.live.structure import Comparison, Difference, Shape, shape_of, short
+from roamcheck.model.compiler.layout import BUDGET
 from roamcheck.model.compiler.network_compiler import NetworkCompiler
 from roamcheck.model.interface import Property, PropertyKind, State
 from roamcheck.nodes.interface import NodeState
 from roamcheck.nodes.runtime import Runtime
 from roamcheck.nodes.snapshot import Packet, is_snapshot, unpack
+from roamcheck.nodes.values.identity import ExactTuple
 
 from .lockstep import Claims, Disagrees, Lockstep, Position
 
@@ -47,6 +49,8 @@ class NetworkLockstep(Lockstep):
         self.thawed: dict[Any, Any] = {}  # by snapshot; only the comparison reads these
         self.current: dict[object, Any] = {}  # by `LiveState` of the latest state, its snapshot
         self.last_row: Row = ()
+        # Only a timeout that changes something counts as a move, which live nodes cannot tell.
+        self.borrowed_slot = compiler.slot[BUDGET] if compiler.net.counts_timeouts else None
         if executor.objects is not None:
             executor.objects.on_rebuild = self.require_repeated
 
@@ -64,7 +68,11 @@ class NetworkLockstep(Lockstep):
         objects = self.executor.objects
         if objects is not None and (damage := objects.wire.damage) is not None:
             raise Disagrees(damage._replace(subject=f"the copy of {damage.subject}"))
-        return super().follow(before, state, rows)
+        position = super().follow(before, state, rows)
+        if (slot := self.borrowed_slot) is None:
+            return position
+        budget = self.tables.values[position.row[slot]]
+        return position._replace(state=ExactTuple((*state[:slot], budget, *state[slot + 1 :])))
 
     def visit(self, position: Position, may_go_on: bool) -> Position | None:
         state, row = position
@@ -99,6 +107,8 @@ class NetworkLockstep(Lockstep):
                 self.disagree(subject, f"include {unpack(action)!r}", repr([*listed]))
 
     def compare_slot(self, slot: int, live: Any, value_id: int) -> Difference | None:
+        if slot == self.borrowed_slot:
+            return None
         if slot >= len(self.names):
             if is_same_channel(live, self.tables.values[value_id]):
                 return None

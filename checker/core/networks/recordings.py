@@ -32,6 +32,8 @@ def load_network_recording(
 ) -> tuple[NetworkSystem, network_reader.NetworkRecording]:
     """Return the first of several variants of `target` that has the trace's initial state."""
     system = system_for_network_trace(path, recording.inputs, target, any_name)
+    if recording.inputs.get("unbounded_moves"):
+        system = system.with_unbounded_moves()
     # The state layout depends on two things that a file may not state: whether nodes turned out
     # to open links, and, in release 0.1, the world.
     variants = [system]

@@ -30,6 +30,16 @@ class CaveatForGoals(Caveat):
     __slots__ = ()
 
 
+class Unexercised(str):
+    """A warning that something never happened. A search from another start may refute it."""
+
+    __slots__ = ()
+
+
+class UnexercisedCaveat(Unexercised, Caveat):
+    __slots__ = ()
+
+
 class UnfiredMove(Caveat):
     """A warning that a move of a scenario never fires."""
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from contextlib import AbstractContextManager, suppress
 from dataclasses import dataclass, replace
 from random import Random
@@ -215,6 +215,10 @@ def check_options(hunt: NetworkHunt, graph: Graph, name: str, moves: int) -> tup
             system = fewer
     # Double quotes spare the shell's escapes.
     params = {**system.params, GRAPH: json.dumps(graph, separators=(",", ":"))}
+    return setting_options(hunt, params, name)
+
+
+def setting_options(hunt: NetworkHunt, params: Mapping[str, str], name: str) -> tuple[str, ...]:
     options = [word for key, text in params.items() for word in ("--set", f"{key}={text}")]
     for key, value in hunt.overrides.items():
         options += [f"--{key}", str(value)]

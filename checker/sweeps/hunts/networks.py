@@ -111,9 +111,7 @@ def plan_network_hunts(
     """
     require_python_model(target)
     shipped = ship(target, points)
-    chosen: Sequence[str | None] = worlds
-    combinations = product(points, chosen or [None])
-    settings = [*{signature(*each): each for each in combinations}.values()]
+    settings = distinct_settings(points, worlds)
     worker = GraphWorker(names=(), target=shipped, settings=settings, bounds=bounds)
     systems = [worker.load(number) for number in range(len(settings))]
     first = systems[0]
@@ -121,10 +119,7 @@ def plan_network_hunts(
     names = [name_columns(system, names_world=len(worlds) > 1) for system in systems]
     libraries = {name: digest for system in systems for name, digest in system.libraries.items()}
     inputs = {
-        "network": first.name,
-        SOURCES: first.sources(),
-        "checksum of the model's code and data": shipped.digest,
-        "checksums of its libraries": libraries,
+        **source_inputs(first, shipped, libraries),
         **first.hunt_settings(),
         "properties": sorted(first.selected),
     }
@@ -146,6 +141,21 @@ def plan_network_hunts(
         execute=replace(worker, names=names, libraries=libraries),
         shrunk_per_kind=SHRUNK_PER_KIND,
     )
+
+
+def distinct_settings(
+    points: Sequence[Point], worlds: Sequence[str | None]
+) -> list[tuple[Point, str | None]]:
+    return [*{signature(*each): each for each in product(points, worlds or [None])}.values()]
+
+
+def source_inputs(system: GraphSystem, shipped: ShippedTarget, libraries: dict[str, str]) -> Row:
+    return {
+        "network": system.name,
+        SOURCES: system.sources(),
+        "checksum of the model's code and data": shipped.digest,
+        "checksums of its libraries": libraries,
+    }
 
 
 def name_columns(system: GraphSystem, names_world: bool) -> JobRow:

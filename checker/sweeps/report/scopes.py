@@ -13,7 +13,7 @@ from itertools import product
 from operator import itemgetter
 from typing import Any
 
-from roamcheck.checker.core.results.result import NOT_STRICT
+from roamcheck.checker.core.results.result import NOT_STRICT, display_status
 from roamcheck.checker.core.storage.filenames import safe_stem
 from roamcheck.checker.core.support.text import plural
 from roamcheck.checker.core.verdicts.exit_code import ExitCode, worst
@@ -23,13 +23,17 @@ from roamcheck.checker.sweeps.schema import JobRow, Row, fails_only_strict
 from roamcheck.checker.sweeps.store import SCOPES, Store
 from roamcheck.model.scenario.parser import parse_scenario
 
-from .hunts import NAMES, recorded_variant_file
+from .hunts import NAMES, example_network, recorded_variant_file
 
 COLUMNS = ("scope", "result", "states", "at rest", "seconds")
 LEGEND = (
     "A scope such as b3-s1-f2-e1 has every network of 3 brokers, 1 subscriber, 2 filters and 1"
     " event in play at a time, under any number of moves. concurrentK allows K moves between two"
     " moments of rest, and pendingK a move while fewer than K messages or detections are pending."
+)
+GRAPH_LEGEND = (
+    "A scope such as n3-concurrent2 has every graph of 3 nodes, under any number of moves, at most"
+    " 2 of them between two moments of rest."
 )
 HOLDS = "holds (bounded)"
 # Both in the order of a report, the worst first.
@@ -41,7 +45,15 @@ STATUSES = {
     "not run": "has not been checked in",
     "closed": HOLDS + " in",
 }
-VERDICTS = ("violated", "suspected", "undecided", HOLDS, "holds vacuously")
+VERDICTS = (
+    "violated",
+    "unreachable",
+    "suspected",
+    "undecided",
+    HOLDS,
+    "holds vacuously",
+    "reachable",
+)
 
 
 def summarize_scopes(store: Store, asked: Row) -> Row:
@@ -62,6 +74,10 @@ def summarize_scopes(store: Store, asked: Row) -> Row:
     summary = {"kind": SCOPES, "asked": asked, "scopes": scopes}
     result = [result_sentence(entry["label"], own) for entry, own in by_configuration(summary)]
     return summary | {"causes": causes, "errors": errors, "result": result}
+
+
+def legend(summary: Mapping[str, Any]) -> str:
+    return GRAPH_LEGEND if "nodes" in summary["asked"] else LEGEND
 
 
 def exit_code(summary: Row) -> ExitCode:
@@ -109,8 +125,8 @@ def scope_entry(number: int, configuration: Row, scope: str, stored: JobRow | No
 
 def verdict_text(prop: Row, is_trusted: bool) -> str:
     """Return one of VERDICTS. Of a job that ended in an error, only a violation is believed."""
-    if prop["verdict"] == "violated":
-        return "violated"
+    if prop["verdict"] in ("violated", "comes-about", "never"):
+        return display_status(prop["verdict"])
     if prop["verdict"] == "holds" and is_trusted:
         return "holds vacuously" if prop.get("vacuous") else HOLDS
     return "suspected" if "found_length" in prop else "undecided"
@@ -120,12 +136,14 @@ def verdict_text(prop: Row, is_trusted: bool) -> str:
 
 
 def file_stem(row: JobRow, name: str) -> str:
-    return safe_stem(f"{row['number']}.{row['protocol']}.{row['scenario']}.{name}")
+    return safe_stem(
+        f"{row['number']}.{row.get('network') or row['protocol']}.{row['scenario']}.{name}"
+    )
 
 
 def finding_files(row: JobRow) -> dict[str, str]:
     """Return a row's scenarios and traces by file name. A suspect or mutant has no trace."""
-    findings = record_of(row).get("findings", ())
+    findings = [each for each in record_of(row).get("findings", ()) if "toml" in each]
     files = {f"{file_stem(row, each['property'])}.toml": each["toml"] for each in findings}
     for entry in row["traces"]:
         if entry["trace"]:
@@ -156,26 +174,34 @@ def example(row: JobRow, finding: Row) -> Row:
     return {
         "cause": finding["cause_key"],
         "text": finding["cause"],
-        "readings": [f"{reading}={value}" for reading, value in finding["removed_by"].items()],
+        "readings": [f"{key}={value}" for key, value in finding.get("removed_by", {}).items()],
         "suspected": is_suspected,
-        "base_holds": finding["base"] == "holds",
-        "blame": BLAMES.get(finding["base"]),
+        "base_holds": finding.get("base") == "holds",
+        "blame": BLAMES.get(finding.get("base", "")),
         "scope": row["scenario"],
         "property": name,
         "properties": [name, *finding["also_violates"]],
         "conjunct": None if is_suspected else finding["breach"]["conjunct"],
-        "brokers": finding["brokers"],
         "moves": finding["moves"],
-        "steps": finding["length"] or finding["found_length"],
+        "steps": finding["length"] or finding.get("found_length", 0),
         "scenario": stem,
-        "description": describe_scenario(parse_scenario(finding["toml"], where=stem)),
-        "scenario_text": finding["toml"],
+        **example_start(row, finding, stem),
+        "scenario_text": finding.get("toml"),
         "trace": None if is_suspected else finding_files(row).get(f"{stem}.jsonl"),
     }
 
 
+def example_start(row: JobRow, finding: Row, stem: str) -> Row:
+    if "graph" in finding:
+        graph: JobRow = {"graph": json.dumps(finding["graph"]), "links": finding["links"]}
+        return example_network(row | graph) | {"network": row["network"], "params": row["params"]}
+    description = describe_scenario(parse_scenario(finding["toml"], where=stem))
+    return {"brokers": finding["brokers"], "description": description}
+
+
 def cause_extent(cause: Row) -> str:
-    size = ", ".join(plural(cause[f"{noun}s"], noun) for noun in ("broker", "move", "step"))
+    unit = "node" if "nodes" in cause else "broker"
+    size = ", ".join(plural(cause[f"{noun}s"], noun) for noun in (unit, "move", "step"))
     return f"{', '.join(cause['properties'])} in {', '.join(cause['scopes'])}. Shrunk to {size}."
 
 
@@ -199,7 +225,9 @@ def result_sentence(label: str, scopes: Sequence[Row]) -> str:
 
 
 def cells(scope: Row) -> list[str]:
-    counts = ("" if scope[key] is None else f"{scope[key]:,}" for key in ("states", "rest_states"))
+    counts = (
+        "" if scope.get(key) is None else f"{scope[key]:,}" for key in ("states", "rest_states")
+    )
     seconds = "" if scope["seconds"] is None else f"{scope['seconds']:,.1f}"
     status = scope["status"]
     if status in ("violated", "suspected") and not scope["closed"]:

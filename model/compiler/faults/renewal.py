@@ -11,6 +11,7 @@ be waiting for the next move. A timer or a failing dial may repeat until then.
 The renewal is an optional step that changes only the budget. So it makes no state less quiescent,
 and an execution may end without it. Every cycle with a move contains it, and it is *transient*:
 liveness is judged on the executions whose moves eventually stop, as with `at_most`.
+If timeouts count too, periodic timers need it for ever, so the moves are transient instead.
 """
 
 from __future__ import annotations
@@ -19,6 +20,7 @@ from collections.abc import Callable, Iterator
 from dataclasses import replace
 from typing import Any
 
+from roamcheck.model.compiler.bounds import OUTSIDE_CONSTRAINT, StateConstraints
 from roamcheck.model.compiler.budget import RENEW, depends_on_fairness
 from roamcheck.model.compiler.execution import Outcome
 from roamcheck.model.compiler.layout import BUDGET
@@ -46,7 +48,7 @@ from .common_clock import next_wait
 
 class Renewal(Fault):
     @staticmethod
-    def assumption(net: Network, learned: Learned) -> str:
+    def assumption(net: Network, learned: Learned) -> str | None:
         count = net.concurrent_moves
         if net.at_most == ALL:
             how_many = "any finite number" if depends_on_fairness(net) else "any number"
@@ -55,7 +57,20 @@ class Renewal(Fault):
             moves = f"at most {count} of the optional moves"
         has_timers = any(has_method(kind, "timeout") for _, kind in node_classes(net))
         timers = " (timers may be running)" if has_timers else ""
+        if has_timers and net.counts_timeouts:
+            timers = " (a timeout counts as a move)"
+            if not net.may:
+                moves = f"any number of timeouts, at most {count}"
+        elif not net.may:
+            return None
         return f"{moves} between two moments when nothing is pending{timers}"
+
+    def add_bounds(self, bounds: StateConstraints) -> None:
+        def is_covered(values: tuple[Any, ...]) -> Violation | None:
+            return OUTSIDE_CONSTRAINT if values[0].concurrent_moves < 0 else None
+
+        if self.net.counts_timeouts:  # without a name, since results state this bound anyway
+            bounds.predicates.append(Predicate((self.layout.slot[BUDGET],), is_covered))
 
     def renewed(self, budget: Any) -> Any:
         return replace(budget, concurrent_moves=self.net.concurrent_moves)
@@ -74,12 +89,13 @@ class Renewal(Fault):
         yield Step(
             RENEW,
             (),
-            StepKind.MAY,
+            # A cycle with a step of the kind MAY would not refute termination.
+            StepKind.LOSS if self.net.counts_timeouts else StepKind.MAY,
             act=renew,
             footprint=Footprint(reads=(budget,)),
             fairness_class=lambda _: (RENEW, (), None),
             constraints=(has_moved, *self.at_rest(factory)),
-            is_transient=True,
+            is_transient=not self.net.counts_timeouts,
         )
 
     def at_rest(self, factory: StepFactory) -> Iterator[StepConstraint]:

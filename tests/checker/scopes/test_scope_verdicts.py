@@ -9,7 +9,7 @@ import roamcheck
 from roamcheck import UsageError, variant
 from roamcheck.checker.hunts.scenarios.system import load_hunt
 from roamcheck.checker.pubsub.normal.form import Reduction
-from roamcheck.checker.scopes import ladder
+from roamcheck.checker.scopes import ladder, rungs
 from roamcheck.checker.scopes.scopes import Sizes
 from roamcheck.checker.scopes.search import Attempt
 from roamcheck.spec.algorithms import clients
@@ -278,7 +278,7 @@ def test_the_fixture_checks_scopes(roamcheck):
 
 def test_the_ladder_stays_within_the_sizes_of_its_hunt():
     def sizes(**keywords):
-        return {scope.sizes for scope in ladder.rungs_within(load_hunt(**keywords).hunt)}
+        return {scope.sizes for scope in rungs.rungs_within(load_hunt(**keywords).hunt)}
 
     assert {each.brokers for each in sizes(brokers="3-32")} == {3, 4}
     assert sizes(brokers="2-32", subscribers=2) == {Sizes(2, 2)}
@@ -288,7 +288,7 @@ def test_the_ladder_stays_within_the_sizes_of_its_hunt():
 
 @pytest.mark.integration
 def test_a_hunt_that_time_limits_lists_the_scopes_that_it_closed(monkeypatch):
-    monkeypatch.setattr(ladder, "RUNGS", ladder.RUNGS[:1])
+    monkeypatch.setattr(rungs, "RUNGS", rungs.RUNGS[:1])
     monkeypatch.setattr(ladder, "HEAD_START", 0)
     keywords = {"protocol": REPAIR, "brokers": "1-2", "kinds": ["subscribe", "unsubscribe"]}
     result = roamcheck.search(**keywords, seconds=3)

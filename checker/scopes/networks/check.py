@@ -1,0 +1,134 @@
+"""`check MODEL --nodes`: close each scope, and give each property one verdict."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Sequence
+from dataclasses import dataclass, replace
+from functools import partial
+from time import monotonic
+
+from roamcheck.checker.core.results.out_of_time import in_time
+from roamcheck.checker.core.results.result import PropertyResult, Result
+from roamcheck.checker.core.support.options import EngineOptions
+from roamcheck.checker.core.support.time_limit import TimeLimit
+from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
+from roamcheck.checker.core.verdicts.unreached import Unexercised
+from roamcheck.checker.core.verdicts.verdict import Holds, HoldsWithin, Progress, Unknown
+from roamcheck.checker.hunts.networks.findings import GraphFinding
+from roamcheck.checker.hunts.networks.search import GraphResult
+from roamcheck.checker.scopes.verdict import (
+    STORED_NAME,
+    ListsScopes,
+    ScopesStats,
+    open_verdict,
+    stats_of,
+)
+
+from .confirmation import GraphTrace
+from .findings import finding_of
+from .search import GraphScopeResult, GraphScopeSearch
+from .system import GraphScope, GraphScopesSystem
+
+
+@dataclass(frozen=True, repr=False, kw_only=True)
+class ResultOfGraphScopes(ListsScopes, GraphResult):
+    scopes: tuple[GraphScopeResult, ...]
+
+
+def check_graph_scopes(
+    system: GraphScopesSystem,
+    options: EngineOptions,
+    progress: Callable[[GraphScope, Progress], object] = lambda scope, progress: None,
+    on_finding: Callable[[GraphFinding], None] = lambda finding: None,
+    limit: TimeLimit | None = None,
+) -> ResultOfGraphScopes:
+    """As `check_scopes`, for a user's model."""
+    if options.seconds is not None:
+        unlimited = replace(options, seconds=None)
+        check = partial(check_graph_scopes, system, unlimited, progress, on_finding)
+        return in_time(limit or TimeLimit(options.seconds), check)
+    began = monotonic()
+    findings: list[GraphFinding] = []
+
+    def keep(name: str, found: GraphTrace) -> None:
+        findings.append(finding_of(system.hunt, search.scopes[-1].scope, name, found))
+        on_finding(findings[-1])
+
+    search = GraphScopeSearch(system.hunt, options, progress, keep)
+    is_interrupted = False
+    try:
+        for scope in system.scopes:
+            if not search.is_over:
+                search.close(scope)
+    except KeyboardInterrupt:
+        is_interrupted = True
+    results = search.results
+    stats = stats_of(system.scopes, search.scopes, is_interrupted, monotonic() - began)
+    stats = with_details(stats, results)
+    judged = [name for name in search.verdicts if name != NO_EXCEPTION]
+    names = dict.fromkeys((*system.property_names(), *judged, *search.traces))
+    audits = [each.audit for each in results if each.audit is not None]
+    warnings = *system.warnings, *search.warnings, *common_warnings(results, stats.complete)
+    unreached = results[-1].unreached if stats.complete else ()
+    result = ResultOfGraphScopes(
+        system.with_learned(results[-1].system.learned) if results else system,
+        STORED_NAME,
+        {name: overall(search, name, stats) for name in names},
+        stats=stats,
+        warnings=tuple(dict.fromkeys(warnings)),
+        disagreements=tuple(search.disagreements),
+        unreached=tuple(u for u in unreached if all(u in each.unreached for each in results)),
+        doubt=next((each.doubt for each in results if each.doubt), None),
+        audit=min(audits, key=lambda audit: audit.disagreement is None, default=None),
+        findings=tuple(sorted(findings, key=GraphFinding.priority)),
+        failing_runs={},
+        cut_short_runs=0,
+        shrunk_runs=len(findings),
+        scopes=tuple(search.scopes),
+    )
+    strict = result.strict() if options.strict else result
+    assert isinstance(strict, ResultOfGraphScopes)
+    return strict
+
+
+def with_details(stats: ScopesStats, results: Sequence[Result]) -> ScopesStats:
+    parts = [each.stats for each in results]
+    # Every search names `concurrent_moves`, and some also a constraint or a capacity.
+    bounds = max((each.bounds or "" for each in parts), key=len, default=stats.bounds)
+    diagnosis = next((each.diagnosis for each in parts if each.diagnosis), None)
+    notes = [*dict.fromkeys(note for each in parts for note in each.notes)]
+    if stats.complete:
+        notes.append(f"bounded by {bounds}: states beyond it were not explored")
+    return replace(
+        stats,
+        quiescent=sum(each.quiescent for each in parts),
+        reductions=tuple(dict.fromkeys(name for each in parts for name in each.reductions)),
+        collision_bound=min(1.0, sum(each.collision_bound for each in parts)),
+        bounds=bounds,
+        diagnosis=diagnosis,
+        notes=(*notes, *(diagnosis.lines() if diagnosis else ())),
+    )
+
+
+def overall(search: GraphScopeSearch, name: str, stats: ScopesStats) -> PropertyResult:
+    """A trace on one graph decides. Any other claim needs all, and is vacuous only if all are."""
+    if name in search.traces:
+        return search.traces[name].result[name]
+    verdicts = search.verdicts.get(name, [])
+    for each in verdicts:
+        if isinstance(each.verdict, Unknown):
+            return each
+    if stats.complete and verdicts:
+        best = min(verdicts, key=lambda each: (not each.undecided, each.reason is not None))
+        return replace(best, bounds=best.bounds and stats.bounds)
+    is_judged = any(isinstance(each.verdict, Holds | HoldsWithin) for each in verdicts)
+    return PropertyResult(open_verdict(stats, is_judged))
+
+
+def common_warnings(results: Sequence[Result], is_complete: bool) -> Iterator[str]:
+    """No link can go down in a graph without any, so such a warning must apply to all groups."""
+    for result in results:
+        for text in result.warnings:
+            is_common = is_complete and all(text in each.warnings for each in results)
+            if is_common or not isinstance(text, Unexercised):
+                yield text

@@ -1,0 +1,71 @@
+"""A failure in a scope, as a finding like those of a hunt."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from typing import Any
+
+from roamcheck.checker.core.networks.system import NetworkSystem
+from roamcheck.checker.core.support.text import plural
+from roamcheck.checker.hunts.interface import Failure, FindingFiles
+from roamcheck.checker.hunts.networks.findings import (
+    GraphFinding,
+    cause_of,
+    check_options,
+    moves_of,
+    setting_options,
+)
+from roamcheck.checker.hunts.networks.graph_use import built_links
+from roamcheck.checker.hunts.networks.hunt import GRAPH, NetworkHunt
+from roamcheck.checker.hunts.networks.hunter import generalized
+
+from .confirmation import GraphTrace
+from .groups import is_connected
+from .system import GraphScope
+
+
+@dataclass(frozen=True, eq=False, kw_only=True)
+class ScopeFinding(GraphFinding):
+    scope: GraphScope
+    exceeded: float | None  # the model's `at_most`, if the trace has more optional moves
+
+    def to_json(self, files: FindingFiles) -> dict[str, Any]:
+        return super().to_json(files) | {"links": built_links(self.result.system, self.graph)}
+
+    def source(self) -> str:
+        return f"the scope {self.scope.label()}"
+
+    def origin(self) -> str:
+        size = f"{plural(len(self.graph), 'node')} and {plural(self.moves, 'move')}"
+        text = f"{self.source()}: {size}"
+        if self.exceeded is not None:
+            text += f", beyond the model's at_most={self.exceeded}"
+        if not is_connected(self.graph):
+            text += "; to leave out graphs that are not connected, raise ValueError for them"
+        return text
+
+
+def finding_of(hunt: NetworkHunt, scope: GraphScope, name: str, found: GraphTrace) -> ScopeFinding:
+    trace = found.result.traces[name]
+    system = found.result.system
+    assert trace.violation is not None
+    assert isinstance(system, NetworkSystem)
+    failure = generalized(Failure(name, trace.violation))
+    moves = moves_of(trace)
+    options = check_options(hunt, found.graph, name, found.optional_moves)
+    if system.has_unbounded_moves:  # a check of that graph alone may pass
+        params = {key: text for key, text in system.params.items() if key != GRAPH}
+        sizes = "--nodes", str(scope.nodes), "--concurrent-moves", str(scope.overlap)
+        options = *sizes, *setting_options(hunt, params, name)
+    return ScopeFinding(
+        name=name,
+        failures=(failure,),
+        cause=cause_of(failure, moves),
+        result=found.result,
+        found_size=scope.nodes,
+        graph=found.graph,
+        moves=len(moves),
+        check_options=options,
+        scope=scope,
+        exceeded=found.at_most if found.optional_moves > found.at_most else None,
+    )

@@ -1,0 +1,129 @@
+"""List the graphs of a size, and find those that can share one search.
+
+If links come and go, each graph leads to the states of all others, so a search for each would
+repeat the same work. But the model's function may put its graph anywhere: in a move, in the closure
+of a property, or in a global. So graphs share a search only if their networks are seen to differ in
+nothing but nodes and links. To keep two apart is always right, and only costs time.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Hashable, Iterable, Iterator
+from contextlib import suppress
+from dataclasses import dataclass, field, fields, is_dataclass
+from itertools import combinations
+from types import FunctionType
+from typing import Any
+
+import networkx as nx
+
+from roamcheck.checker.core.support.interrupts import check_interrupt
+from roamcheck.checker.hunts.networks.graphs import editable, node_names
+from roamcheck.checker.hunts.networks.hunt import NetworkHunt, link_list
+from roamcheck.checker.hunts.networks.runs import Graph
+from roamcheck.model.compiler.network_layout import both_directions
+from roamcheck.model.compiler.validation import validate_keywords
+from roamcheck.model.network import Network, Walk, kind_of
+from roamcheck.nodes.errors import ModelError, RoamcheckError, UsageError
+from roamcheck.nodes.guards.shared_state import SharedState
+from roamcheck.nodes.values.identity import SCALARS
+
+MAX_DEPTH = 8  # of the values that are compared by content; a closure may contain itself
+
+
+def is_connected(graph: Graph) -> bool:
+    return bool(nx.is_connected(editable(graph)))
+
+
+def every_graph(size: int) -> list[Graph]:
+    """Return them in the order in which a reader would prefer them: connected, with few links.
+
+    Models give roles by name, as in `min(graph)`, so no renaming of a graph is left out.
+    """
+    names = node_names(size)
+    pairs = [*combinations(names, 2)]
+    graphs = (
+        {u: [v for v in names if (u, v) in links or (v, u) in links] for u in names}
+        for count in range(len(pairs) + 1)
+        for links in combinations(pairs, count)
+    )
+    return sorted(graphs, key=lambda graph: not is_connected(graph))
+
+
+def on_graph(error: RoamcheckError, graph: Graph) -> ModelError:
+    return ModelError(f"with {len(graph)} nodes (links: {link_list(graph)}): {error}")
+
+
+def is_refusal(error: RoamcheckError) -> bool:
+    """A function leaves a graph out on purpose by these. A KeyError is more likely its bug."""
+    return isinstance(error.__cause__ or error, ValueError | AssertionError | RoamcheckError)
+
+
+@dataclass
+class Grouping:
+    hunt: NetworkHunt
+    refusals: list[RoamcheckError] = field(default_factory=list)
+
+    def accepted(self, graphs: Iterable[Graph]) -> Iterator[tuple[Graph, Network]]:
+        """Yield those for which the function builds a network. Raises ModelError."""
+        for graph in graphs:
+            check_interrupt()
+            try:
+                network = self.hunt.system(graph).network
+            except (ModelError, UsageError) as error:
+                if not is_refusal(error):
+                    advice = "to leave out such a graph, raise ValueError"
+                    raise ModelError(f"{on_graph(error, graph)}; {advice}") from error
+                self.refusals.append(error)
+            else:
+                validate_keywords(network)
+                yield graph, network
+
+    def groups(self, graphs: Iterable[Graph]) -> list[list[Graph]]:
+        built = []  # all stay alive, since their keys have addresses
+        outside: SharedState | None = None
+        changes_globals = False
+        for graph, network in self.accepted(graphs):
+            built.append((graph, network))
+            outside = outside or SharedState([self.hunt.factory.function], (), None, ())
+            changes_globals = changes_globals or bool(outside.first_change(outside.scan.watches))
+        groups: dict[Hashable, list[Graph]] = {}
+        for number, (graph, network) in enumerate(built):
+            # The slots of TCP and of synchronous links depend on the links at the start.
+            is_alone = changes_globals or network.transport == "tcp" or network.synchronous
+            groups.setdefault(number if is_alone else group_key(network), []).append(graph)
+        return [*groups.values()]
+
+
+def group_key(network: Network) -> Hashable:
+    others = [getattr(network, f.name) for f in fields(Network) if f.name not in ("nodes", "links")]
+    kinds = [[(n, kind_of(node)) for n, node in each.items()] for each in network.initial_nodes()]
+    walks = (move for move in network.all_moves() if isinstance(move, Walk))
+    opened = [(walk.who, walk.joins) for walk in walks if walk.joins]
+    with suppress(TypeError, ValueError):  # the compiler words what is wrong with the links
+        return content([others, kinds]), both_directions([*network.initial_links(), *opened])
+    return id(network)
+
+
+def content(value: Any, depth: int = MAX_DEPTH) -> Hashable:
+    """Return a key that only values with the same behaviour share. A user's `==` may say less."""
+    kind = type(value)
+    if kind in SCALARS:
+        return kind, repr(value)
+    parts: Iterable[object]
+    if not depth:
+        return id(value)
+    if kind is FunctionType:
+        cells = [cell.cell_contents for cell in value.__closure__ or ()]
+        code = value.__code__, id(value.__globals__), value.__name__
+        parts = *code, value.__defaults__, value.__kwdefaults__, *cells
+    elif kind is dict:
+        parts = *value, *value.values()
+    elif kind in (list, set, frozenset) or isinstance(value, tuple):
+        parts = value
+    elif is_dataclass(kind) and not isinstance(value, Iterable):
+        parts = [getattr(value, each.name, None) for each in fields(value)]
+    else:
+        return id(value)
+    attributes = getattr(value, "__dict__", None)
+    return kind, *(content(part, depth - 1) for part in (*parts, attributes))

@@ -1,0 +1,104 @@
+"""The ladder of scopes in a hunt of a user's model.
+
+A hunt promises a connected graph, and keeps the model's bounds on moves. So its scopes start
+connected, and a failure that needs more moves than `at_most` is only warned of.
+"""
+
+from __future__ import annotations
+
+import shlex
+from collections.abc import Generator
+from contextlib import suppress
+from dataclasses import fields
+from functools import partial
+from typing import Any
+
+from roamcheck.checker.core.support.interrupts import check_interrupt
+from roamcheck.checker.core.support.options import EngineOptions
+from roamcheck.checker.core.support.time_limit import TimeLimit, TimeLimitReached
+from roamcheck.checker.core.verdicts.unreached import Caveat
+from roamcheck.checker.core.verdicts.verdict import Progress
+from roamcheck.checker.hunts.networks.search import GraphResult, GraphSearch
+from roamcheck.checker.hunts.networks.system import GraphSystem
+from roamcheck.checker.scopes.ladder import Ladder
+from roamcheck.nodes.errors import ModelError, UsageError
+
+from .check import ResultOfGraphScopes
+from .confirmation import GraphTrace
+from .findings import finding_of
+from .search import GraphScopeSearch
+from .system import GraphScope
+
+# Nodes and concurrent moves, the cheapest first.
+RUNGS = ((2, 1), (3, 1), (2, 2), (3, 2), (4, 1), (3, 3), (4, 2), (5, 1))
+
+
+def run_graph_hunt(system: GraphSystem, **options: Any) -> GraphResult:
+    """Hunt, with a ladder if only `seconds` limits it. `options` are those of `GraphSearch`."""
+    search = GraphSearch(system, **options)
+    scopes = [
+        GraphScope(nodes, overlap, starts_connected=True)
+        for nodes, overlap in RUNGS
+        if nodes in system.hunt.nodes and overlap <= system.network.concurrent_moves
+    ]
+    if search.max_runs is not None or search.obstacle or system.hunt.topology or not scopes:
+        return search.run()
+    ladder = GraphLadder(search, scopes)
+    result = search.run(between_batches=ladder.take_turn)
+    parts = {field.name: getattr(result, field.name) for field in fields(result)}
+    parts["warnings"] = *result.warnings, *ladder.warnings
+    parts["notes"] = *result.notes, *ladder.notes
+    parts["disagreements"] = *result.disagreements, *ladder.scope_search.disagreements
+    searched = (each for each in ladder.scope_search.scopes if each.states)
+    return ResultOfGraphScopes(**parts, scopes=tuple(searched))
+
+
+class GraphLadder(Ladder):
+    """An ordinary check cannot pause, so each turn is a whole scope, with a limit of its own."""
+
+    def __init__(self, search: GraphSearch, scopes: list[GraphScope]) -> None:
+        super().__init__(search)
+        self.scopes = scopes
+        self.hunt = search.system.hunt
+        self.warnings: list[str] = []
+        self.notes: list[str] = []
+        self.scope_search = GraphScopeSearch(
+            self.hunt, EngineOptions(audit=0), self.observe, self.keep, diagnoses=False
+        )
+        self.scope_search.settled.update(search.goals)
+
+    def observe(self, scope: GraphScope, progress: Progress) -> None:
+        check_interrupt()  # which the hunt defers
+        self.search.show_progress(f"closing {scope.label()}")
+
+    def keep(self, name: str, found: GraphTrace) -> None:
+        finding = finding_of(self.hunt, self.scope_search.scopes[-1].scope, name, found)
+        if finding.exceeded is None:
+            self.search.keep(finding)
+            self.scope_search.is_over = self.search.is_over()
+            return
+        self.warnings.append(
+            Caveat(
+                f"{name} fails after {found.optional_moves} moves, beyond the model's"
+                f" at_most={finding.exceeded}; see {shlex.join(finding.check_command())}"
+            )
+        )
+
+    def climb(self) -> Generator[None, None, None]:
+        search = self.scope_search
+        open_sizes = set()
+        for scope in self.scopes:
+            if search.is_over or scope.nodes in open_sizes:
+                continue
+            # A number that nobody has marked keeps a scope open, and the next may have the bug.
+            limit = TimeLimit(self.seconds_left / 2)
+            try:
+                with suppress(TimeLimitReached):
+                    limit.run(partial(search.close, scope))
+            except (ModelError, UsageError) as error:  # it may be due to the moves beyond `at_most`
+                self.notes.append(f"the scopes from {scope.label()} on are left out: {error}")
+                return
+            if limit.has_stopped:
+                search.scopes[-1].why_open = "its share of the hunt's time ran out"
+                open_sizes.add(scope.nodes)
+            yield

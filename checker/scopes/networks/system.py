@@ -1,0 +1,132 @@
+"""`GraphScope`, and the `System` that stands for the scopes of one check of a user's model."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass, fields
+from typing import Any, NoReturn
+
+from roamcheck.checker.core.networks.system import NetworkSystem
+from roamcheck.checker.core.support.options import as_sizes
+from roamcheck.checker.core.support.text import plural
+from roamcheck.checker.hunts.networks.graph_use import graph_warnings, ignores
+from roamcheck.checker.hunts.networks.graphs import node_names
+from roamcheck.checker.hunts.networks.hunt import GRAPH, NetworkHunt
+from roamcheck.checker.hunts.networks.system import (
+    GraphSystem,
+    hunt_of,
+    require_properties,
+    with_size,
+)
+from roamcheck.checker.hunts.sizes import counted
+from roamcheck.checker.scopes.verdict import DEFAULT_CONCURRENT_MOVES, STORED_NAME, require_overlap
+from roamcheck.model.network import ALL
+from roamcheck.model.scoped import scoped
+from roamcheck.nodes.errors import ModelError, UsageError
+from roamcheck.nodes.records import record
+
+from .groups import Grouping, every_graph
+
+MAX_NODES = 5  # which have 1,024 graphs; six have 32,768
+
+
+@dataclass(frozen=True, slots=True)
+class GraphScope:
+    nodes: int
+    overlap: int  # the moves between two moments of rest
+    starts_connected: bool = False
+
+    def bound(self) -> str:
+        return plural(self.overlap, "concurrent move")
+
+    def __str__(self) -> str:
+        start = ", connected at first" if self.starts_connected else ""
+        return f"{plural(self.nodes, 'node')}{start}; {self.bound()}"
+
+    def label(self) -> str:
+        return f"n{self.nodes}-concurrent{self.overlap}"
+
+    def to_json(self) -> dict[str, Any]:
+        return {"nodes": self.nodes, "concurrent_moves": self.overlap}
+
+
+@record(frozen=True, repr=False, kw_only=True)
+class GraphScopesSystem(GraphSystem):
+    """`network` is that of one of the largest graphs, as a scope searches it."""
+
+    scopes: tuple[GraphScope, ...]
+    lifted: float  # the model's own `at_most`
+
+    def bounds(self) -> str:
+        text = f"every graph of {counted(self.hunt.nodes, 'node')}"
+        if self.lifted == ALL:
+            return text
+        return f"{text}; the model's at_most={self.lifted} is lifted"
+
+    def settings(self) -> dict[str, Any]:
+        bounds = {
+            "scopes": [scope.to_json() for scope in self.scopes],
+            "lifted_at_most": None if self.lifted == ALL else self.lifted,
+        }
+        return NetworkSystem.settings(self) | {STORED_NAME: bounds}
+
+    def builder(self) -> NoReturn:
+        raise UsageError("a check with nodes has no single model; set the graph instead")
+
+
+def load_graph_scopes(
+    target: Any,
+    *,
+    nodes: object,
+    concurrent_moves: int | None = None,
+    properties: Sequence[str] = (),
+    **options: Any,
+) -> GraphScopesSystem:
+    """`options` are those of `hunt_of`. Raises UsageError and ModelError."""
+    sizes = as_sizes("--nodes", nodes)
+    if not sizes or sizes.step != 1 or sizes[0] < 1 or sizes[-1] > MAX_NODES:
+        raise UsageError(f"--nodes: a check takes 1-{MAX_NODES}; `hunt` samples larger graphs")
+    require_overlap("concurrent_moves", concurrent_moves)
+    hunt = hunt_of(target, sizes, properties, "--nodes", **options)
+    *_, sample = (first_system(hunt, size) for size in sizes)
+    sample.refuse_opaque_nodes("check --nodes", "use `hunt`")
+    require_properties(sample)
+    builder = sample.builder()
+    builder.with_model(lambda _: None)  # which reports what is wrong with the model
+    if ignores(hunt, sample, lambda stand_in: stand_in):
+        raise UsageError(
+            f"{hunt.factory.name} ignores its `{GRAPH}`, so --nodes would have no effect; build the"
+            " nodes and links from that parameter"
+        )
+    own = sample.network.concurrent_moves
+    overlap = concurrent_moves or (DEFAULT_CONCURRENT_MOVES if own == ALL else int(own))
+    parts = {field.name: getattr(sample, field.name) for field in fields(sample)}
+    parts["params"] = {name: text for name, text in sample.params.items() if name != GRAPH}
+    parts["network"] = scoped([sample.network], overlap)
+    return GraphScopesSystem(
+        **parts,
+        hunt=hunt,
+        libraries=builder.library_hashes(),
+        warnings=tuple(scope_warnings(hunt, sample)),
+        scopes=tuple(GraphScope(size, overlap) for size in sizes),
+        lifted=sample.network.at_most if sample.network.may else ALL,
+    )
+
+
+def first_system(hunt: NetworkHunt, size: int) -> NetworkSystem:
+    """Raises the function's own error if it takes no graph of that size."""
+    grouping = Grouping(hunt)
+    graphs = every_graph(size)
+    for graph, _ in grouping.accepted(graphs):
+        return hunt.system(graph)
+    error = grouping.refusals[0]
+    raise with_size(error, graphs[0]) if isinstance(error, ModelError) else error
+
+
+def scope_warnings(hunt: NetworkHunt, largest: NetworkSystem) -> Iterator[str]:
+    yield from graph_warnings(hunt, largest)
+    names = node_names(hunt.nodes[-1])
+    if ignores(hunt, largest, lambda near: dict.fromkeys(names, near)):
+        yield "the function reads no neighbours, so all graphs of a size give the same network"
+    if largest.network.symmetric:
+        yield "symmetry reduction was not applied: most graphs tell the nodes apart"

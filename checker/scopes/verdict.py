@@ -1,0 +1,141 @@
+"""What both kinds of scope report: which are closed, their counts, and what an open one shows."""
+
+from __future__ import annotations
+
+from abc import ABC, abstractmethod
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any, Generic, Protocol, TypeVar
+
+from roamcheck.checker.core.support.options import require_integer
+from roamcheck.checker.core.support.text import plural
+from roamcheck.checker.core.verdicts.stats import Stats
+from roamcheck.checker.core.verdicts.verdict import HoldsWithin, Unknown, Verdict
+from roamcheck.checker.hunts.result import SeedResult
+from roamcheck.nodes.errors import UsageError
+
+STORED_NAME = "closure"  # what released JSON, digests and saved findings call a check of scopes
+DEFAULT_CONCURRENT_MOVES = 2
+MAX_OVERLAP = 16
+
+
+def require_overlap(name: str, overlap: int | None) -> None:
+    require_integer(name, overlap, 1)
+    if overlap is not None and overlap > MAX_OVERLAP:
+        raise UsageError(f"{name} must be at most {MAX_OVERLAP}, got {overlap}")
+
+
+class AnyScope(Protocol):
+    def bound(self) -> str: ...
+
+    def label(self) -> str: ...
+
+    def to_json(self) -> dict[str, Any]: ...
+
+
+S = TypeVar("S", bound=AnyScope)
+
+
+@dataclass
+class SearchedScope(ABC, Generic[S]):
+    scope: S
+    why_open: str | None = "the search was interrupted"  # None: the scope is closed
+    states: int = 0
+    transitions: int = 0
+    depth: int = 0
+    seconds: float = 0.0
+
+    @property
+    def is_closed(self) -> bool:
+        return self.why_open is None
+
+    @abstractmethod
+    def counts(self) -> str: ...
+
+    @abstractmethod
+    def remarks(self) -> Iterator[str]: ...
+
+    def lines(self) -> Iterator[str]:
+        yield f"{'closed' if self.is_closed else 'not closed'}: {self.scope}"
+        yield f"  {self.counts()}; {self.seconds:.1f} s"
+        yield from (f"  {text}" for text in self.remarks())
+        if not self.is_closed:
+            yield f"  {self.why_open}"
+
+    def to_json(self) -> dict[str, Any]:
+        return self.scope.to_json() | {
+            "closed": self.is_closed,
+            "why_open": self.why_open,
+            "states": self.states,
+            "transitions": self.transitions,
+            "seconds": round(self.seconds, 3),
+        }
+
+
+@dataclass(frozen=True)
+class ScopesStats(Stats):
+    closed_scopes: int = 0
+    scopes: int = 0
+    has_tested_reductions: bool = False
+
+    def coverage(self) -> str:
+        total = "" if self.complete else f"{self.closed_scopes} of "
+        return f"{total}{plural(self.scopes, 'scope')} closed, {plural(self.states, 'state')}"
+
+    def extent(self) -> str:
+        return self.coverage()
+
+    def summary(self) -> list[str]:
+        lines = [f"{self.extent()}, {plural(self.transitions, 'transition')}; {self.seconds:.2f} s"]
+        if self.reductions:
+            tested = ", each tested on every handler call" if self.has_tested_reductions else ""
+            lines.append(f"reductions{tested}: {', '.join(self.reductions)}")
+        if self.collision_bound:
+            lines.append(f"fingerprints collide with probability < {self.collision_bound:.0e}")
+        return [*lines, *self.notes]
+
+
+def stats_of(
+    asked: Sequence[AnyScope],
+    searched: Sequence[SearchedScope[Any]],
+    is_interrupted: bool,
+    seconds: float,
+) -> ScopesStats:
+    closed = sum(scope.is_closed for scope in searched)
+    return ScopesStats(
+        states=sum(scope.states for scope in searched),
+        transitions=sum(scope.transitions for scope in searched),
+        depth=max((scope.depth for scope in searched), default=0),
+        complete=closed == len(asked),
+        interrupted=is_interrupted,
+        seconds=seconds,
+        bounds=" and ".join(dict.fromkeys(scope.bound() for scope in asked)),
+        closed_scopes=closed,
+        scopes=len(asked),
+    )
+
+
+def open_verdict(stats: ScopesStats, is_judged: bool) -> Verdict:
+    """Return the verdict on a property without a failure, if some scope is not closed."""
+    if is_judged:
+        return HoldsWithin(f"not violated in {stats.states:,} states")
+    return Unknown("not every scope is closed")
+
+
+@dataclass(frozen=True, repr=False, kw_only=True)
+class ListsScopes(SeedResult[Any]):
+    """The result of a check of scopes, or of a hunt with its ladder."""
+
+    scopes: tuple[SearchedScope[Any], ...]
+    unfired: tuple[str, ...] = ()  # the kinds of move that no closed scope of brokers has
+
+    def footer(self) -> list[str]:
+        lines = [line for scope in self.scopes for line in scope.lines()]
+        if self.unfired:
+            lines.append(f"moves that never fired: {', '.join(self.unfired)}")
+        return [*lines, *super().footer()]
+
+    def outcome_json(self, paths: Mapping[str, Path] | None = None) -> dict[str, Any]:
+        scopes = [scope.to_json() for scope in self.scopes]
+        return super().outcome_json(paths) | {"scopes": scopes, "unfired_moves": [*self.unfired]}

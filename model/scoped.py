@@ -1,0 +1,37 @@
+"""`ScopedNetwork`: what a check of every graph of one size makes of a user's networks."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass, fields
+from typing import Any
+
+from .network import ALL, Network
+
+
+@dataclass(frozen=True)
+class ScopedNetwork(Network):
+    """It starts on several graphs, and its untimed timeouts count against `concurrent_moves`."""
+
+    is_scoped = True
+
+    starting_links: Sequence[Sequence[tuple[str, str]]] = ()  # for each entry of `nodes`
+    rare_timers: frozenset[str] = frozenset()  # these fire only finitely often
+    has_fair_timers: bool = True  # otherwise no timer need ever fire
+
+    def links_of_start(self, index: int) -> Sequence[tuple[str, str]]:
+        return self.starting_links[index]
+
+
+def scoped(networks: Sequence[Network], concurrent_moves: int) -> ScopedNetwork:
+    """Unite networks that differ only in their nodes and links, and have the same slots."""
+    keywords: dict[str, Any] = {f.name: getattr(networks[0], f.name) for f in fields(Network)}
+    starts = [(nodes, each.initial_links()) for each in networks for nodes in each.initial_nodes()]
+    keywords |= {
+        "nodes": [nodes for nodes, _ in starts],
+        "starting_links": [links for _, links in starts],
+        "at_most": ALL,
+        "concurrent_moves": concurrent_moves,
+        "symmetric": (),  # most graphs tell the nodes apart
+    }
+    return ScopedNetwork(**keywords)

@@ -1,0 +1,88 @@
+"""Small models of a graph, for the scopes of a user's own protocol."""
+
+from roamcheck import Inject, LinkDown, LinkUp, Network, Node
+
+GIVEN = {}
+
+
+class Peer(Node):
+    def __init__(self, near):
+        self.near = tuple(near)
+        self.count = 0
+
+    def receive(self, sender, message):
+        self.count = min(self.count + 1, 3)
+
+
+def low(net):
+    return all(peer.count < 3 for peer in net.nodes.values())
+
+
+def has_neighbours(net):
+    return all(peer.near for peer in net.nodes.values())
+
+
+def peers(graph, **keywords):
+    return Network({name: Peer(near) for name, near in graph.items()}, graph, **keywords)
+
+
+def pokes(graph):
+    return peers(graph, may=[Inject("n00", "poke")], at_most=2, always=[low])
+
+
+def sociable(graph, refusal=None):
+    if refusal and not all(graph.values()):
+        raise {"value": ValueError, "key": KeyError}[refusal]("a node is alone")
+    return peers(graph, always=[has_neighbours])
+
+
+def roaming(graph, place):
+    """It fails only on the graph without links, which it keeps in some `place`."""
+    is_linked = bool(graph["n00"])
+    if place == "global":
+        GIVEN.update(graph)
+    always = {
+        "nodes": has_neighbours,
+        "closure": lambda net: low(net) and is_linked,
+        "default": lambda net, is_linked=is_linked: low(net) and is_linked,
+        "global": lambda net: low(net) and bool(GIVEN["n00"]),
+    }.get(place, low)
+    moves = [Inject("n00", "poke")] * 3 if place == "moves" and not is_linked else []
+    return peers(graph, moves=moves, may=[LinkUp, LinkDown], always=[always])
+
+
+class Beacon(Node):
+    """n00 says hello periodically, and the others forget it unless they keep hearing that."""
+
+    def __init__(self, near, flaw):
+        self.near = tuple(near)
+        self.flaw = flaw
+        self.has_heard = self.name == "n00" or not near
+
+    def start(self):
+        if self.name == "n00":
+            self.set_timer("hello", 1)
+
+    def timeout(self, name):
+        if name == "expiry":
+            self.has_heard = False
+            return
+        self.set_timer("hello", 1)
+        if self.flaw != "mute":
+            self.broadcast(self.near, "hello")
+
+    def receive(self, sender, message):
+        self.has_heard = "deaf" not in self.flaw
+        if "expires" in self.flaw:
+            self.set_timer("expiry", 5)
+        if self.flaw == "echoes":
+            self.send(sender, message)
+
+
+def heard(net):
+    return all(node.has_heard for node in net.nodes.values())
+
+
+def beacons(graph, flaw="", kind="eventually_always", **keywords):
+    nodes = {name: Beacon(near, flaw) for name, near in graph.items()}
+    return Network(nodes, graph, **({kind: [heard]} if kind else {}), **keywords)

@@ -1,0 +1,154 @@
+"""`check MODEL --nodes`: every graph of a size, under any number of moves."""
+
+import json
+from pathlib import Path
+
+import pytest
+
+from roamcheck import Network, Program, check, hunt, replay, search
+from roamcheck.checker.scopes import ladder
+from roamcheck.checker.scopes.networks import rungs
+from roamcheck.checker.scopes.networks.groups import Grouping, every_graph
+from roamcheck.checker.scopes.networks.system import load_graph_scopes
+from roamcheck.nodes.errors import ModelError, UsageError
+from support.commands import roamcheck as command
+
+MODELS = Path(__file__).with_name("graph_models.py")
+
+
+def checked(name, nodes=2, **params):
+    return check(f"{MODELS}:{name}", nodes=nodes, concurrent_moves=1, params=params)
+
+
+def test_every_labelled_graph_is_listed():
+    assert len({json.dumps(graph) for graph in every_graph(4)}) == 64
+
+
+def test_a_trace_replays_although_at_most_was_lifted(tmp_path):
+    result = checked("pokes")
+    assert "at_most=2 is lifted" in str(result)
+    result["low"].trace.save(tmp_path / "low.jsonl")
+    trace = replay(tmp_path / "low.jsonl", str(MODELS))
+    assert [step.action for step in trace.steps] == ["tell"] * 3
+    assert not trace.warnings
+
+
+@pytest.mark.parametrize("place", ["nodes", "closure", "default", "global", "moves"])
+def test_a_failure_is_found_wherever_the_function_keeps_its_graph(place):
+    (finding,) = checked("roaming", place=place).findings
+    assert finding.graph == {"n00": [], "n01": []}
+
+
+def test_networks_that_differ_only_in_nodes_and_links_share_a_search():
+    system = load_graph_scopes(f"{MODELS}:roaming", nodes=3, params={"place": "nodes"})
+    assert Grouping(system.hunt).groups(every_graph(3)) == [every_graph(3)]
+
+
+def test_refused_graphs_are_counted():
+    result = checked("sociable", nodes=3, refusal="value")
+    assert result.passes_strict
+    assert "refuses 4 other graphs: a node is alone" in str(result)
+
+
+@pytest.mark.parametrize(("nodes", "refusal"), [(1, "value"), (2, "key")])
+def test_a_size_without_graphs_or_a_bug_of_the_function_is_an_error(nodes, refusal):
+    with pytest.raises(ModelError, match="a node is alone"):
+        checked("sociable", nodes, refusal=refusal)
+
+
+def test_a_function_that_ignores_its_graph_is_refused():
+    network = load_graph_scopes(f"{MODELS}:pokes", nodes=2).network
+    with pytest.raises(UsageError, match="ignores its `graph`"):
+        check(lambda graph: network, nodes=2)
+
+
+def test_programs_are_refused():
+    class Idle(Program):
+        async def main(self):
+            pass
+
+    with pytest.raises(UsageError, match="cannot take a Program"):
+        check(lambda graph: Network({name: Idle() for name in graph}, transport="tcp"), nodes=2)
+
+
+@pytest.mark.parametrize(
+    ("params", "status", "reason"),
+    [
+        ({}, "holds", ""),
+        ({"flaw": "deaf"}, "violated", ""),
+        ({"flaw": "expires"}, "unknown", "'expiry' keeps expiring"),
+        ({"flaw": "expires", "latency": 1}, "holds", ""),
+        ({"flaw": "expires, deaf"}, "violated", ""),
+        ({"flaw": "echoes"}, "unknown", "never come to rest"),
+        ({"flaw": "mute", "kind": "when_quiescent"}, "violated", ""),
+        ({"kind": "", "terminates": True}, "violated", ""),
+        ({"kind": "sometimes"}, "comes-about", ""),
+    ],
+)
+def test_timers_stay_fair_although_they_count_as_moves(params, status, reason):
+    (prop,) = checked("beacons", **params).properties.values()
+    assert prop.status == status
+    assert reason in (prop.reason or "")
+
+
+def test_safety_is_doubtful_in_a_network_that_never_rests():
+    assert checked("beacons", kind="").passes_strict
+    result = checked("beacons", kind="", flaw="echoes")
+    assert result.ok
+    assert not result.passes_strict
+
+
+def test_a_limit_or_an_interrupt_proves_nothing():
+    def interrupt(progress):
+        raise KeyboardInterrupt
+
+    assert check(f"{MODELS}:pokes", nodes=2, max_states=2).exit_code == 3
+    result = check(f"{MODELS}:pokes", nodes=2, progress=interrupt)
+    assert result.stats.interrupted
+    assert result["low"].undecided
+
+
+def test_the_fixture_checks_scopes(roamcheck):
+    roamcheck("graph_models.py:pokes", nodes=2, concurrent_moves=1).violated("low", within=3)
+    roamcheck("graph_models.py:beacons", nodes=2, concurrent_moves=1).holds()
+
+
+@pytest.mark.integration
+def test_a_sweep_reports_each_scope(tmp_path):
+    model = f"{MODELS}:sociable"
+    out, page = tmp_path / "out", tmp_path / "page.html"
+    bounds = "--nodes", "2", "--concurrent-moves", "1", "--set", "refusal=None,value"
+    swept = command("sweep", model, *bounds, "--master", "none", "--out", out, "--json", "-")
+    assert [row["status"] for row in json.loads(swept.stdout)["scopes"]] == ["violated", "closed"]
+    assert "roamcheck replay" in command("report", out, "--html", page, "--model", model).stdout
+    assert "Links at the start: none" in page.read_text()
+
+
+@pytest.fixture
+def one_rung(monkeypatch):
+    """End the hunt once its ladder has had a turn, whatever the clock says."""
+    monkeypatch.setattr(ladder, "HEAD_START", 0)
+
+    def advance(self):
+        ladder.Ladder.advance(self)
+        self.search.max_runs = self.search.runs
+
+    monkeypatch.setattr(rungs.GraphLadder, "advance", advance)
+
+
+@pytest.mark.usefixtures("one_rung")
+def test_the_scopes_of_a_hunt_start_connected():
+    result = hunt(f"{MODELS}:sociable", nodes=2, seconds=600, strategy="random")
+    assert result.passes_strict
+    assert [(each.graphs, each.is_closed) for each in result.scopes] == [(1, True)]
+
+
+@pytest.mark.usefixtures("one_rung")
+def test_a_hunt_only_warns_of_a_failure_beyond_at_most():
+    result = hunt(f"{MODELS}:pokes", nodes=2, seconds=600, strategy="random")
+    assert result.ok
+    assert "beyond the model's at_most=2" in result.warnings[-1]
+
+
+def test_search_has_no_ladder():
+    assert not hasattr(search(f"{MODELS}:pokes", nodes=2, seconds=0.01), "scopes")

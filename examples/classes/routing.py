@@ -7,7 +7,7 @@ distances. The routers behind it may need the others later, when a second link c
 With `--set thrifty=false`, it passes on every new advert.
 """
 
-from roamcheck import LinkDown, LinkUp, Network, Node
+from roamcheck import LinkDown, LinkUp, Network, Node, counter
 
 LINE = {"n00": ["n01"], "n01": ["n00", "n02"], "n02": ["n01"]}
 
@@ -16,7 +16,7 @@ class Router(Node):
     def __init__(self, graph, thrifty):
         self.thrifty = thrifty
         # Each router's latest (version, neighbours). At first, all maps are right.
-        self.adverts = {origin: (0, tuple(neighbours)) for origin, neighbours in graph.items()}
+        self.adverts = {name: (counter(0, of=name), tuple(near)) for name, near in graph.items()}
 
     def neighbours(self, origin):
         return self.adverts[origin][1]

@@ -29,7 +29,7 @@ from roamcheck.checker.hunts.networks.hunt import NetworkHunt
 from roamcheck.checker.hunts.networks.runs import Graph
 from roamcheck.checker.scopes.verdict import SearchedScope
 from roamcheck.model.compiler.predicates.properties import declared_properties
-from roamcheck.model.network import PROPERTY_LISTS, TERMINATES
+from roamcheck.model.network import PROPERTY_LISTS, TERMINATES, Network
 from roamcheck.model.scoped import scoped
 from roamcheck.nodes.errors import ModelError, ReplayMismatch
 
@@ -133,7 +133,15 @@ class GraphScopeSearch:
         """The function is called anew, since it may keep its graph in a global."""
         systems = [*map(self.hunt.system, graphs)]
         overlap = self.scopes[-1].scope.overlap
-        return replace(systems[0], network=scoped([each.network for each in systems], overlap))
+
+        def remake() -> Network:
+            return scoped([s.remake() if s.remake else s.network for s in systems], overlap)
+
+        return replace(
+            systems[0],
+            network=scoped([each.network for each in systems], overlap),
+            remake=remake if any(each.remake for each in systems) else None,
+        )
 
     def check(
         self, graphs: Sequence[Graph], system: NetworkSystem, options: EngineOptions

@@ -139,7 +139,8 @@ def check_system(
         check.progress = check.procedure.diagnosing(progress)
     with output_shown() if options.debug else nullcontext():
         result = check.procedure.run()
-    if diagnoses and not result.stats.complete:
+    is_explained = check.counters is not None and check.counters.refusal is not None
+    if diagnoses and not result.stats.complete and not is_explained:
         result = diagnostician(builder, options).explained(result)
     for meaning in builder.review().other_meanings():
         result = compared(result, meaning, engine, options)

@@ -1,7 +1,7 @@
 """Search the twin again and again, until its resolution suffices.
 
 Two things raise it. An operation asks for more, which voids the search at once. Or real numbers
-cannot follow a path; what the search has proved then stays true, and only the rest is repeated.
+cannot follow a path; what the search has proved of other properties then stays true.
 If no resolution would do, ints are searched for a while, which can still find a violation.
 """
 
@@ -27,6 +27,7 @@ from roamcheck.checker.core.verdicts.verdict import (
     Counterexample,
     Exploration,
     Holds,
+    Progress,
     Reachable,
     Unknown,
     Unreachable,
@@ -39,7 +40,7 @@ from roamcheck.nodes.counters.ledger import Ledger, counting
 from roamcheck.nodes.errors import EngineSetupError, RebuildModel, UsageError
 
 from .real_paths import real_failure, real_path
-from .twin import Twin
+from .twin import Inexact, Twin
 
 # After a refusal, unless the user has set a limit. Nearly each of them runs a handler.
 STATES_WITH_INTS = 10_000
@@ -55,6 +56,7 @@ class CounterSearch:
         self.options = options
         self.twin = Twin(builder, Ledger())
         self.refusal: str | None = None
+        self.given_up: set[str] = set()  # the properties that no resolution has decided
         self.followed: dict[tuple[str, Counterexample], Counterexample | None] = {}
 
     def explore(
@@ -74,7 +76,8 @@ class CounterSearch:
             real = self.with_real_paths(found, model, context.findings)
             real = replace(real, verdicts={**real.verdicts, **decided})
             is_failure_unreal = found.failed is not None and real.failed is None
-            is_doubtful = is_failure_unreal or UNCONFIRMED in real.verdicts.values()
+            unconfirmed = {name for name, v in real.verdicts.items() if v is UNCONFIRMED}
+            is_doubtful = is_failure_unreal or bool(unconfirmed)
             is_over = self.options.first and is_outcome_decided(model, real.paths)
             is_over = is_over or real.interrupted or real.failed is not None
             if is_doubtful and not is_over and (ledger := self.twin.ledger.sharpened()):
@@ -83,6 +86,8 @@ class CounterSearch:
                 self.twin = Twin(self.builder, ledger)
             elif found.failed is not None and is_failure_unreal:
                 self.refuse(found.failed.cause)
+            elif self.options.first and not (is_over or real.complete) and unconfirmed - self.given_up:
+                self.given_up |= unconfirmed  # they must not end the search for the others
             else:
                 self.builder.reviewer = self.twin
                 model.exceeded_bounds.update(self.twin.model.exceeded_bounds)
@@ -97,10 +102,17 @@ class CounterSearch:
         ledger = twin.ledger
         own = Findings()
         own.listener = partial(self.pass_on, own, model, findings)
+
+        def observe(report: Progress) -> None:
+            with counting(None):  # both may run the model with ints
+                findings.publish()
+                if progress is not None:
+                    progress(report)
+
         try:
             twin.follow(model)
             with counting(ledger):
-                found = self.run_engine(progress, own)
+                found = self.run_engine(observe, own)
                 if found.failed is not None and not model.semantics.is_failure(found.failed.cause):
                     raise found.failed.cause
                 twin.builder.verify()  # it may run handlers
@@ -128,14 +140,16 @@ class CounterSearch:
 
     def run_engine(self, progress: Observer | None, findings: Findings) -> Exploration:
         twin = self.twin
-        first = dispatch.stops_at_first(self.builder, twin.model, self.options)
+        properties = [replace(p, required=False) if p.name in self.given_up else p for p in twin.model.properties]
+        model = replace(twin.model, properties=tuple(properties))
+        first = dispatch.stops_at_first(self.builder, model, self.options)
         options = replace(self.options, first=first, reduce=False)
         context = twin.builder.context._replace(findings=findings, form=twin.form)
         if isinstance(self.engine, ReferenceEngine) or not native.is_built():
             limits = options.max_states, options.max_depth, first
-            return NormalReferenceSearch(twin.model, *limits, context).explore(progress)
+            return NormalReferenceSearch(model, *limits, context).explore(progress)
         return explore_compiled(
-            twin.model,
+            model,
             options,
             search=None,
             hand_back_after=None,
@@ -145,9 +159,15 @@ class CounterSearch:
 
     def pass_on(self, own: Findings, model: Model, findings: Findings, is_urgent: bool) -> None:
         """Let the check announce those paths of a running search that are real."""
+        ledger = self.twin.ledger
+        self.twin.require_exact()
         with counting(None):
             for finding in own.found:
-                self.confirmed(finding.name, finding.path, model, findings)
+                real = self.confirmed(finding.name, finding.path, model, findings)
+                # Beyond an unreal state there may be no end of others, so do not wait for that.
+                if real is None and finding.is_shortest and (sharper := ledger.sharpened()):
+                    ledger.needs = sharper.has
+                    raise Inexact
             findings.publish()
 
     def confirmed(

@@ -196,7 +196,7 @@ def test_a_failure_that_ints_do_not_show_raises_the_resolution():
         return getattr(a, "steps", 3) == 3 or a.behind < a.ahead
 
     network = replace(chase(always=[takes_three]), nodes={"a": Laggard()})
-    assert check(network, max_states=50).ok
+    assert check(network).ok
 
 
 class Busy(Node):

@@ -12,7 +12,7 @@ if TYPE_CHECKING:
     from .classes.lowering import ClassNodes
     from .compiler.faults.base import Fault
     from .compiler.timers import UntimedTimeouts
-    from .interface import State, Step
+    from .interface import Model, State, Step
     from .network import Network
 
 
@@ -23,9 +23,11 @@ class ModelHooks(Hooks):
 
         return ClassNodes(network, merges_dicts)
 
-    def can_repeat(self, steps: Sequence[Step], first: State, last: State) -> bool:
+    def can_repeat(self, model: Model, steps: Sequence[Step], first: State, last: State) -> bool:
         """Return whether steps between two unequal states can be taken for ever; see `Model`."""
-        return False
+        from .growing_cycles import can_grow
+
+        return can_grow(model, steps, first, last)
 
     def timeouts(self) -> type[UntimedTimeouts]:
         """Return what makes the steps that fire a node's timers, if the network has no time."""

@@ -421,8 +421,8 @@ class Model:
     constraints: tuple[Predicate, ...] = ()  # states that violate one are not expanded
     # Whether steps that lead from one state to another can be taken for ever, since the two differ
     # only in the size of numbers that the steps merely compare, or in a time that they never use.
-    can_repeat: Callable[[Sequence[Step], State, State], bool] = field(
-        default=lambda steps, first, last: False, compare=False, repr=False, kw_only=True
+    can_repeat: Callable[[Model, Sequence[Step], State, State], bool] = field(
+        default=lambda model, steps, first, last: False, compare=False, repr=False, kw_only=True
     )
     # Describes a bound that is built into the model; verdicts hold only up to it.
     bound: str | None = None

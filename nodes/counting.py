@@ -19,7 +19,7 @@ if TYPE_CHECKING:
 COUNTING: PerThread[Ledger] = PerThread()
 COUNTER_FIELDS = "__counters__"  # of a class whose body calls `counter`: the family by attribute
 CALLS = count()  # `counter` takes one each time, so that a check can tell whether a model uses it
-# The calls that have returned an int, by file, code and offset. Each has its last family.
+# The calls that have returned an int, by file, code and offset. Each has its family.
 EARLY_CALLS: dict[tuple[str, CodeType, int], str] = {}
 
 
@@ -59,7 +59,9 @@ def counter(start: int = 0, of: Hashable = "") -> int:
     if is_in_function and (ledger := COUNTING.value) is not None:
         number: Any = ledger.new_number(str(of), start)
         return number  # type: ignore[no-any-return]
-    EARLY_CALLS[code.co_filename, code, frame.f_lasti] = str(of)
+    site = code.co_filename, code, frame.f_lasti
+    if EARLY_CALLS.setdefault(site, str(of)) != str(of):
+        EARLY_CALLS[site] = ""  # nothing tells the ints of its families apart
     if not is_in_function and "__qualname__" in frame.f_locals:
         later = (op for op in get_instructions(code) if op.offset > frame.f_lasti)
         if name := next((op.argval for op in later if op.opname == "STORE_NAME"), None):

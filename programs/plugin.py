@@ -49,7 +49,7 @@ if TYPE_CHECKING:
     from roamcheck.checker.core.networks.system import NetworkSystem
     from roamcheck.checker.core.traces.stored.network_reader import NetworkRecording
     from roamcheck.checker.core.traces.trace import Trace
-    from roamcheck.model.interface import State, Step
+    from roamcheck.model.interface import Model, State, Step
     from roamcheck.model.network import Network
 
     from .model.nodes import ProgramNodes
@@ -201,7 +201,7 @@ class ProgramRuntime(Runtime, FreezerHooks, ModelHooks, CheckerHooks, ExplorerHo
             references.hashes = ConstantHashes(references)
 
     @override
-    def can_repeat(self, steps: Sequence[Step], first: State, last: State) -> bool:
+    def can_repeat(self, model: Model, steps: Sequence[Step], first: State, last: State) -> bool:
         """On the common clock, the states of a cycle differ in their time."""
         from .live.confirmation.lassos import differ_only_in_time
 

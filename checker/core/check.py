@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, NoReturn, cast
 
 from roamcheck.model.interface import Model
 from roamcheck.model.network import ALL
-from roamcheck.nodes.counting import watch_calls
+from roamcheck.nodes.counting import EARLY_CALLS, watch_calls
 from roamcheck.nodes.errors import RebuildModel, RoamcheckError
 from roamcheck.nodes.guards.barrier import as_callback
 from roamcheck.nodes.records import record
@@ -452,7 +452,11 @@ def has_endless_moves(system: System) -> bool:
 
 
 def was_built_with_counters(system: BuildableNetwork) -> bool:
-    return system.remake is not None
+    if system.remake is not None or not EARLY_CALLS:
+        return system.remake is not None
+    from roamcheck.model.marking import has_early_counters
+
+    return has_early_counters(system.network)
 
 
 def procedure_class(runtime: Runtime, options: EngineOptions) -> type[Procedure]:

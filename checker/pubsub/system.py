@@ -268,7 +268,7 @@ class ScenarioBuilder(ModelBuilder):
             model = replace(model, steps=tuple(steps))
         return replace(model, can_repeat=self.can_repeat), world
 
-    def can_repeat(self, steps: Sequence[Step], first: State, last: State) -> bool:
+    def can_repeat(self, model: Model, steps: Sequence[Step], first: State, last: State) -> bool:
         from .normal.cycles import can_repeat
 
         return can_repeat(self.system.new_world, steps, first, last)

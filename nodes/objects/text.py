@@ -8,6 +8,7 @@ from collections.abc import Iterator
 from contextlib import suppress
 from types import BuiltinMethodType, CellType, FunctionType, MethodType, MethodWrapperType
 
+from roamcheck.nodes.counting import Symbolic
 from roamcheck.nodes.inspection import stored_attribute, tuple_fields
 from roamcheck.nodes.records import record
 
@@ -224,6 +225,8 @@ class FormPrinter:
     def reference_text(self, name: str) -> str:
         """Return a reference's name, or the value of a frozen constant, as its copies print."""
         value = self.references.resolve(name)
+        if issubclass(type(value), Symbolic):
+            return "counter"  # only the diagnosis reads this, to which its size is no growth
         layout = self.references.describe(type(value))[0]
         if (
             layout.is_program

@@ -7,6 +7,7 @@ from dataclasses import replace
 from functools import partial
 from typing import Any
 
+from roamcheck.checker.core.networks.buildable import BuildableNetwork
 from roamcheck.checker.core.networks.builder import NetworkBuilder
 from roamcheck.checker.core.search.normal_form import NormalForm, Renumbering
 from roamcheck.checker.core.system.system import OtherMeaning, Review
@@ -14,6 +15,7 @@ from roamcheck.checker.core.verdicts.unreached import Unreached
 from roamcheck.checker.core.verdicts.verdict import Exploration
 from roamcheck.model.compiler.faults.base import node_classes
 from roamcheck.model.interface import Layout, Model, Slot, StepContext
+from roamcheck.model.marking import marked_network
 from roamcheck.model.network import Network
 from roamcheck.model.renumbering import numbers_in, renumbered
 from roamcheck.nodes.counters.forms import normal_forms
@@ -38,7 +40,7 @@ class Twin(Review):
         self.original = original
         self.ledger = ledger
         with counting(ledger):
-            self.network = network_with_numbers(original)
+            self.network = network_with_numbers(original.system)
         builder = replace(original.system, network=self.network).builder()
         assert isinstance(builder, NetworkBuilder)
         builder.recorder = original.recorder
@@ -131,13 +133,12 @@ def may_equal(point: Point, others: frozenset[Point]) -> bool:
     )
 
 
-def network_with_numbers(builder: NetworkBuilder) -> Network:
+def network_with_numbers(system: BuildableNetwork) -> Network:
     """Return the network, built again if its function has called `counter` itself."""
-    system = builder.system
     if system.remake is None:
-        return system.network
+        return marked_network(system.network)
     fresh = system.remake()
     # Classes that the function defines are new too, and only its new properties know them.
     if [*node_classes(fresh)] != [*node_classes(system.network)]:
-        return fresh
-    return replace(system.network, nodes=fresh.nodes)
+        return marked_network(fresh)
+    return marked_network(replace(system.network, nodes=fresh.nodes))

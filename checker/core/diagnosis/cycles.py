@@ -30,12 +30,14 @@ from roamcheck.model.compiler.layout import state_runtime
 from roamcheck.model.interface import Disabled, Model, Slot, State, Step, fire
 from roamcheck.model.network import ALL, Network, network_runtime
 from roamcheck.nodes.errors import RebuildModel
+from roamcheck.nodes.runtime import PLAIN_RUNTIME
 from roamcheck.nodes.values.identity import identity, is_same
 
 from .deadline import Deadline, OutOfTime
 from .growth import GrownPart, diagnosis_of
 from .parts import Parts
 from .sizes import fault_of
+from .unmarked import lines_to_mark
 
 BATCHES = 4
 RUNS_PER_BATCH = 16
@@ -330,7 +332,7 @@ class CycleSearch:
         rounds = candidate.rounds or candidate.steps * min(len(states) - 1, MIN_ROUNDS)
         self.growth = replace(candidate.stem, steps=candidate.stem.steps + rounds)
         steps = self.executed(candidate.steps, states[0])
-        return GrowingCycle(
+        found = GrowingCycle(
             part=part.name,
             adds=part.adds,
             steps=tuple(in_words(steps)),
@@ -338,6 +340,25 @@ class CycleSearch:
             is_endless=candidate.is_endless,
             advice=self.advice(part, steps),
         )
+        return self.with_counter_advice(found, states) if part.queue is None else found
+
+    def with_counter_advice(self, found: GrowingCycle, states: Sequence[State]) -> GrowingCycle:
+        """Name the lines to mark, if only numbers grow and a check could renumber them."""
+        network = self.network
+        has_overlap = network.concurrent_moves != ALL
+        if network_runtime(network) is not PLAIN_RUNTIME or not (has_overlap or network.may):
+            return found
+        rising = dict.fromkeys(self.parts.rising_numbers(states[len(states) // 2], states[-1]))
+        if not any(found.part.startswith(f"attribute {name} ") for _, name in rising):
+            return found
+        lines = tuple(dict.fromkeys(line for each in rising for line in lines_to_mark(*each)))
+        advice = "start it as a roamcheck.counter"
+        if not lines:
+            advice += "(0), called in __init__, in a handler or for a field of a frozen node"
+        if not has_overlap or network.at_most != ALL:
+            advice = f"set concurrent_moves= without at_most=, and {advice}"
+        advice = f"{found.advice} To cover numbers of any size, {advice}{':' if lines else '.'}"
+        return replace(found, advice=advice, fixes=lines)
 
     def executed(self, loop: Sequence[int], state: State) -> list[TraceStep]:
         """Return the steps of a round that is known to be possible."""

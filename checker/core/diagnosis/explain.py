@@ -6,6 +6,7 @@ from dataclasses import replace
 from math import inf
 from typing import TYPE_CHECKING
 
+from roamcheck.checker.core.counters.twin import network_with_numbers
 from roamcheck.checker.core.networks.buildable import BuildableNetwork
 from roamcheck.checker.core.networks.system import NetworkSystem
 from roamcheck.checker.core.results.replay import build_trace
@@ -13,6 +14,8 @@ from roamcheck.checker.core.traces.widened import ImpossibleTiming
 from roamcheck.checker.core.verdicts.conflict import Conflict
 from roamcheck.checker.core.verdicts.diagnosis import Diagnosis, GrowingCycle
 from roamcheck.model.interface import Model
+from roamcheck.model.network import ALL
+from roamcheck.nodes.counters.ledger import Ledger, counting
 from roamcheck.nodes.errors import RoamcheckError
 
 from .cycles import MAX_CPU_SECONDS, Budget, CycleSearch
@@ -49,10 +52,14 @@ def diagnose(
         if cycle is not None:
             return Diagnosis(cycle)
         budget = Budget(max(effort // 2, MIN_SAMPLE_STEPS), deadline)
-        cycle, runs = exact.with_model(
-            lambda model: CycleSearch(model, system.network, budget).run()
-        )
-        if cycle is not None:
+        # Counters that the search renumbers are not to blame, so they keep their marks here.
+        network = system.network
+        ledger = Ledger() if network.concurrent_moves != ALL and network.at_most == ALL else None
+        with counting(ledger):
+            if ledger is not None:
+                exact = replace(exact, network=network_with_numbers(system))
+            cycle, runs = exact.with_model(lambda model: CycleSearch(model, network, budget).run())
+        if cycle is not None or (ledger is not None and ledger.families):  # ints cannot be counted
             return Diagnosis(cycle)
         builder = CountingBuilder(system)
         whole = count_states(builder, effort, deadline)

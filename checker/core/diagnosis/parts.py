@@ -18,14 +18,16 @@ from roamcheck.checker.core.wording.paths import prefixes
 from roamcheck.model.compiler.channels import payload
 from roamcheck.model.compiler.layout import slot_runtime, state_runtime
 from roamcheck.model.interface import Model, Slot, State
+from roamcheck.nodes.counting import Symbolic
 from roamcheck.nodes.inspection import contents_of, is_a
 from roamcheck.nodes.interface import NodeState
-from roamcheck.nodes.snapshot import is_snapshot, unpack
+from roamcheck.nodes.snapshot import is_snapshot, node_class, unpack
 from roamcheck.nodes.values.identity import attributes, identity
 
 from .growth import GrownPart, diagnosis_of, is_rising, per_round
 
 NUMBER = re.compile(r"\d+(?:\.\d+)?")
+INTEGER = re.compile(r"(?<![\w.'])\d+(?![\w.'])")
 MAX_KINDS_NAMED = 3
 MAX_WORDS = 50_000  # in the text of one value
 MAX_DECIMAL_BITS = 2_000  # Python refuses to print much larger integers in decimal
@@ -94,6 +96,17 @@ class Parts:
         ]
         return min(found, key=lambda part: (part.queue is None, part.adds is None), default=None)
 
+    def rising_numbers(self, first: State, last: State) -> Iterator[tuple[type, str]]:
+        """Yield the class and name of each attribute in which only the size of ints has grown."""
+        for slot, (old, new) in enumerate(zip(first, last, strict=True)):
+            if not isinstance(new, NodeState):
+                continue
+            for name, after in self.texts(slot, new).items():
+                before = self.texts(slot, old).get(name, "")
+                is_alike = INTEGER.sub("", before) == INTEGER.sub("", after)
+                if is_alike and magnitude(before) < magnitude(after):
+                    yield node_class(new.node), name
+
     def grown_in(self, slot: Slot, values: Sequence[Any], rounds: int) -> Iterator[GrownPart]:
         """Yield the parts of a slot that grew over three of its values, `rounds` apart."""
         label = self.names[slot].strip("()")
@@ -146,7 +159,7 @@ def plain_text(value: Any) -> str:
         words.append("·")
         if is_a(item, tuple | frozenset):
             pending += contents_of(item)
-        elif id(item) not in entered and not callable(item) and not is_a(item, Enum):
+        elif id(item) not in entered and not callable(item) and not is_a(item, Enum | Symbolic):
             entered.add(id(item))
             is_container = is_a(item, dict | list | set | deque)
             pending += contents_of(item) if is_container else attributes(item).values()

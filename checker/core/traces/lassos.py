@@ -27,7 +27,7 @@ def lasso_violations(
     # The search that found the cycle may not have checked the step properties.
     first, last = space.plain_state(states[loop]), space.plain_state(states[-1])
     cycle = [space.model.steps[step] for step in steps[loop:]]
-    if first != last and not space.model.can_repeat(cycle, first, last):
+    if first != last and not space.model.can_repeat(space.model, cycle, first, last):
         return f"the cycle from step {loop + 1} on does not lead back to where it began"
     match prop.kind:
         case PropertyKind.EVENTUALLY_ALWAYS:

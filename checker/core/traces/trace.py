@@ -34,14 +34,17 @@ from roamcheck.checker.core.wording.published import message_data, message_kind
 from roamcheck.checker.core.wording.readable import fold, readable
 from roamcheck.model.compiler.durations import model_tick
 from roamcheck.model.compiler.execution import Event
+from roamcheck.model.compiler.layout import state_runtime
 from roamcheck.model.interface import Model, Property, PropertyKind, State, Step, Value
 from roamcheck.model.network import TERMINATES
 from roamcheck.model.text import stable_str
 from roamcheck.nodes.errors import HandlerError, ModelError
-from roamcheck.nodes.interface import NodeState
+from roamcheck.nodes.interface import NodeState, unmarked
 from roamcheck.nodes.learned import Learned
 from roamcheck.nodes.records import record
+from roamcheck.nodes.runtime import PLAIN_RUNTIME
 from roamcheck.nodes.snapshot import Snapshot, unpack
+from roamcheck.nodes.values.identity import is_same
 from roamcheck.nodes.violation import Violation
 
 from .elapsed import format_seconds, is_tick, seconds_taken
@@ -432,16 +435,18 @@ class Trace:
 
     @builtins.property
     def cycle_remark(self) -> str:
-        if self.has_rising_numbers:
-            return ", with ever higher numbers"
-        return "" if self.period is None else f", every {format_seconds(self.period)}"
+        remark = "" if self.period is None else f", every {format_seconds(self.period)}"
+        return f"{remark}, with ever higher numbers" if self.has_rising_numbers else remark
 
     @builtins.property
     def has_rising_numbers(self) -> bool:
         """Whether this is a lasso in which no state repeats; see `Model.can_repeat`."""
-        if self.loop_start is None or not self.model.is_scenario:
+        if self.loop_start is None:
             return False
-        return self.vectors[self.loop_start] != self.vectors[-1]
+        first, last = self.vectors[self.loop_start], self.vectors[-1]
+        if not self.model.is_scenario and state_runtime(first) is not PLAIN_RUNTIME:
+            return False  # the states of programs differ only in their time
+        return not all(map(is_same, map(unmarked, first), map(unmarked, last)))
 
     @builtins.property
     def displayed_vectors(self) -> list[State]:

@@ -86,7 +86,11 @@ class CounterSearch:
                 self.twin = Twin(self.builder, ledger)
             elif found.failed is not None and is_failure_unreal:
                 self.refuse(found.failed.cause)
-            elif self.options.first and not (is_over or real.complete) and unconfirmed - self.given_up:
+            elif (
+                self.options.first
+                and not (is_over or real.complete)
+                and unconfirmed - self.given_up
+            ):
                 self.given_up |= unconfirmed  # they must not end the search for the others
             else:
                 self.builder.reviewer = self.twin
@@ -140,7 +144,10 @@ class CounterSearch:
 
     def run_engine(self, progress: Observer | None, findings: Findings) -> Exploration:
         twin = self.twin
-        properties = [replace(p, required=False) if p.name in self.given_up else p for p in twin.model.properties]
+        properties = [
+            replace(p, required=False) if p.name in self.given_up else p
+            for p in twin.model.properties
+        ]
         model = replace(twin.model, properties=tuple(properties))
         first = dispatch.stops_at_first(self.builder, model, self.options)
         options = replace(self.options, first=first, reduce=False)

@@ -19,7 +19,8 @@ class NormalReferenceSearch(ReferenceSearch):
 
     def expand(self, i: int) -> None:
         form = self.context.form
-        assert form is not None and form.renumbering is not None
+        assert form is not None
+        assert form.renumbering is not None
         source = self.states[i]
         steps, targets = [], []
         is_active = False

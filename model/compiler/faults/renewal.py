@@ -40,10 +40,13 @@ from roamcheck.nodes.errors import HandlerError
 from roamcheck.nodes.handlers import has_method
 from roamcheck.nodes.learned import Learned
 from roamcheck.nodes.runtime import runtime_of, shared_runtime
+from roamcheck.nodes.values.identity import memoize
 from roamcheck.nodes.violation import Violation
 
 from .base import Fault, node_classes
 from .common_clock import next_wait
+
+PENDING_CACHE_SIZE = 10_000  # inputs of one action
 
 
 class Renewal(Fault):
@@ -131,7 +134,15 @@ class Renewal(Fault):
             except HandlerError:  # the action's own step reports it
                 return pending
 
-        predicate = Predicate(action.inputs, check)
+        # Engines know a channel only as a whole, but many channels have the same first message.
+        by_head = memoize(check, limit=PENDING_CACHE_SIZE)
+
+        def check_head(values: tuple[Any, ...]) -> Violation | None:
+            return by_head((*values[:-1], values[-1][:1]))
+
+        predicate = Predicate(
+            action.inputs, check if action.footprint.takes is None else check_head
+        )
         # One slot usually shows that the action is disabled, which spares a call of `check`.
         if action.footprint.takes is not None:
             return StepConstraint(action.footprint.takes, bool, predicate)

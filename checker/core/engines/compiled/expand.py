@@ -298,13 +298,21 @@ class StepConstraintTables:
         """
         outcomes = np.full((len(self.tests), len(rows)), CONSTRAINT_PASSES, np.uint8)
         for outcome, tests in zip(outcomes, self.tests, strict=True):
+            left = rows  # it has all that still pass
+            indices = np.arange(len(rows))
+            passes = np.ones(len(rows), bool)
             for applies, fails in tests:
-                codes = applies(rows, outcome == CONSTRAINT_PASSES)
+                codes = applies(left, passes)
                 if codes.any():
                     applies_here = codes == CONSTRAINT_PRUNES  # the code of a test that is true
                     # Prune where the constraint applies and fails, and pass on either test's
                     # exception.
-                    outcome |= (codes & CONSTRAINT_RAISES) | fails(rows, applies_here)
+                    codes = (codes & CONSTRAINT_RAISES) | fails(left, applies_here)
+                    decided = np.flatnonzero(codes)
+                    outcome[indices[decided]] = codes[decided]
+                    passes[decided] = False
+                    if 2 * np.count_nonzero(passes) < len(passes):  # then a copy pays
+                        left, indices, passes = left[passes], indices[passes], passes[passes]
         return outcomes.T
 
     def _tests(self, step: int, constraint: StepConstraint) -> tuple[BatchFunction, BatchFunction]:

@@ -77,11 +77,14 @@ class RenumberingTables:
 
     def apply(self, rows: StateVectors, mappings: Integers) -> None:
         """Renumber each state in place, by one of its own mappings."""
-        keys = mappings.astype(np.int64)[:, None] << 32 | rows[:, self.slots]
-        distinct, group = np.unique(keys.ravel(), return_inverse=True)
+        values = rows[:, self.slots]
+        keys = mappings.astype(np.int64)[:, None] << 32 | values
+        is_numbered = self.masks.take(values, 0).any(axis=2)  # most channels are empty
+        distinct, group = np.unique(keys[is_numbered], return_inverse=True)
         known = self.by_mapping
-        values = [known[k] if k in known else self.renumbered(k) for k in distinct.tolist()]
-        rows[:, self.slots] = np.array(values, np.uint32)[group].reshape(keys.shape)
+        new = [known[k] if k in known else self.renumbered(k) for k in distinct.tolist()]
+        values[is_numbered] = np.array(new, np.uint32)[group]
+        rows[:, self.slots] = values
 
     def renumbered(self, key: int) -> int:
         index, value = divmod(key, 1 << 32)

@@ -76,6 +76,8 @@ nav:
       - Networks, faults and time: docs/reference/networks.md
       - Nodes, state and known holes: docs/reference/nodes.md
       - Hunts of a network: docs/reference/hunts.md
+      - Every small graph: docs/reference/graph-scopes.md
+      - Counters: docs/reference/counters.md
       - Programs: docs/reference/programs.md
       - Deviations: docs/reference/deviations.md
       - Probability: docs/reference/probability.md

@@ -6,38 +6,33 @@ graph. A scope only leaves out executions, so all other steps are there.
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
-from contextlib import suppress
+from collections.abc import Sequence
 from dataclasses import replace
 from functools import partial
 from typing import NamedTuple
 
+from roamcheck.checker.core.counters.real_paths import action_of, real_failure, real_path
 from roamcheck.checker.core.networks.system import NetworkSystem
 from roamcheck.checker.core.results.assembly import make_result
-from roamcheck.checker.core.results.replay import (
-    Execution,
-    build_trace,
-    execute_step,
-    with_violation,
-)
+from roamcheck.checker.core.results.replay import execute_step
 from roamcheck.checker.core.results.result import Result
 from roamcheck.checker.core.system.system import ModelBuilder
 from roamcheck.checker.core.traces.trace import Trace, TraceStep
+from roamcheck.checker.core.verdicts.findings import path_to_failure
 from roamcheck.checker.core.verdicts.stats import Stats
-from roamcheck.checker.core.verdicts.verdict import Counterexample, Violated
+from roamcheck.checker.core.verdicts.verdict import Counterexample, StepFailed, Violated
 from roamcheck.checker.hunts.networks.hunt import NetworkHunt
 from roamcheck.checker.hunts.networks.runs import Graph
 from roamcheck.checker.scopes.verdict import STORED_NAME
 from roamcheck.model.compiler.budget import RENEW, ConcurrentCost
 from roamcheck.model.compiler.counted_timeouts import RARELY
-from roamcheck.model.interface import Model, State, Step, StepKey
+from roamcheck.model.compiler.durations import model_tick
+from roamcheck.model.interface import Model, State
 from roamcheck.model.network import ALL
 from roamcheck.nodes.errors import ReplayMismatch
 from roamcheck.nodes.interface import NodeState
 from roamcheck.nodes.learned import Learned
 
-NUMBERING = ("way", "which", RARELY[0])  # the arguments in which two builds of a model may differ
-MAX_DETOURS = 2_000  # the steps that are tried beside the trace's own
 TURNS = 3  # of a cycle: one starts a timer, and a later one refreshes it
 
 
@@ -64,10 +59,7 @@ def confirm_on_graph(hunt: NetworkHunt, graphs: Sequence[Graph], found: Trace) -
         builder = replace(system, merges_dicts=searched.merges_dicts, learned=learned).builder()
         if followed := builder.with_model(partial(follow, builder, found.unfolded)):
             result, refreshed = followed
-            is_timed = own.latency is not None
-            return GraphTrace(
-                graph, result, moves, own.at_most, frozenset() if is_timed else refreshed
-            )
+            return GraphTrace(graph, result, moves, own.at_most, refreshed)
     raise ReplayMismatch("no graph's own network can follow it")
 
 
@@ -84,51 +76,33 @@ def follow(
     builder: ModelBuilder, found: Trace, model: Model
 ) -> tuple[Result, frozenset[str]] | None:
     name = str(found.property)
-    steps = [each for each in found.steps if each.action != RENEW]
+    if (path := path_like(found, model)) is None:
+        return None
+    result = make_result(builder, STORED_NAME, model, {name: Violated(path)}, Stats(complete=False))
+    trace = result[name].trace
+    return None if trace is None else (result, refreshed_timers(trace))
+
+
+def path_like(found: Trace, model: Model) -> Counterexample | None:
+    indices = {(step.action, step.arguments): index for index, step in enumerate(model.steps)}
+    keys = [
+        (each.action, tuple(pair for pair in each.step.arguments if pair != RARELY))
+        for each in found.steps
+        if each.action != RENEW
+    ]
+    if not indices.keys() >= {*keys}:  # `start` raises on only one of the two
+        return None
+    steps = tuple(indices[key] for key in keys)
+    if found.steps and (error := found.steps[-1].error) is not None:
+        wanted = StepFailed(found.steps[-1].step, steps[-1], 0, steps[:-1], error)
+        failed = real_failure(model, wanted)
+        return None if failed is None else path_to_failure(failed)
     loop = found.loop_start
     if loop is not None:
         loop -= sum(each.action == RENEW for each in found.steps[:loop])
-    for execution in executions(model, steps):
-        with suppress(ReplayMismatch):
-            trace = build_trace(builder.system, model, execution, engine=STORED_NAME)
-            trace = with_violation(trace, name, loop, found.violation)
-            assert trace.violation is not None
-            path = Counterexample(execution.initial, execution.steps, loop, trace.violation)
-            verdicts = {name: Violated(path)}
-            result = make_result(builder, STORED_NAME, model, verdicts, Stats(complete=False))
-            return result, refreshed_timers(trace)
-    return None
-
-
-def unnumbered(step: Step) -> StepKey:
-    return step.action, tuple(pair for pair in step.arguments if pair[0] not in NUMBERING)
-
-
-def counterparts(model: Model, wanted: TraceStep, state: State) -> Iterator[TraceStep]:
-    """Yield each way to take such a step in `state`, first that with the same numbers."""
-    key = unnumbered(wanted.step)
-    alike = [index for index, step in enumerate(model.steps) if unnumbered(step) == key]
-    for index in sorted(alike, key=lambda i: model.steps[i].arguments != wanted.step.arguments):
-        taken = execute_step(wanted.presenter, model, 0, index, state)
-        if not isinstance(taken, TraceStep) or (taken.error is None) != (wanted.error is None):
-            continue
-        if wanted.action != "timeout" or taken.message == wanted.message:
-            yield taken
-
-
-def executions(model: Model, steps: Sequence[TraceStep]) -> Iterator[Execution]:
-    """Search depth first. From the right initial state, the first attempt usually succeeds."""
-    for initial, start in enumerate(model.initial_states):
-        stack: list[tuple[tuple[int, ...], State]] = [((), start)]
-        seen: set[tuple[int, State]] = set()
-        while stack and len(seen) < len(steps) + MAX_DETOURS:
-            path, state = stack.pop()
-            if len(path) == len(steps):
-                yield Execution(path, initial)
-            elif (len(path), state) not in seen:
-                seen.add((len(path), state))
-                ways = [*counterparts(model, steps[len(path)], state)]
-                stack += [((*path, way.index), way.after) for way in reversed(ways)]
+    assert found.violation is not None
+    prop = next(prop for prop in model.properties if prop.name == found.property)
+    return real_path(model, prop, Counterexample(0, steps, loop, found.violation))
 
 
 def refreshed_timers(trace: Trace) -> frozenset[str]:
@@ -137,7 +111,9 @@ def refreshed_timers(trace: Trace) -> frozenset[str]:
     Without time, a route may expire between any two of its updates, and so never settle. To tell
     such a timer from a periodic one, the cycle is repeated without its timeouts.
     """
-    cycle = () if trace.loop_start is None else trace.steps[trace.loop_start :]
+    if trace.loop_start is None or model_tick(trace.model) is not None:
+        return frozenset()
+    cycle = trace.steps[trace.loop_start :]
     refreshed = set()
     for node, timer in filter(None, dict.fromkeys(map(fired_timer, cycle))):
         state = trace.vectors[-1]
@@ -145,12 +121,22 @@ def refreshed_timers(trace: Trace) -> frozenset[str]:
         for wanted in cycle * TURNS:
             if fired_timer(wanted) == (node, timer):
                 continue
-            if (taken := next(counterparts(trace.model, wanted, state), None)) is not None:
+            if (taken := repeated(wanted, state)) is not None:
                 state = taken.after
                 resets += (node, "reset_timer", (timer,)) in taken.events
         if resets > 1:  # the first may only have started it
             refreshed.add(timer)
     return frozenset(refreshed)
+
+
+def repeated(wanted: TraceStep, state: State) -> TraceStep | None:
+    """Take such a step in another state, if that is possible."""
+    for index, step in enumerate(wanted.model.steps):
+        if action_of(step) == action_of(wanted.step):
+            taken = execute_step(wanted.presenter, wanted.model, 0, index, state)
+            if isinstance(taken, TraceStep) and fired_timer(taken) == fired_timer(wanted):
+                return taken
+    return None
 
 
 def fired_timer(step: TraceStep) -> tuple[str, str] | None:

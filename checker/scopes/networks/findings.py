@@ -11,7 +11,6 @@ from roamcheck.checker.hunts.interface import Failure, FindingFiles
 from roamcheck.checker.hunts.networks.findings import (
     GraphFinding,
     cause_of,
-    check_options,
     moves_of,
     setting_options,
 )
@@ -52,11 +51,8 @@ def finding_of(hunt: NetworkHunt, scope: GraphScope, name: str, found: GraphTrac
     assert isinstance(system, NetworkSystem)
     failure = generalized(Failure(name, trace.violation))
     moves = moves_of(trace)
-    options = check_options(hunt, found.graph, name, found.optional_moves)
-    if system.has_unbounded_moves:  # a check of that graph alone may pass
-        params = {key: text for key, text in system.params.items() if key != GRAPH}
-        sizes = "--nodes", str(scope.nodes), "--concurrent-moves", str(scope.overlap)
-        options = *sizes, *setting_options(hunt, params, name)
+    params = {key: text for key, text in system.params.items() if key != GRAPH}
+    sizes = "--nodes", str(scope.nodes), "--concurrent-moves", str(scope.overlap)
     return ScopeFinding(
         name=name,
         failures=(failure,),
@@ -65,7 +61,7 @@ def finding_of(hunt: NetworkHunt, scope: GraphScope, name: str, found: GraphTrac
         found_size=scope.nodes,
         graph=found.graph,
         moves=len(moves),
-        check_options=options,
+        check_options=(*sizes, *setting_options(hunt, params, name)),
         scope=scope,
         exceeded=found.at_most if found.optional_moves > found.at_most else None,
     )

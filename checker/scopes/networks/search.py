@@ -127,7 +127,11 @@ class GraphScopeSearch:
                 self.verdicts.setdefault(name, []).append(prop)
         if stats.complete:
             return None
-        return AT_FAILURE if self.is_over else stats.stopped or "the search reached a limit"
+        if self.is_over:
+            return AT_FAILURE
+        # Without a limit of the user's, each further group would use up as much.
+        self.is_over = bool(stats.stopped) or stats.states >= system.default_max_states
+        return stats.stopped or "the search reached a limit"
 
     def united(self, graphs: Sequence[Graph]) -> NetworkSystem:
         """The function is called anew, since it may keep its graph in a global."""
@@ -189,12 +193,14 @@ class GraphScopeSearch:
                 why = f"the scope's trace does not replay: {mismatch}"
                 self.disagreements.append(f"{name}: {why}")
                 break
-            if not found.refreshed - rare:
+            if not found.refreshed:
                 self.traces[name] = found
                 self.settled.add(name)
                 if found.result[name].failed:
                     self.on_failure(name, found)
                 return
+            if found.refreshed <= rare:
+                break
             rare |= found.refreshed
             why = (
                 f"it fails if the timer {min(rare)!r} keeps expiring although it is refreshed,"

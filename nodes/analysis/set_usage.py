@@ -244,7 +244,8 @@ def display_of(node: ast.AST, parents: Parents) -> ast.Call | None:
         parent = parents[node]
         if isinstance(node, ast.Call) and isinstance(parent, ast.Expr):
             # With `print(text, file=buffer)`, the text may be kept.
-            is_print = called_name(node) == "print" and "file" not in (k.arg for k in node.keywords)
+            files = {ast.unparse(k.value) for k in node.keywords if k.arg == "file"}
+            is_print = called_name(node) == "print" and files <= {"sys.stdout", "sys.stderr"}
             return node if is_print or called_name(node) in LOG_METHODS else None
         if not only_shows(node):
             break

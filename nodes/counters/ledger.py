@@ -52,6 +52,7 @@ class Ledger:
         self.refused: dict[str, None] = {}  # such as "model.py:7 multiplies a counter"
         self.families: set[str] = set()
         self.increments: dict[int, str] = {}  # by size, the first place that adds or subtracts it
+        self.subtraction = ""  # the last place that has made a distance
         self.earlier_rises = [*rises]  # the places that have raised the floor, once per search
         self.rises: set[str] = set()
         self.is_running = False  # whether the protocol's code is, as opposed to the checker's
@@ -154,7 +155,8 @@ class Ledger:
         if self.has.gap < MAX_GUESSED_GAP:
             self.need_gap(1)
         else:
-            self.refuse(f"{what} the distance between two counters")
+            place = "" if self.is_running else self.subtraction
+            self.refuse(f"{what} the distance between two counters", place)
 
     def need_modulus(self, divisor: int) -> None:
         modulus = lcm(self.needs.modulus, divisor)

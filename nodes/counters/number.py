@@ -278,9 +278,10 @@ def total(first: Number, second: Number) -> Any:
         return computed(operator.add, "adds a counter to", first, second)
     if not plus and not minus:
         return a.known + b.known
-    ledger = COUNTING.value
-    if plus and minus and 0 in plus + minus and ledger is not None and ledger.has.floor is None:
-        ledger.need_floor(0)
+    if plus and minus and (ledger := COUNTING.value) is not None:
+        ledger.subtraction = ledger.place()
+        if 0 in plus + minus and ledger.has.floor is None:
+            ledger.need_floor(0)
     return interned(a.family, *plus or [None], *minus or [None], a.known + b.known)
 
 

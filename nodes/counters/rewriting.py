@@ -12,6 +12,8 @@ from operator import is_
 from types import CodeType, FrameType, FunctionType, ModuleType, NoneType
 from typing import Any
 
+from roamcheck.nodes.analysis.origins import Origin, module_origin
+from roamcheck.nodes.class_caches import class_cache
 from roamcheck.nodes.counting import COUNTING
 from roamcheck.nodes.objects.class_layout import class_layout
 from roamcheck.nodes.snapshot import Digested
@@ -20,6 +22,7 @@ from roamcheck.nodes.values.identity import attributes
 from .number import Number
 
 LEAVES = frozenset({NoneType, bool, int, float, str, bytes, Number})
+NAMES = frozenset({str})
 NOT_DATA = (type, Enum, ModuleType, CodeType, FrameType, Logger, Digested)
 
 
@@ -36,8 +39,16 @@ def parts_of(value: object) -> Iterator[Any]:
             yield part
             if kind is FunctionType:
                 queue += part.__closure__, part.__defaults__, part.__kwdefaults__
-            elif not issubclass(kind, NOT_DATA):
+            elif is_data(kind):
                 queue += gc.get_referents(part)
+
+
+@class_cache
+def is_data(kind: Any) -> bool:
+    """The checker's own objects, such as those behind `net`, lead to all the states of a search."""
+    is_value = kind.__eq__ is not object.__eq__ or hasattr(kind, "__next__")
+    is_machinery = not is_value and module_origin(kind.__module__) is Origin.CHECKER
+    return not is_machinery and not issubclass(kind, NOT_DATA)
 
 
 def holds_number(value: object) -> bool:
@@ -75,6 +86,8 @@ class Rewriter:
         if kind is tuple:
             items = self.rewrite_all(value)
             return value if items is None else tuple(items)
+        if kind is frozenset and NAMES.issuperset(map(type, value)):
+            return value
         if issubclass(kind, NOT_DATA):
             return self.rewrite_frozen(value) if issubclass(kind, Digested) else value
         address = id(value)
@@ -117,7 +130,6 @@ class Rewriter:
         if base in (tuple, frozenset):
             value = base.__new__(kind, base.__iter__(value) if items is None else items)
         elif base is object:
-            # An object that is hashed by its content may be a key, whose table must be rebuilt.
             if not self.in_place or layout.is_frozen:
                 value = object.__new__(kind)
         else:

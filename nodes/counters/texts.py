@@ -20,18 +20,36 @@ def is_only_shown(callers: Iterable[FrameType]) -> bool:
         if origin is Origin.DIAGNOSTIC:
             return True
         if origin.is_checked and not is_for_display(code):  # the others pass the text on
-            if is_raised(code, code.co_filename, frame.f_lasti):
-                return not set_usage().may_catch(frame)
-            return bool(set_usage().is_only_displayed(frame))
+            readers = readers_at(code, code.co_filename, frame.f_lasti)
+            return all(is_harmless(reader, frame) for reader in readers)
     return True  # the checker is wording a message
 
 
+def is_harmless(reader: ast.AST | None, frame: FrameType) -> bool:
+    if isinstance(reader, ast.Call):
+        return bool(set_usage().is_display(reader, frame))
+    return reader is not None and not set_usage().may_catch(frame)
+
+
 @lru_cache(1024)
-def is_raised(code: CodeType, file: str, offset: int) -> bool:
-    """Return whether an instruction runs only on the way to an exception."""
-    for node, parents in set_usage().syntax_at(code, offset):
-        while isinstance(parents[node], ast.expr | ast.keyword):
+def readers_at(code: CodeType, file: str, offset: int) -> list[ast.AST | None]:
+    """Return all that gets the text of an instruction, directly or through one local variable."""
+    usage = set_usage()
+    for node, parents in usage.syntax_at(code, offset):
+        if reader := reader_of(node, parents):
+            return [reader]
+        while usage.only_shows(node) and isinstance(parents[node], ast.expr):
             node = parents[node]
-        statement = parents[node]
-        return isinstance(statement, ast.Raise) or getattr(statement, "msg", None) is node
-    return False
+        if usage.only_shows(node) and (uses := usage.uses_of_assigned(node, parents)):
+            return [reader_of(use, parents) for use in uses]
+    return [None]
+
+
+def reader_of(node: ast.AST, parents: dict[ast.AST, ast.AST]) -> ast.AST | None:
+    """Return the call that only shows an expression, or the statement that raises it."""
+    call: ast.Call | None = set_usage().display_of(node, parents)
+    while isinstance(parents[node], ast.expr | ast.keyword):
+        node = parents[node]
+    statement = parents[node]
+    is_raised = isinstance(statement, ast.Raise) or getattr(statement, "msg", None) is node
+    return statement if is_raised else call

@@ -51,6 +51,7 @@ SUBSCRIPTS = {"BINARY_SUBSCR", "STORE_SUBSCR", "DELETE_SUBSCR"}
 BINARY = {*SUBSCRIPTS, "IS_OP", "CONTAINS_OP", "COMPARE_OP", "BINARY_OP", "MATCH_KEYS"}
 READS = {"GET_ITER", "GET_YIELD_FROM_ITER", "GET_LEN", "LIST_EXTEND"}
 READS |= {"UNPACK_SEQUENCE", "UNPACK_EX"}
+TABLE_USES = CALLS | BINARY | READS
 
 
 def is_generated(code: CodeType) -> bool:
@@ -85,7 +86,7 @@ class OperandWatch:
     def __init__(self, refuse: Callable[[str], None], has_tables: bool) -> None:
         self.refuse = refuse
         self.has_tables = has_tables
-        self.wanted = CALLS | BINARY | READS if has_tables else CALLS | {"IS_OP"}
+        self.wanted = TABLE_USES if has_tables else CALLS | {"IS_OP"}
         self.tracers: dict[int, tuple[CodeType, Any]] = {}  # by the address of the code
         self.caches: set[Any] = set()
 
@@ -123,22 +124,14 @@ class OperandWatch:
         origin = origin_of(frame.f_globals)
         if origin in (Origin.CHECKER, Origin.DIAGNOSTIC) or is_generated(frame.f_code):
             return None
-        sites = operands_in(frame.f_code, lambda op: op.opname in self.wanted)
+        if "_tuple_new" in frame.f_globals:  # the constructor of a named tuple
+            return None
         # The standard library probes for its own bookkeeping, as `deepcopy` does.
         may_probe = not origin.is_checked or frame.f_code.co_name == "__hash__"
+        return operand_tracer(frame.f_code, self.wanted, partial(self.observe, may_probe))
 
-        def trace(frame: FrameType, event: str, _: object) -> None:
-            if event == "opcode" and frame.f_lasti in sites:
-                self.observe(frame, sites[frame.f_lasti], may_probe)
-            elif event == "return":
-                frame.f_trace = None  # a suspended generator may become part of a state
-
-        return trace if sites else None
-
-    def observe(self, frame: FrameType, site: Operands, may_probe: bool) -> None:
-        op = site.instruction
+    def observe(self, may_probe: bool, op: Instruction, operands: list[Any]) -> None:
         name = op.opname
-        operands = site.read(frame, operand_count(op))
         if name in CALLS:
             function, *arguments = operands
             if name == "CALL_FUNCTION_EX":
@@ -221,6 +214,26 @@ class OperandWatch:
             tables.compare_own_keys(table)
             if not all(tables.look_up_all(table, keys) for keys in collections):
                 self.refuse("looks counters up through an iterator; make it a list")
+
+
+def operand_tracer(
+    code: CodeType, wanted: set[str], observe: Callable[[Instruction, list[Any]], None]
+) -> Any:
+    """Return a trace function that shows `observe` each wanted instruction, with its operands."""
+    sites = sites_in(code, frozenset(wanted))
+
+    def trace(frame: FrameType, event: str, _: object) -> None:
+        if event == "opcode" and (site := sites.get(frame.f_lasti)):
+            observe(site.instruction, site.read(frame, operand_count(site.instruction)))
+        elif event == "return":
+            frame.f_trace = None  # a suspended generator may become part of a state
+
+    return trace if sites else None
+
+
+@lru_cache(1024)
+def sites_in(code: CodeType, wanted: frozenset[str]) -> dict[int, Operands]:
+    return operands_in(code, lambda op: op.opname in wanted)
 
 
 def operand_count(op: Instruction) -> int:

@@ -8,65 +8,48 @@ has at hand. Collecting too many is safe, since the tests then try each of them.
 
 from __future__ import annotations
 
-import ast
-import builtins
 import gc
 import re
 import sys
 from collections.abc import Callable, Iterator
-from contextlib import suppress
-from functools import lru_cache
-from types import CodeType, FrameType, FunctionType, ModuleType
+from types import FrameType, FunctionType, ModuleType
 from typing import Any
 
 from roamcheck.nodes.analysis.bytecode import nested_code
 from roamcheck.nodes.analysis.origins import Origin, is_user_code, module_origin, origin_of
+from roamcheck.nodes.counters.watching import TABLE_USES, operand_tracer
 from roamcheck.nodes.guards.reachability import CachedFunction
 from roamcheck.nodes.handler_code import mentioned_globals
 from roamcheck.spec.rules import Rules
 
 from .opaque import Opaque
-from .sites import SourceIndex, source_of
 
 NUMBER = re.compile(r"[0-9]{1,18}")
-# Evaluating a call of one of these a second time changes nothing.
-PURE_FUNCTIONS = {
-    name: getattr(builtins, name)
-    for name in ("abs", "int", "len", "max", "min", "ord", "pow", "range", "round", "str", "sum")
-}
 
 
 def values_at_hand(run: Callable[[], object]) -> list[Any]:
-    """Return the constants, variables and results of the user's code in `run`, and their parts."""
-    lines: list[tuple[FrameType, int, dict[str, Any]]] = []
+    """Return the constants, operands and results of the user's code in `run`, and their parts."""
     values: list[Any] = []
+    names: set[str] = set()
+    wanted = TABLE_USES | {"RETURN_VALUE", "YIELD_VALUE"}
 
-    def trace(frame: FrameType, event: str, result: object) -> Any:
-        if event == "call" and not is_of_variant(frame):
+    def trace(frame: FrameType, event: str, _: object) -> Any:
+        if not is_of_variant(frame):
             return None
-        lines.append((frame, frame.f_lineno, dict(frame.f_locals)))
-        if event == "return":
-            values.append(result)
-        return trace
+        code = frame.f_code
+        names.update(code.co_names)
+        values.extend([*code.co_consts, *map(frame.f_globals.get, code.co_names)])
+        frame.f_trace = operand_tracer(code, wanted, lambda _, operands: values.extend(operands))
+        frame.f_trace_opcodes = True
+        return frame.f_trace
 
     previous = sys.gettrace()
+    sys._getframe().f_trace_opcodes = True  # or else Python 3.12 reports no instructions
     sys.settrace(trace)
     try:
         run()
     finally:
         sys.settrace(previous)
-    names: set[str] = set()
-    formulas = {}
-    for frame, line, variables in lines:
-        code = frame.f_code
-        if id(code) not in formulas:
-            formulas[id(code)] = formulas_by_line(source_of(frame))
-            names.update(code.co_names)
-            values += [*code.co_consts, *map(frame.f_globals.get, code.co_names)]
-        values += variables.values()
-        for formula in formulas[id(code)].get(line, ()):
-            with suppress(Exception):  # the call itself may have skipped it
-                values.append(eval(formula, frame.f_globals, variables | PURE_FUNCTIONS))
     return [*with_parts(values, sorted(names))]
 
 
@@ -74,26 +57,6 @@ def is_of_variant(frame: FrameType) -> bool:
     # The constructor of a named tuple has no file either, and the checker calls many.
     is_generated = "_tuple_new" in frame.f_globals
     return not is_generated and origin_of(frame.f_globals).is_checked
-
-
-@lru_cache(maxsize=32)
-def formulas_by_line(source: SourceIndex) -> dict[int, list[CodeType]]:
-    """Compile the expressions such as `2 * LIMIT`, whose values no variable may ever hold."""
-    formulas: dict[int, list[CodeType]] = {}
-    for node in source.parents:
-        if isinstance(node, ast.BinOp | ast.JoinedStr | ast.Call) and is_formula(node):
-            code = compile(ast.Expression(node), "<formula>", "eval")
-            formulas.setdefault(node.lineno, []).append(code)
-    return formulas
-
-
-def is_formula(expression: ast.expr) -> bool:
-    for node in ast.walk(expression):
-        if isinstance(node, ast.Yield | ast.YieldFrom | ast.Await | ast.comprehension):
-            return False
-        if isinstance(node, ast.Call) and ast.unparse(node.func) not in PURE_FUNCTIONS:
-            return False
-    return True
 
 
 def with_parts(values: list[Any], names: list[str]) -> Iterator[Any]:

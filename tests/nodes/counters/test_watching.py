@@ -12,6 +12,7 @@ import marshal
 import operator
 import pickle
 import struct
+import sys
 from datetime import timedelta
 
 import pytest
@@ -155,6 +156,8 @@ def test_a_certain_answer_is_given():
 def test_texts_for_people_cost_nothing():
     def show(n, m):
         print(n, f"{m:3}", Id(n))
+        text = "got " + str(n)
+        print(text, file=sys.stderr)
         LOG.warning("%d of %s", n, str(m))
 
     def fail(n):

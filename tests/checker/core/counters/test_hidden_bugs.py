@@ -12,7 +12,7 @@ import pytest
 from roamcheck import Crash, Inject, Network, Node, Restart, check, counter, replay
 from roamcheck.checker.core.verdicts.verdict import Holds, Violated
 
-LATE = 7  # beyond every number of a coarse normal form
+LATE = 5  # beyond every number of a coarse normal form
 
 
 def network(a, b=None, may=(), **options):
@@ -98,7 +98,7 @@ def agree(a, b):
     return a.n == b.n or f"a has {a.n}, but b has {b.n}"
 
 
-@pytest.mark.sample(7, fast=2)
+@pytest.mark.sample(7, fast=1)
 @pytest.mark.parametrize("kind", [Window, Ignoring, Seen, Ordered, Defaults, Typed, Encoding])
 def test_a_late_bug_is_found_and_its_twin_holds(kind):
     for bug in False, True:

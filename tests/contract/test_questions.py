@@ -29,6 +29,7 @@ SMALLEST = {  # by kind: its verb, its targets and the options that choose it
     "Check": ("check", [NETWORK], {}),
     "Deviations": ("check", [PROGRAMS], {"deviations": 0}),
     "Scopes": ("check", [], {"brokers": 1, "concurrent_moves": 1}),
+    "GraphScopes": ("check", [GRAPHS], {"nodes": 2, "concurrent_moves": 1}),
     "Enumeration": ("check", [], ENUMERATE),
     "Hunt": ("hunt", [], {"brokers": 2, "examples": 1}),
     "GraphHunt": ("hunt", [GRAPHS], {"nodes": 2, "examples": 1}),
@@ -41,6 +42,7 @@ SMALLEST = {  # by kind: its verb, its targets and the options that choose it
     "HuntSweep": ("sweep", [], {"brokers": 2, "seeds": 1}),
     "GraphHuntSweep": ("sweep", [GRAPHS], {"nodes": 2, "seeds": 1}),
     "ScopeSweep": ("sweep", [], {"brokers": 1, "concurrent_moves": 1}),
+    "GraphScopeSweep": ("sweep", [GRAPHS], {"nodes": 2, "concurrent_moves": 1}),
     "DeviationSweep": ("sweep", [PROGRAMS], {"deviations": 0}),
 }
 UNREAD = {  # what only chooses the kind, and what its `conflicts` rule out here

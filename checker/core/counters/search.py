@@ -95,7 +95,9 @@ class CounterSearch:
             else:
                 self.builder.reviewer = self.twin
                 model.exceeded_bounds.update(self.twin.model.exceeded_bounds)
-                return replace(real, reductions=(COUNTERS,), notes=(*real.notes, *self.notes()))
+                return replace(
+                    real, reductions=(COUNTERS,), notes=(*real.notes, *self.notes(real.complete))
+                )
         return self.explore_ints(model, progress, context, self.refusal)
 
     def search_twin(
@@ -107,11 +109,16 @@ class CounterSearch:
         own = Findings()
         own.listener = partial(self.pass_on, own, model, findings)
 
+        is_reporting = False  # an exception then comes from a callback, and not from the twin
+
         def observe(report: Progress) -> None:
+            nonlocal is_reporting
+            is_reporting = True
             with counting(None):  # both may run the model with ints
                 findings.publish()
                 if progress is not None:
                     progress(report)
+            is_reporting = False
 
         try:
             twin.follow(model)
@@ -126,6 +133,8 @@ class CounterSearch:
         except (RebuildModel, MemoryError, UsageError, EngineSetupError):
             raise
         except Exception as error:  # if it is the model's own fault, ints raise it too
+            if is_reporting:
+                raise
             if ledger.refused:
                 self.refusal = next(iter(ledger.refused))
             elif ledger.is_exact:
@@ -165,7 +174,7 @@ class CounterSearch:
         )
 
     def pass_on(self, own: Findings, model: Model, findings: Findings, is_urgent: bool) -> None:
-        """Let the check announce those paths of a running search that are real."""
+        """Record those paths of a running search that are real, for the check to announce."""
         ledger = self.twin.ledger
         self.twin.require_exact()
         with counting(None):
@@ -175,7 +184,6 @@ class CounterSearch:
                 if real is None and finding.is_shortest and (sharper := ledger.sharpened()):
                     ledger.needs = sharper.has
                     raise Inexact
-            findings.publish()
 
     def confirmed(
         self, name: str, path: Counterexample, model: Model, findings: Findings
@@ -221,7 +229,7 @@ class CounterSearch:
         note = f"counters were searched as ints, which may never end: {refusal}"
         return replace(found, verdicts=verdicts, notes=(*found.notes, note))
 
-    def notes(self) -> list[str]:
+    def notes(self, is_complete: bool) -> list[str]:
         gap, modulus, floor, _ = self.twin.ledger.has
         kept = ["their order"]
         if gap > 1:
@@ -230,7 +238,8 @@ class CounterSearch:
             kept.append(f"residues modulo {modulus}")
         if floor is not None:
             kept.append(f"values up to {floor}")
-        notes = [f"counters of any size are covered; states keep {', '.join(kept)}"]
+        claim = "of any size are covered" if is_complete else "were renumbered"
+        notes = [f"counters {claim}; states keep {', '.join(kept)}"]
         if not self.options.reduce:
             notes.append("--no-reduction still renumbers them; at_most makes them plain ints")
         if self.twin.shares_fairness:

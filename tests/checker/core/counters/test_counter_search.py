@@ -94,9 +94,11 @@ def statuses(result):
 
 def test_growing_numbers_close_and_the_verdict_says_how():
     result = check(pair())
-    assert result.ok and result.stats.reductions == ("counters",)
+    assert result.ok
+    assert result.stats.reductions == ("counters",)
     assert "counters of any size are covered; states keep their order" in str(result)
-    assert result.audit.steps > 0 and result.passes_strict
+    assert result.audit.steps > 0
+    assert result.passes_strict
 
 
 def test_a_bound_on_all_moves_keeps_ints():
@@ -114,13 +116,15 @@ def test_a_failure_has_the_trace_that_ints_give(rule):
 
 def test_the_search_goes_past_an_exception():
     result = check(pair("raises"))
-    assert result.failure is not None and result[agree].excludes_exceptions
+    assert result.failure is not None
+    assert result[agree].excludes_exceptions
 
 
 @pytest.mark.parametrize("rule", ["doubles", "json"])
 def test_an_operation_without_an_answer_is_named(rule):
     result = check(pair(rule), max_states=30)
-    assert result[agree].undecided and result.exit_code == 3
+    assert result[agree].undecided
+    assert result.exit_code == 3
     assert f"test_counter_search.py:{RULES[rule].__code__.co_firstlineno}" in result[agree].reason
 
 
@@ -162,7 +166,8 @@ def test_the_engines_agree(options, constraint, monkeypatch):
     monkeypatch.setattr(recording, "MAX_MEMORY_SHARE", -1)  # so that the states are rebuilt
     network = chase(eventually_always=[is_ordered], constraint=constraint)
     ours, reference = check(network, **options), check(network, engine="reference")
-    assert ours.ok and reference.ok
+    assert ours.ok
+    assert reference.ok
     assert ours.stats.extent() == reference.stats.extent()
     assert ("is_near" in ours.stats.bounds) == (constraint is not None)
 
@@ -176,7 +181,8 @@ def test_symmetry_says_that_it_is_left_out():
     nodes = {name: Chase() for name in "ab"}
     may = [Inject(name, "follow") for name in nodes]
     result = check(Network(nodes, [], may=may, concurrent_moves=1, symmetric=[["a", "b"]]))
-    assert result.ok and any("renumbering of counters" in text for text in result.warnings)
+    assert result.ok
+    assert any("renumbering of counters" in text for text in result.warnings)
 
 
 class Laggard(Chase):
@@ -230,11 +236,30 @@ def test_only_a_step_that_changes_no_real_number_is_a_self_loop(settles, engine)
     assert result["terminates"].failed != settles
 
 
+class Repeater(Peer):
+    def timers(self):
+        return {"again": 1}
+
+    def timeout(self, name):
+        self.send("b", self.number)
+
+
 def test_shared_fairness_is_stated():
-    result = check(pair(when_quiescent=[], eventually_always=[agree], losses=ALL))
-    assert result[agree].failed
-    result = check(pair(when_quiescent=[], leads_to=[(differ, agree)], duplicates=1))
+    network = pair(when_quiescent=[], eventually_always=[agree], losses=ALL, capacity=2)
+    assert check(network)[agree].failed
+    result = check(replace(network, nodes={"a": Repeater("greater"), "b": Peer("greater")}))
     assert result.ok
+    assert "messages that differ only in counters are one" in str(result)
+
+
+def test_an_error_of_the_progress_callback_is_no_refusal():
+    errors = [UsageError("never raised"), ValueError("enough")]
+
+    def progress(report):
+        raise errors.pop()
+
+    with pytest.raises(Exception, match="enough"):
+        check(pair(), progress=progress)
 
 
 def test_the_function_of_the_network_may_call_counter():

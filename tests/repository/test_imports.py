@@ -67,7 +67,7 @@ CORE = [
     "hooks",
     *("support", "storage", "verdicts", "liveness", "search", "wording", "traces", "presenter"),
     *("system", "results", "engines", "live", "loading", "networks", "audit", "diagnosis"),
-    *("checkpoints", "dispatch", "refinement", "check"),
+    *("checkpoints", "dispatch", "counters", "refinement", "check"),
 ]
 # The other parts of checker/, and those that each may import besides the core.
 FEATURES = {

@@ -8,5 +8,6 @@ audit and the refinement of ticks thus never see a `Number`.
 
 * `twin.py` builds that model, for one resolution.
 * `search.py` raises the resolution until the verdicts are certain.
+* `memoized.py` begins each search, and hands a wide one to the compiled engine.
 * `real_paths.py` follows a path with ints.
 """

@@ -10,7 +10,6 @@ from __future__ import annotations
 from dataclasses import replace
 from functools import partial
 
-from roamcheck import native
 from roamcheck.checker.core import dispatch
 from roamcheck.checker.core.dispatch import Engine, Observer, ReferenceEngine
 from roamcheck.checker.core.engines.handover import explore_compiled
@@ -39,6 +38,7 @@ from roamcheck.model.interface import Model
 from roamcheck.nodes.counters.ledger import Ledger, counting
 from roamcheck.nodes.errors import EngineSetupError, RebuildModel, UsageError
 
+from .memoized import NormalMemoizedSearch
 from .real_paths import real_failure, real_path
 from .twin import Inexact, Twin
 
@@ -142,10 +142,14 @@ class CounterSearch:
             else:
                 self.twin = Twin(self.builder, ledger.refined())
             return None
-        # A search that ends early leaves its cycles only in the findings.
-        cycles = {f.name: Violated(f.path) for f in own.found if f.name not in found.paths}
-        not_shortest = found.not_shortest.union(cycles)
-        return replace(found, verdicts={**found.verdicts, **cycles}, not_shortest=not_shortest)
+        # A search that ends early leaves some paths only in the findings.
+        kept = {
+            f.name: (Reachable if f.is_witness else Violated)(f.path)
+            for f in own.found
+            if f.name not in found.paths
+        }
+        not_shortest = found.not_shortest.union(kept)
+        return replace(found, verdicts={**found.verdicts, **kept}, not_shortest=not_shortest)
 
     def refuse(self, error: BaseException) -> None:
         place = getattr(error, "place", None) or "the model"
@@ -161,13 +165,19 @@ class CounterSearch:
         first = dispatch.stops_at_first(self.builder, model, self.options)
         options = replace(self.options, first=first, reduce=False)
         context = twin.builder.context._replace(findings=findings, form=twin.form)
-        if isinstance(self.engine, ReferenceEngine) or not native.is_built():
-            limits = options.max_states, options.max_depth, first
+        limits = options.max_states, options.max_depth, first
+        if isinstance(self.engine, ReferenceEngine):
             return NormalReferenceSearch(model, *limits, context).explore(progress)
+        search = None
+        if options.max_memory is None and not options.debug:
+            search = NormalMemoizedSearch(model, *limits, context)
+            found = search.explore(progress)
+            if not search.hands_over:
+                return found
         return explore_compiled(
             model,
             options,
-            search=None,
+            search=search,
             hand_back_after=None,
             context=context,
             observe=progress,

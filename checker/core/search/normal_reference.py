@@ -2,25 +2,38 @@
 
 from __future__ import annotations
 
+from functools import cached_property
+
 from roamcheck.checker.core.liveness.graph import PRUNED
 from roamcheck.model.interface import State
 from roamcheck.nodes.values.identity import identity
 
+from .normal_form import NormalForm, Renumbering
 from .reference import ReferenceSearch
 
 
 class NormalReferenceSearch(ReferenceSearch):
-    """Its context must have a form with a renumbering."""
+    """Its context must have a form with a renumbering, and no rules."""
+
+    @cached_property
+    def renumbering(self) -> Renumbering:
+        assert self.context.form is not None
+        assert self.context.form.renumbering is not None
+        return self.context.form.renumbering
+
+    def forms(self, state: State, /) -> list[State]:
+        return NormalForm(renumbering=self.renumbering).all(state)
 
     def encode(self, state: State) -> State:
-        assert self.context.form is not None
-        (normal,) = self.context.form.all(state)
+        (normal,) = self.forms(state)
         return normal
 
+    def report_return(self, source: State, after: State) -> None:
+        slots = [slot for slot, old in enumerate(source) if identity(old) != identity(after[slot])]
+        numbers = self.renumbering.numbers_at
+        self.renumbering.on_return(numbers(source, slots), numbers(after, slots))
+
     def expand(self, i: int) -> None:
-        form = self.context.form
-        assert form is not None
-        assert form.renumbering is not None
         source = self.states[i]
         steps, targets = [], []
         is_active = False
@@ -35,18 +48,14 @@ class NormalReferenceSearch(ReferenceSearch):
                 steps.append(step)
                 targets.append(PRUNED)
                 continue
-            for state in form.all(after):
+            for state in self.forms(after):
                 if state not in self.ids:
                     self.add(state, i, step)
                 elif state == source != after:
-                    slots = [
-                        s for s, old in enumerate(source) if identity(old) != identity(after[s])
-                    ]
-                    numbers = form.renumbering.numbers_at
-                    form.renumbering.on_return(numbers(source, slots), numbers(after, slots))
+                    self.report_return(self.state(source), self.state(after))
                 steps.append(step)
                 targets.append(self.ids[state])
-        form.renumbering.verify()
+        self.renumbering.verify()
         if self.admissions.awaited:
             self.admissions.report(self.model, source, steps, targets, self.state)
         self.record_edges(i, steps, targets, is_active)

@@ -7,6 +7,7 @@ from random import Random
 import pytest
 
 from roamcheck import ALL, Inject, Network, Node, check, counter
+from roamcheck.checker.core.counters import memoized
 from roamcheck.checker.core.counters import twin as twins
 from roamcheck.checker.core.engines.compiled.engine import invariants_only
 from roamcheck.checker.core.engines.compiled.graphs import recording
@@ -17,7 +18,6 @@ from roamcheck.nodes.counters.ledger import Ledger, Resolution, counting
 from roamcheck.nodes.counters.number import point_of
 from roamcheck.nodes.errors import UsageError
 
-ENGINES = pytest.mark.parametrize("engine", ["tabled", "reference"])
 RULES = {
     "greater": lambda new, old: new > old,
     "any": lambda new, old: True,
@@ -29,6 +29,13 @@ RULES = {
     "json": lambda new, old: json.dumps(new) and new > old,
     "raises": lambda new, old: new > old and (new != 3 or 1 / 0),
 }
+
+
+@pytest.fixture(params=["compiled", "memoized", "reference"])
+def engine(request, monkeypatch):
+    if request.param == "compiled":
+        monkeypatch.setattr(memoized, "WIDE_QUEUE", 1)
+    return "reference" if request.param == "reference" else "tabled"
 
 
 class Peer(Node):
@@ -114,8 +121,8 @@ def test_a_failure_has_the_trace_that_ints_give(rule):
     assert type(trace.vectors[-1][0].node.restore().number) is int
 
 
-def test_the_search_goes_past_an_exception():
-    result = check(pair("raises"))
+def test_the_search_goes_past_an_exception(engine):
+    result = check(pair("raises"), engine=engine)
     assert result.failure is not None
     assert result[agree].excludes_exceptions
 
@@ -128,7 +135,6 @@ def test_an_operation_without_an_answer_is_named(rule):
     assert f"test_counter_search.py:{RULES[rule].__code__.co_firstlineno}" in result[agree].reason
 
 
-@ENGINES
 @pytest.mark.parametrize("rule", ["greater", "any"])
 def test_each_kind_of_property_is_judged_as_with_ints(rule, engine):
     network = pair(
@@ -165,10 +171,12 @@ def is_ordered(a):
 def test_the_engines_agree(options, constraint, monkeypatch):
     monkeypatch.setattr(recording, "MAX_MEMORY_SHARE", -1)  # so that the states are rebuilt
     network = chase(eventually_always=[is_ordered], constraint=constraint)
+    in_python = check(network)
+    monkeypatch.setattr(memoized, "WIDE_QUEUE", 2)
     ours, reference = check(network, **options), check(network, engine="reference")
     assert ours.ok
     assert reference.ok
-    assert ours.stats.extent() == reference.stats.extent()
+    assert ours.stats.extent() == reference.stats.extent() == in_python.stats.extent()
     assert ("is_near" in ours.stats.bounds) == (constraint is not None)
 
 
@@ -227,13 +235,12 @@ def never(a):
     return False
 
 
-@ENGINES
 @pytest.mark.parametrize("settles", [False, True])
 def test_only_a_step_that_changes_no_real_number_is_a_self_loop(settles, engine):
     network = replace(chase(when_quiescent=[never], terminates=True), nodes={"a": Busy(settles)})
     result = check(network, engine=engine)
     assert result[never].failed == settles
-    assert result["terminates"].failed != settles
+    assert result["terminates"].failed
 
 
 class Repeater(Peer):

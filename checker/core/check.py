@@ -7,11 +7,10 @@ from contextlib import AbstractContextManager, nullcontext, suppress
 from dataclasses import field, replace
 from functools import partial
 from time import monotonic
-from typing import TYPE_CHECKING, NoReturn, cast
+from typing import TYPE_CHECKING, NoReturn
 
 from roamcheck.model.interface import Model
 from roamcheck.model.network import ALL
-from roamcheck.nodes.counting import EARLY_CALLS, watch_calls
 from roamcheck.nodes.errors import RebuildModel, RoamcheckError
 from roamcheck.nodes.guards.barrier import as_callback
 from roamcheck.nodes.records import record
@@ -49,7 +48,6 @@ from .verdicts.verdict import (
     COUNTERS,
     SYMMETRY,
     Exploration,
-    Progress,
     Unknown,
     Violated,
 )
@@ -57,8 +55,7 @@ from .verdicts.verdict import (
 if TYPE_CHECKING:
     from roamcheck.model.compiler.faults.ticks import Scale
 
-    from .counters.search import CounterSearch
-    from .networks.builder import NetworkBuilder
+    from .counters.detection import EndlessMoves
     from .refinement import Refinement, WideningWatch
 
 MAX_STATES_TO_SHORTEN = 1_000_000
@@ -139,7 +136,7 @@ def check_system(
         check.progress = check.procedure.diagnosing(progress)
     with output_shown() if options.debug else nullcontext():
         result = check.procedure.run()
-    is_explained = check.counters is not None and check.counters.refusal is not None
+    is_explained = check.endless_moves is not None and check.endless_moves.has_refused
     if diagnoses and not result.stats.complete and not is_explained:
         result = diagnostician(builder, options).explained(result)
     for meaning in builder.review().other_meanings():
@@ -191,8 +188,8 @@ class Procedure:
     ) -> Exploration:
         """Search one build of the model, for `Check.run`."""
         check = self.check
-        if has_endless_moves(check.builder.system):
-            return check.explore_endless_moves(model, progress, context)
+        if check.endless_moves is not None:
+            return check.endless_moves.explore(model, progress, context)
         return dispatch.explore(
             check.builder, model, check.engine, check.options, progress, context
         )
@@ -221,10 +218,13 @@ class Check:
     on_violation: ViolationListener | None = None
     announcer: Announcer | None = None  # None if nobody wants violations before the result
     refinement: Refinement | None = None  # of the time scale, if the network is timed
-    counters: CounterSearch | None = None  # once the model is known to have some
+    endless_moves: EndlessMoves | None = None  # if counters would have to be renumbered
 
     def __post_init__(self) -> None:
-        self.has_called_counter = watch_calls()
+        if has_endless_moves(self.builder.system):
+            from .counters.detection import EndlessMoves
+
+            self.endless_moves = EndlessMoves(self.builder, self.engine, self.options)
         self.procedure = self.kind(self)
         system = self.builder.system
         if isinstance(system, BuildableNetwork) and system.network.latency is not None:
@@ -341,31 +341,6 @@ class Check:
         self.earlier = result
         raise ExcludeFailure(error)
 
-    def explore_endless_moves(
-        self, model: Model, progress: Observer | None, context: SearchContext
-    ) -> Exploration:
-        """Search with ints until a counter turns up, usually at once, and then on normal forms."""
-        builder = cast("NetworkBuilder", self.builder)
-
-        def observe(report: Progress) -> None:
-            if self.has_called_counter():
-                raise CounterFound
-            if progress is not None:
-                progress(report)
-
-        if self.counters is None:
-            if not self.has_called_counter() and not was_built_with_counters(builder.system):
-                with suppress(CounterFound):
-                    found = dispatch.explore(
-                        builder, model, self.engine, self.options, observe, context
-                    )
-                    if found.interrupted or not self.has_called_counter():
-                        return found
-            from .counters.search import CounterSearch
-
-            self.counters = CounterSearch(builder, self.engine, self.options)
-        return self.counters.explore(model, progress, context)
-
     def on_finding(self, watch: WideningWatch | None, model: Model, is_urgent: bool) -> None:
         if self.announcer is not None:
             self.announcer.announce(model, is_urgent)
@@ -441,22 +416,10 @@ class Check:
         )
 
 
-class CounterFound(Exception):
-    """A handler has made the model's first counter."""
-
-
 def has_endless_moves(system: System) -> bool:
     if not isinstance(system, BuildableNetwork):
         return False
     return system.network.concurrent_moves != ALL and system.network.at_most == ALL
-
-
-def was_built_with_counters(system: BuildableNetwork) -> bool:
-    if system.remake is not None or not EARLY_CALLS:
-        return system.remake is not None
-    from roamcheck.model.marking import has_early_counters
-
-    return has_early_counters(system.network)
 
 
 def procedure_class(runtime: Runtime, options: EngineOptions) -> type[Procedure]:

@@ -6,7 +6,8 @@ twin has the form of every real execution, so what holds there holds. But it may
 so each of its paths is followed with ints, and only the real path reaches the check. Traces, the
 audit and the refinement of ticks thus never see a `Number`.
 
-* `twin.py` builds that model, for one resolution.
+* `detection.py` loads the rest only for a network that has counters.
+* `twin.py` builds the twin, for one resolution.
 * `search.py` raises the resolution until the verdicts are certain.
 * `memoized.py` begins each search, and hands a wide one to the compiled engine.
 * `real_paths.py` follows a path with ints.

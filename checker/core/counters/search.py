@@ -250,6 +250,8 @@ class CounterSearch:
             kept.append(f"values up to {floor}")
         claim = "of any size are covered" if is_complete else "were renumbered"
         notes = [f"counters {claim}; states keep {', '.join(kept)}"]
+        if floor and not is_complete and (places := self.twin.ledger.earlier_rises):
+            notes.append(f"{places[-1]} needs those values, which multiplies the states")
         if not self.options.reduce:
             notes.append("--no-reduction still renumbers them; at_most makes them plain ints")
         if self.twin.shares_fairness:

@@ -1,0 +1,72 @@
+"""Tell whether a network has counters, which may show only once a handler calls `counter`."""
+
+from __future__ import annotations
+
+from contextlib import suppress
+from typing import TYPE_CHECKING, cast
+
+from roamcheck.checker.core import dispatch
+from roamcheck.checker.core.dispatch import Engine, Observer
+from roamcheck.checker.core.networks.buildable import BuildableNetwork
+from roamcheck.checker.core.networks.builder import NetworkBuilder
+from roamcheck.checker.core.search.context import SearchContext
+from roamcheck.checker.core.support.options import EngineOptions
+from roamcheck.checker.core.system.system import ModelBuilder
+from roamcheck.checker.core.verdicts.verdict import Exploration, Progress
+from roamcheck.model.interface import Model
+from roamcheck.nodes.counting import EARLY_CALLS, watch_calls
+
+if TYPE_CHECKING:
+    from .search import CounterSearch
+
+
+class CounterFound(Exception):
+    """A handler has made the model's first counter."""
+
+
+class EndlessMoves:
+    """The searches of one check under any number of moves. Make it before the model is built."""
+
+    def __init__(self, builder: ModelBuilder, engine: Engine, options: EngineOptions) -> None:
+        self.builder = builder
+        self.engine = engine
+        self.options = options
+        self.has_called_counter = watch_calls()
+        self.counters: CounterSearch | None = None  # once the model is known to have some
+
+    @property
+    def has_refused(self) -> bool:
+        return self.counters is not None and self.counters.refusal is not None
+
+    def explore(
+        self, model: Model, progress: Observer | None, context: SearchContext
+    ) -> Exploration:
+        """Search with ints until a counter turns up, usually at once, and then on normal forms."""
+        builder = cast("NetworkBuilder", self.builder)
+
+        def observe(report: Progress) -> None:
+            if self.has_called_counter():
+                raise CounterFound
+            if progress is not None:
+                progress(report)
+
+        if self.counters is None:
+            if not self.has_called_counter() and not was_built_with_counters(builder.system):
+                with suppress(CounterFound):
+                    found = dispatch.explore(
+                        builder, model, self.engine, self.options, observe, context
+                    )
+                    if found.interrupted or not self.has_called_counter():
+                        return found
+            from .search import CounterSearch
+
+            self.counters = CounterSearch(builder, self.engine, self.options)
+        return self.counters.explore(model, progress, context)
+
+
+def was_built_with_counters(system: BuildableNetwork) -> bool:
+    if system.remake is not None or not EARLY_CALLS:
+        return system.remake is not None
+    from roamcheck.model.marking import has_early_counters
+
+    return has_early_counters(system.network)

@@ -38,7 +38,7 @@ class ResultOfGraphScopes(ListsScopes, GraphResult):
 def check_graph_scopes(
     system: GraphScopesSystem,
     options: EngineOptions,
-    progress: Callable[[GraphScope, Progress], object] = lambda scope, progress: None,
+    progress: Callable[[GraphScope, Progress], None] = lambda scope, progress: None,
     on_finding: Callable[[GraphFinding], None] = lambda finding: None,
     limit: TimeLimit | None = None,
 ) -> ResultOfGraphScopes:

@@ -7,6 +7,7 @@ graph. A scope only leaves out executions, so all other steps are there.
 from __future__ import annotations
 
 from collections.abc import Sequence
+from contextlib import suppress
 from dataclasses import replace
 from functools import partial
 from typing import NamedTuple
@@ -14,7 +15,7 @@ from typing import NamedTuple
 from roamcheck.checker.core.counters.real_paths import action_of, real_failure, real_path
 from roamcheck.checker.core.networks.system import NetworkSystem
 from roamcheck.checker.core.results.assembly import make_result
-from roamcheck.checker.core.results.replay import execute_step
+from roamcheck.checker.core.results.replay import build_trace, execute_step
 from roamcheck.checker.core.results.result import Result
 from roamcheck.checker.core.system.system import ModelBuilder
 from roamcheck.checker.core.traces.trace import Trace, TraceStep
@@ -33,6 +34,7 @@ from roamcheck.nodes.errors import ReplayMismatch
 from roamcheck.nodes.interface import NodeState
 from roamcheck.nodes.learned import Learned
 
+MAX_SHRUNK_STEPS = 60  # each attempt replays them all
 TURNS = 3  # of a cycle: one starts a timer, and a later one refreshes it
 
 
@@ -78,6 +80,7 @@ def follow(
     name = str(found.property)
     if (path := path_like(found, model)) is None:
         return None
+    path = shrunk(builder, model, name, path)
     result = make_result(builder, STORED_NAME, model, {name: Violated(path)}, Stats(complete=False))
     trace = result[name].trace
     return None if trace is None else (result, refreshed_timers(trace))
@@ -103,6 +106,21 @@ def path_like(found: Trace, model: Model) -> Counterexample | None:
     assert found.violation is not None
     prop = next(prop for prop in model.properties if prop.name == found.property)
     return real_path(model, prop, Counterexample(0, steps, loop, found.violation))
+
+
+def shrunk(builder: ModelBuilder, model: Model, name: str, path: Counterexample) -> Counterexample:
+    """Drop the timeouts before a cycle that only widened a gap, so that normal forms repeated."""
+    if (loop := path.loop) is None or path.length > MAX_SHRUNK_STEPS:
+        return path
+    for k in reversed(range(loop)):
+        if model.steps[path.steps[k]].action == "timeout":
+            shorter = replace(path, steps=(*path.steps[:k], *path.steps[k + 1 :]), loop=loop - 1)
+            with suppress(ReplayMismatch):
+                trace = build_trace(builder.system, model, shorter, name, engine=STORED_NAME)
+                is_inside = all(map(model.satisfies_constraints, trace.vectors))
+                if is_inside and not any(step.error for step in trace.steps):
+                    path, loop = shorter, loop - 1
+    return path
 
 
 def refreshed_timers(trace: Trace) -> frozenset[str]:

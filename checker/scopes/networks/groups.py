@@ -109,7 +109,7 @@ def content(value: Any, depth: int = MAX_DEPTH) -> Hashable:
     """Return a key that only values with the same behaviour share. A user's `==` may say less."""
     kind = type(value)
     if kind in SCALARS:
-        return kind, repr(value)
+        return id(kind), repr(value)
     parts: Iterable[object]
     if not depth:
         return id(value)
@@ -126,4 +126,4 @@ def content(value: Any, depth: int = MAX_DEPTH) -> Hashable:
     else:
         return id(value)
     attributes = getattr(value, "__dict__", None)
-    return kind, *(content(part, depth - 1) for part in (*parts, attributes))
+    return id(kind), *(content(part, depth - 1) for part in (*parts, attributes))

@@ -31,6 +31,7 @@ from .system import GraphScope
 
 # Nodes and concurrent moves, the cheapest first.
 RUNGS = ((2, 1), (3, 1), (2, 2), (3, 2), (4, 1), (3, 3), (4, 2), (5, 1))
+MIN_SECONDS = 2.0  # in less, a scope would do little but compile its model
 
 
 def run_graph_hunt(system: GraphSystem, **options: Any) -> GraphResult:
@@ -86,12 +87,17 @@ class GraphLadder(Ladder):
 
     def climb(self) -> Generator[None, None, None]:
         search = self.scope_search
-        open_sizes = set()
+        open_sizes: set[int] = set()
+        # Planning the first runs may have used up their head start.
+        self.allowance = (self.seconds - self.search.elapsed) / 2
+        self.seconds_left = self.allowance
         for scope in self.scopes:
             if search.is_over or scope.nodes in open_sizes:
                 continue
+            if self.seconds_left <= (MIN_SECONDS if open_sizes else 0):
+                return
             # A number that nobody has marked keeps a scope open, and the next may have the bug.
-            limit = TimeLimit(self.seconds_left / 2)
+            limit = TimeLimit(min(self.seconds_left, max(self.seconds_left / 2, MIN_SECONDS)))
             try:
                 with suppress(TimeLimitReached):
                     limit.run(partial(search.close, scope))

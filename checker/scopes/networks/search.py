@@ -69,7 +69,7 @@ class GraphScopeSearch:
 
     hunt: NetworkHunt
     options: EngineOptions
-    observe: Callable[[GraphScope, Progress], object]
+    observe: Callable[[GraphScope, Progress], None]
     on_failure: Callable[[str, GraphTrace], object] = lambda name, trace: None
     diagnoses: bool = True
     scopes: list[GraphScopeResult] = field(default_factory=list)

@@ -1,6 +1,6 @@
 """Small models of a graph, for the scopes of a user's own protocol."""
 
-from roamcheck import Inject, LinkDown, LinkUp, Network, Node
+from roamcheck import Inject, LinkDown, LinkUp, Network, Node, counter
 
 GIVEN = {}
 
@@ -49,6 +49,35 @@ def roaming(graph, place):
     }.get(place, low)
     moves = [Inject("n00", "poke")] * 3 if place == "moves" and not is_linked else []
     return peers(graph, moves=moves, may=[LinkUp, LinkDown], always=[always])
+
+
+class Dumper(Node):
+    def __init__(self, near):
+        self.near = tuple(near)
+        self.seqno = counter(0)
+
+    def timers(self):
+        return ["dump"] if self.name == "n00" else []
+
+    def timeout(self, name):
+        self.seqno += 1
+        self.broadcast(self.near, self.seqno)
+
+    def receive(self, sender, seqno):
+        self.seqno = seqno
+
+
+def never_ahead(n00, n01):
+    return n01.seqno <= n00.seqno
+
+
+def has_news(n01):
+    return n01.seqno > 0
+
+
+def dumps(graph):
+    nodes = {name: Dumper(near) for name, near in graph.items()}
+    return Network(nodes, graph, always=[never_ahead], eventually_always=[has_news])
 
 
 class Beacon(Node):

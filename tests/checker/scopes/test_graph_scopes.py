@@ -91,6 +91,14 @@ def test_timers_stay_fair_although_they_count_as_moves(params, status, reason):
     assert reason in (prop.reason or "")
 
 
+def test_a_periodic_counter_closes_and_its_cycle_replays(tmp_path):
+    result = checked("dumps")
+    assert result["never_ahead"].ok
+    result["has_news"].trace.save(tmp_path / "cycle.jsonl")
+    trace = replay(tmp_path / "cycle.jsonl", str(MODELS))
+    assert (trace.length, trace.loop_start) == (1, 0)
+
+
 def test_safety_is_doubtful_in_a_network_that_never_rests():
     assert checked("beacons", kind="").passes_strict
     result = checked("beacons", kind="", flaw="echoes")

@@ -34,5 +34,8 @@ OutgoingFrameNumber = Annotated[int, Use.OUTGOING_FRAME]
 IncomingFrameNumber = Annotated[int, Use.INCOMING_FRAME]
 SortedSet = Annotated[tuple[T, ...], Use.SORTED_SET]
 """The type of a sorted tuple whose order means nothing, so that a check may rename brokers."""
-# A client's record of events, which no longer matters once an event is finished.
 EventRecord = Annotated[tuple[T, ...], Use.EVENT_RECORD]
+"""The type of a node's field with the events that it has seen, in a tuple or a frozenset.
+
+Handlers only add to it, and ask it with `in`. So a check may erase an event that is finished.
+"""

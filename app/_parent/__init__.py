@@ -74,6 +74,7 @@ if TYPE_CHECKING:
     from roamcheck.nodes.interface import Sends as Sends
     from roamcheck.programs.program import Program as Program
     from roamcheck.simulator.timing import Timing as Timing
+    from roamcheck.spec.declared import EventRecord as EventRecord
     from roamcheck.spec.declared import SequenceNumber as SequenceNumber
     from roamcheck.spec.declared import SortedSet as SortedSet
     from roamcheck.spec.own import Link as Link
@@ -134,7 +135,7 @@ _EXPORTS = {
     ),
     "roamcheck.checker.pubsub.variants.variant": ("Variant", "variant"),
     "roamcheck.spec.own": ("Link",),
-    "roamcheck.spec.declared": ("SequenceNumber", "SortedSet"),
+    "roamcheck.spec.declared": ("EventRecord", "SequenceNumber", "SortedSet"),
     "roamcheck.checker.core.system.system": ("System",),
     "roamcheck.checker.core.results.result": ("PropertyResult", "Result"),
     "roamcheck.checker.core.verdicts.stats": ("Stats",),

@@ -159,7 +159,7 @@ def caveats(scopes: Sequence[ScopeResult]) -> Iterator[Caveat]:
     if problem := assignment_problem():
         texts.append(problem)
     if memory := next((scope.remembers for scope in scopes if scope.remembers), None):
-        texts.append(f"{memory} while the network is at rest, so it may stay in play for ever")
+        texts.append(memory)
     return map(Caveat, dict.fromkeys(texts))
 
 

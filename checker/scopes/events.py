@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from functools import partial
 from itertools import count, islice
 from typing import Any
@@ -11,7 +11,7 @@ from typing import Any
 from roamcheck.checker.hunts.scenarios.universe import FILTER_NAMES, MATCHED, attributes_of
 from roamcheck.checker.pubsub.config import ScenarioConfig
 from roamcheck.checker.pubsub.normal.event_premise import WITNESS_COUNTS
-from roamcheck.checker.pubsub.normal.form import event_records, events_in
+from roamcheck.checker.pubsub.normal.form import events_in, without_events
 from roamcheck.checker.pubsub.normal.numbers import declarations
 from roamcheck.model.interface import (
     Predicate,
@@ -23,6 +23,7 @@ from roamcheck.model.pubsub.build import build
 from roamcheck.model.pubsub.world import World
 from roamcheck.model.scenario.data import ScenarioEvent
 from roamcheck.nodes.violation import Violation
+from roamcheck.spec.own import own_fields
 from roamcheck.spec.state import Broker
 
 from .scopes import Scope
@@ -31,6 +32,7 @@ from .views import with_views
 PUBLISHER = "p1"
 FORGETS_EVENTS = "(forgets events)"
 NOT_STRANDED = "no-stranded-event"
+STAYS_IN_PLAY = "while the network is at rest, so it may stay in play for ever"
 LAST_NAME_IN_PLAY = "e9"  # in the order of strings
 
 
@@ -82,10 +84,10 @@ def memory_property(world: World, events: EventNames, config: ScenarioConfig) ->
         waiting = {e for i in brokers for s in world.subscriber for e in world.acts.held(i, s)}
         others = [e for e in events.names if e not in waiting]
         for node in filter(partial(events_in, events=others), nodes):
-            records = () if isinstance(node, Broker) else event_records(node)
+            node = without_events(node, others)
             for name in declarations(type(node)):
-                if name not in records and events_in(getattr(node, name), others):
-                    return Violation(f"{node.me} remembers an event in `{name}`")
+                if events_in(getattr(node, name), others):
+                    return Violation(memory_warning(node, name, others))
         return None
 
     brokers = tuple(world.broker.values())
@@ -105,10 +107,19 @@ def memory_property(world: World, events: EventNames, config: ScenarioConfig) ->
     return Property(FORGETS_EVENTS, PropertyKind.QUIESCENT, tuple(predicates), required=False)
 
 
+def memory_warning(node: Any, name: str, events: Sequence[str]) -> str:
+    text = f"{node.me} remembers an event in `{name}` {STAYS_IN_PLAY}"
+    value = getattr(node, name)
+    is_flat = type(value) in (tuple, frozenset) and any(e in value for e in events)
+    if is_flat and name in dict(own_fields(node)):
+        return f"{text}; if it is only asked with `in`, declare `{name}: EventRecord[EventId]`"
+    return text
+
+
 def who_remembers(memory: Property, state: State) -> str:
     """Describe how a state violates `memory_property`."""
     results = (each.check(tuple(state[slot] for slot in each.reads)) for each in memory.predicates)
     violation = next(filter(None, results))
     if b := dict(violation.values).get("broker"):
-        return f"{b} holds back an event"
+        return f"{b} holds back an event {STAYS_IN_PLAY}"
     return violation.conjunct

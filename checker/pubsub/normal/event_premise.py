@@ -15,7 +15,7 @@ from roamcheck.spec.copying import replace
 from roamcheck.spec.state import Broker, Publisher, Subscriber
 
 from .calls import Call, DoubtedPremise, React, Reaction
-from .form import event_records
+from .form import event_records, record_fields, without_events
 from .lookups import listed, values_at_hand
 from .names import Renaming
 from .numbers import declarations
@@ -28,7 +28,7 @@ WITNESS_COUNTS = (1, 2, 3, 4, 8, 64)  # of finished events, which may turn a dou
 class EventTest:
     """Repeats a call with opaque events, and expects the recorded reaction with opaque events.
 
-    Each record of a client gets one `finished` event, which stands for all that it has forgotten.
+    Each record of a node gets one `finished` event, which stands for all that it has forgotten.
     An opaque event has the hash of its alias, so it meets no real one in a variant's cache.
     """
 
@@ -50,12 +50,12 @@ class EventTest:
         self.finished: Any = opaque[finished[0]] if finished else None
         self.alias = Renaming(aliases)
         self.past = tuple(finished)
-        self.watching: dict[type, type] = {}  # by the class of a client
+        self.watching: dict[type, type] = {}  # by the class of a node
 
     def __call__(self, call: Call, expected: Reaction) -> str | None:
         own = call.own
         has_events = any(map(self.text_of(call).__contains__, self.events))
-        if isinstance(own, Broker) and not has_events:
+        if not has_events and not event_records(own):
             return None
         problem = self.problem(
             run=partial(self.opaque_reaction, call),
@@ -76,17 +76,12 @@ class EventTest:
         alias = self.alias
         if self.react(Call(alias(own), event, alias(arguments))) != (*map(alias, expected),):
             return True
-        if isinstance(own, Broker) or expected.own is None:
+        if not event_records(own) or expected.own is None:
             return False
         for count in WITNESS_COUNTS:
             past = self.past[:count]
-            longer = {name: past + events for name, events in event_records(own).items()}
-            after, sends = self.react(Call(replace(own, **longer), event, arguments))
-            if not isinstance(after, type(own)):
-                return True
-            records = event_records(after).items()
-            in_play = {name: tuple(e for e in events if e not in past) for name, events in records}
-            if (replace(after, **in_play), sends) != expected:
+            after, sends = self.react(Call(replace(own, **with_past(own, past)), event, arguments))
+            if (without_events(after, past), sends) != expected:
                 return True
         return False
 
@@ -131,22 +126,20 @@ class EventTest:
     def opaque_reaction(self, call: Call) -> Reaction:
         own = self.hidden(call.own)
         arguments = self.hidden(call.arguments)
-        if isinstance(own, Broker):
+        if not event_records(own):
             return self.react(Call(own, call.event, arguments))
         kind = type(own)
-        records = event_records(own)
         if self.world.is_variant and kind not in self.watching:
-            self.watching[kind] = watching_class(kind, {*records}, self.finished)
-        with_past = {name: (self.finished, *events) for name, events in records.items()}
-        own = recast(own, self.watching.get(kind, kind), with_past)
+            self.watching[kind] = watching_class(kind, record_fields(kind), self.finished)
+        own = recast(own, self.watching.get(kind, kind), with_past(own, [self.finished]))
         after, sends = self.react(Call(own, call.event, arguments))
-        if isinstance(after, Subscriber | Publisher):
-            in_play = {
-                name: tuple(e for e in getattr(after, name) if e is not self.finished)
-                for name in records
-            }
-            after = recast(after, kind, in_play)
+        if isinstance(after, Broker | Subscriber | Publisher):
+            after = without_events(recast(after, kind, {}), [self.finished])
         return Reaction(after, sends)
+
+
+def with_past(node: Any, past: Sequence[str]) -> dict[str, Any]:
+    return {name: type(old)((*past, *old)) for name, old in event_records(node).items()}
 
 
 def unordered(value: Any) -> Hashable:

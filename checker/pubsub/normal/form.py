@@ -11,6 +11,7 @@ from typing import Any
 from roamcheck.checker.core.search.normal_form import NOT_LOADED, Rule
 from roamcheck.model.interface import Slot
 from roamcheck.model.pubsub.world import World
+from roamcheck.nodes.class_caches import class_cache
 from roamcheck.nodes.values.identity import identity
 from roamcheck.spec.copying import replace
 from roamcheck.spec.declared import Use
@@ -18,7 +19,7 @@ from roamcheck.spec.messages import BrokerId, Interface
 from roamcheck.spec.properties import no_duplicate, no_phantom, no_replay
 from roamcheck.spec.repaired.frames import FRESH
 from roamcheck.spec.repaired.state import ArrowBroker
-from roamcheck.spec.state import Publisher, Subscriber
+from roamcheck.spec.state import Broker, Publisher, Subscriber
 
 from .numbers import NOWHERE, Change, Owner, declarations, renumbered, use_of
 
@@ -132,7 +133,7 @@ class FormerBrokerRules:
 
 
 class EventRules:
-    """Erases a finished event from the clients' records, so that it can be published again.
+    """Erases a finished event from the nodes' records, so that it can be published again.
 
     An event is finished once nothing but such a record has it. But a state whose normal form is
     known is not checked again, so erasing must not remove a violation, as it would when the last
@@ -158,17 +159,18 @@ class EventRules:
         mark = self.mark
         found = 0
         in_play: list[str] = []
+        records = event_records(value)
+        for events in records.values():
+            for e in filter(events.__contains__, self.events):
+                found |= mark[e, "recorded"]
         if isinstance(value, Subscriber | Publisher):
-            records = event_records(value)
-            for events in records.values():
-                for e in events:
-                    found |= mark[e, "recorded"]
             for name, needed in self.needed_events(value).items():
                 in_play += needed if name in self.properties else ()
             if isinstance(value, Publisher) and value.broker is not None and not value.attached:
                 found |= mark["has left"]
-            value = replace(value, **dict.fromkeys(records, ()))  # type: ignore[arg-type]
-        for e in (*in_play, *events_in(value, self.events)):
+        elif records:
+            in_play += [e for s in self.world.subscriber for e in self.world.acts.held(value, s)]
+        for e in (*in_play, *events_in(without_events(value, self.events), self.events)):
             found |= mark[e, "in play"]
         return found
 
@@ -203,11 +205,25 @@ def has_name(text: str, name: str) -> bool:
     return re.search(rf"(?<![0-9A-Za-z]){name}(?![0-9])", text) is not None
 
 
-def event_records(client: Subscriber | Publisher) -> dict[str, tuple[str, ...]]:
-    hints = declarations(type(client)).items()
-    return {name: getattr(client, name) for name, hint in hints if use_of(hint) is Use.EVENT_RECORD}
+@class_cache
+def record_fields(kind: type) -> list[str]:
+    if not issubclass(kind, Broker | Subscriber | Publisher):
+        return []
+    return [name for name, hint in declarations(kind).items() if use_of(hint) is Use.EVENT_RECORD]
 
 
-def forget(e: str, slot: Slot, client: Any) -> Any:
-    records = event_records(client).items()
-    return replace(client, **{name: tuple(x for x in events if x != e) for name, events in records})
+def event_records(node: Any) -> dict[str, Any]:
+    """Return the fields that are declared as an `EventRecord`, and hold a tuple or a frozenset."""
+    records = ((name, getattr(node, name)) for name in record_fields(type(node)))
+    return {name: events for name, events in records if type(events) in (tuple, frozenset)}
+
+
+def without_events(node: Any, events: Collection[str]) -> Any:
+    """Erase events from a node's records. One within a row, such as (event, sender), stays."""
+    records = event_records(node).items()
+    kept = {name: type(old)(e for e in old if e not in events) for name, old in records if old}
+    return replace(node, **kept) if kept else node
+
+
+def forget(e: str, slot: Slot, node: Any) -> Any:
+    return without_events(node, (e,))

@@ -29,7 +29,7 @@ SCALARS = (str, int, bool, float, bytes, NoneType)
 def renumbered(value: Any, change: Change, subscriber: str = "", end: End = NOWHERE) -> Any:
     """Replace each declared number n by `change(owner, n)`. Unchanged parts keep their identity."""
     kind: Any = type(value)
-    if kind is tuple:
+    if kind is tuple or kind is frozenset:
         return rebuilt(value, [renumbered(item, change, subscriber, end) for item in value])
     walks = field_walks(kind)
     if not walks:
@@ -66,10 +66,10 @@ def with_fields(record: Any, changes: dict[str, Any]) -> Any:
     return record._replace(**changes) if is_named_tuple else replace(record, **changes)
 
 
-def rebuilt(old: tuple[Any, ...], items: list[Any]) -> tuple[Any, ...]:
+def rebuilt(old: Any, items: list[Any]) -> Any:
     for before, after in zip(old, items, strict=True):
         if before is not after:
-            return tuple(items)
+            return type(old)(items)
     return old
 
 
@@ -109,6 +109,8 @@ def walk_of(hint: Any) -> Walk | None:
     members = get_args(hint)
     if get_origin(hint) is tuple and members:
         return items_walk(members[0]) if members[-1] is ... else row_walk(members)
+    if get_origin(hint) is frozenset and members:
+        return items_walk(members[0])
     if get_origin(hint) in (Union, UnionType):
         walks = {walk_of(member) for member in members} - {None}
         if len(walks) <= 1:
@@ -128,7 +130,7 @@ def items_walk(hint: Any) -> Walk | None:
         return None
 
     def walk_items(items: Any, change: Change, subscriber: str, end: End) -> Any:
-        if type(items) is not tuple:  # nothing enforces an annotation
+        if type(items) not in (tuple, frozenset):  # nothing enforces an annotation
             return items
         return rebuilt(items, [walk(item, change, subscriber, end) for item in items])
 

@@ -19,14 +19,14 @@ from roamcheck.model.pubsub.world import World
 from roamcheck.nodes.errors import ModelError
 from roamcheck.spec.messages import Pub
 from roamcheck.spec.own import Link
-from roamcheck.spec.state import Broker, Publisher, Subscriber
+from roamcheck.spec.state import Broker, Publisher
 
 from .calls import DoubtedPremise, Observation, RecordingWorld
 from .event_premise import EventTest
 from .form import Reduction, event_records
 from .names import Renaming
 from .number_premise import NumberTest
-from .numbers import NOWHERE, End
+from .numbers import NOWHERE, End, with_fields
 from .opaque import Misuse
 
 Change = Callable[[Any, End], Any]  # of a node, or of a message on that link
@@ -125,12 +125,10 @@ class ObserverTests:
         reads: list[str] = []
 
         def erase(node: Any, end: End) -> Any:
-            if not isinstance(node, Subscriber | Publisher):
-                return node
             names = [*event_records(node)]
             if isinstance(node, Publisher) and not node.attached:
                 names.append("broker")
-            return replace(node, **{name: Erased(name, reads) for name in names})
+            return with_fields(node, {name: Erased(name, reads) for name in names})
 
         if not self.agrees(call, [changed(value, erase) for value in call.arguments]) or reads:
             return f"reads `{reads[0]}`" if reads else "depends on events that are finished"

@@ -86,25 +86,25 @@ class EventName(Opaque):
 
 
 class WatchedRecord(Opaque):
-    """The field `name` of a client, as a variant sees it. `records` are all such fields."""
+    """The field `name` of a node, as a variant sees it. `records` are all such fields."""
 
     __slots__ = ("events", "name", "records")
-    stands_for = tuple
+    stands_for: type = tuple
 
     def __init__(self, usage: Usage, name: str, events: Any, records: Collection[str]) -> None:
         self.usage = usage
         self.name = name
-        self.events: tuple[Any, ...] = events
+        self.events = events
         self.records = records
 
     def refuse(self, *_: object, how: str = "reads") -> NoReturn:
         self.usage.refuse(f"{how} `{self.name}` other than with `in`")
 
     def count(self, e: object) -> int:
-        return self.events.count(e)
+        return [*self.events].count(e)
 
     def __contains__(self, e: object) -> bool:
-        return e in self.events
+        return self.count(e) > 0  # a set would not compare a made-up name with its members
 
     def __add__(self, other: tuple[Any, ...]) -> WatchedRecord:
         return WatchedRecord(self.usage, self.name, (*self.events, *other), self.records)
@@ -112,15 +112,15 @@ class WatchedRecord(Opaque):
     def __radd__(self, other: tuple[Any, ...]) -> WatchedRecord:
         return WatchedRecord(self.usage, self.name, (*other, *self.events), self.records)
 
-    def __eq__(self, other: object) -> bool:
-        if type(other) is not WatchedRecord or other.name != self.name:
+    def __eq__(self, other: Any) -> bool:
+        if type(other) is not type(self) or other.name != self.name:
             self.refuse()
-        return self.events == other.events
+        return bool(self.events == other.events)
 
     def revealed(self, caller: FrameType) -> tuple[Any, ...]:
         if not is_searching(caller, self.records) and not is_logging(caller):
             self.refuse()
-        return self.events
+        return tuple(self.events)
 
     def __iter__(self) -> Iterator[Any]:
         return iter(self.revealed(calling_frame()))
@@ -137,6 +137,36 @@ class WatchedRecord(Opaque):
         return f"<{self.name}>"
 
 
+class WatchedSet(WatchedRecord):
+    """A record that is a frozenset. Its operands are plain, so they have only events in play."""
+
+    __slots__ = ()
+    stands_for = frozenset
+
+    def members_of(self, other: Any) -> frozenset[Any]:
+        if type(other) in WATCHED:
+            self.refuse()
+        return frozenset(other)
+
+    def union(self, *others: Any) -> WatchedSet:
+        events = self.events.union(*map(self.members_of, others))
+        return WatchedSet(self.usage, self.name, events, self.records)
+
+    def difference(self, other: Any) -> WatchedSet:
+        return WatchedSet(self.usage, self.name, self.events - (self & other), self.records)
+
+    def intersection(self, other: Any) -> frozenset[Any]:
+        return frozenset(e for e in self.members_of(other) if e in self)
+
+    def __rsub__(self, other: Any) -> Any:
+        return other - (self & other)
+
+    __or__ = __ror__ = union
+    __and__ = __rand__ = intersection
+    __sub__ = difference
+
+
+WATCHED = (WatchedRecord, WatchedSet)
 Sequence.register(WatchedRecord)  # so that `case [first, *_]` asks for its length
 for _name in ("getitem", "mul", "rmul", "hash", "bool", "lt", "le", "gt", "ge"):
     setattr(WatchedRecord, f"__{_name}__", WatchedRecord.refuse)
@@ -145,28 +175,29 @@ for _name in ("getitem", "mul", "rmul", "len", "iter", "contains", "add", "radd"
 
 
 def watching_class(kind: type, records: Collection[str], finished: EventName) -> type:
-    """Return a subclass of a client that shows a variant its `records` only as watched ones.
+    """Return a subclass of a node that shows a variant its `records` only as watched ones.
 
     Watching the first value of a field would not do: `s.accepted(e).received` is a new tuple.
     A record without the event `finished` has no past, like the `owed` that a variant gets.
     """
 
-    def read(client: object, name: str) -> Any:
-        value = object.__getattribute__(client, name)
+    def read(node: object, name: str) -> Any:
+        value = object.__getattribute__(node, name)
         if name not in records:
             return value
-        events = value.events if type(value) is WatchedRecord else value
-        if is_bundled(calling_frame()) or not any(e is finished for e in events):
+        events = value.events if type(value) in WATCHED else value
+        if is_bundled(calling_frame()) or not any(e is finished for e in events or ()):
             return events
-        return WatchedRecord(finished.usage, name, events, records)
+        watched = WatchedSet if isinstance(events, frozenset) else WatchedRecord
+        return watched(finished.usage, name, events, records)
 
     members = {"__getattribute__": read, "__module__": kind.__module__, "__slots__": ()}
     return type(kind.__name__, (kind,), members)
 
 
-def recast(client: Any, kind: type, changes: dict[str, Any]) -> Any:
-    """Return a changed copy of a client in another class, without running the user's code."""
+def recast(node: Any, kind: type, changes: dict[str, Any]) -> Any:
+    """Return a changed copy of a node in another class, without running the user's code."""
     copy: Any = object.__new__(kind)
-    for field in fields(client):
-        object.__setattr__(copy, field.name, changes.get(field.name, getattr(client, field.name)))
+    for field in fields(node):
+        object.__setattr__(copy, field.name, changes.get(field.name, getattr(node, field.name)))
     return copy

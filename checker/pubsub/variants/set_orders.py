@@ -15,6 +15,7 @@ import ast
 import linecache
 import warnings
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from dataclasses import fields
 from types import CodeType, SimpleNamespace
 from typing import Any, NamedTuple, get_origin
 
@@ -62,7 +63,9 @@ class VariantScope(Scope):
 
 def with_sample_sets(cls: type) -> SimpleNamespace:
     """Stands for a message or a state of the user's, whose fields may hold sets too."""
-    names = (name for name, hint in field_hints(cls) if frozenset in (hint, get_origin(hint)))
+    names = [name for name, hint in field_hints(cls) if frozenset in (hint, get_origin(hint))]
+    # An `EventRecord` is a set only by its default.
+    names += [f.name for f in fields(cls) if frozenset in (type(f.default), f.default_factory)]
     return SimpleNamespace(**dict.fromkeys(names, frozenset({"b1", "b2"})))
 
 

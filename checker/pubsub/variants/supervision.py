@@ -157,7 +157,8 @@ class Supervisor:
     def checked_state(self, before: Any, after: Any) -> Any:
         """Return a broker or subscriber whose own fields can be stored. Raises ModelError."""
         cls = self.protocol.broker if isinstance(before, Broker) else type(before)
-        if type(after) is not cls:
+        # The test of an `EventRecord` passes a subclass, which watches that field.
+        if type(after) not in (cls, type(before)) or not isinstance(after, cls):
             raise ModelError(
                 f"the new state of {before.me} is a {type(after).__name__}, not a {cls.__name__};"
                 " copy a state with dataclasses.replace, and name its class in variant(...)"

@@ -19,6 +19,7 @@ from roamcheck.checker.hunts.scenarios.network import initial_slots
 from roamcheck.checker.hunts.scenarios.runs import Placement, RunStep, Setup
 from roamcheck.checker.hunts.scenarios.steps import define_move
 from roamcheck.checker.hunts.scenarios.universe import FILTER_NAMES, universe
+from roamcheck.checker.pubsub.normal.counters import may_count, renumbering_for
 from roamcheck.checker.pubsub.normal.form import (
     EventRules,
     FormerBrokerRules,
@@ -36,6 +37,7 @@ from roamcheck.model.pubsub.action import ScenarioAction
 from roamcheck.model.pubsub.build import action_steps, build, is_idle
 from roamcheck.model.pubsub.overlay import Overlay
 from roamcheck.model.pubsub.world import World
+from roamcheck.nodes.counters.ledger import Ledger, counting
 from roamcheck.nodes.guards.functions import FunctionGuards
 from roamcheck.spec.state import Broker
 
@@ -73,13 +75,14 @@ class ModelKey(NamedTuple):
     varies_events: bool
     has_leaders: bool
     publisher_stays: bool  # it can be attached between two steps
+    renumbers: bool = False  # the counters of a variant
 
 
 class ScopeModel:
     """The steps of one size. Fire them within `guarded`."""
 
-    def __init__(self, hunt: Hunt, scope: Scope, key: ModelKey) -> None:
-        """The bound of `scope` does not matter."""
+    def __init__(self, hunt: Hunt, scope: Scope, key: ModelKey, ledger: Ledger | None = None) -> None:
+        """The bound of `scope` does not matter. `ledger` is used if the protocol has counters."""
         self.hunt = hunt
         self.sizes = sizes = scope.sizes
         self.has_leaders = key.has_leaders
@@ -129,11 +132,18 @@ class ScopeModel:
                 memory_property(world, self.events, hunt.config),
             ),
         )
+        self.ledger = world.ledger = ledger if may_count(world) else None
+        self.renumbering = None if self.ledger is None else renumbering_for(self.ledger)
+
+    @property
+    def is_exact(self) -> bool:
+        """Whether each operation on a counter has had a certain answer."""
+        return self.ledger is None or self.ledger.is_exact
 
     @contextmanager
     def guarded(self) -> Iterator[None]:
         try:
-            with self.system.guarded(self.guards):
+            with counting(self.ledger), self.system.guarded(self.guards):
                 yield
         finally:
             if self.lines is not None:
@@ -203,10 +213,11 @@ class ScopeModel:
         slots[BUDGET] = NOTHING  # the normal form grants the moves
         if not self.has_leaders:
             slots[GROUND] = leaderless(slots[GROUND])
-        return tuple(
+        state = tuple(
             world.unwrap_node(slots.get(name, False if has_tag(name, HALF_OPEN) else ()))
             for name in world.names
         )
+        return tuple(map(world.marked, state))
 
     def form(
         self,
@@ -236,6 +247,7 @@ class ScopeModel:
             limit=limit,
             renamings=len(self.symmetry.renamings) if Reduction.NAMES in reductions else 1,
             keys=self.symmetry.keys,
+            renumbering=self.renumbering,
         )
 
     def load(self, limit: int, slot: Slot, value: Any) -> int:

@@ -4,6 +4,9 @@ A search with all reductions comes first, even if an earlier scope has refuted a
 quickest way to a failure, and a failure is confirmed with real numbers. The premises matter only
 for a pass. If one fails, the scope is searched again without its reduction. If that cannot close
 it, a premise that was merely in `DoubtedPremise` leaves the earlier pass, with a warning.
+
+A variant's counters start at the coarsest resolution. The search begins again whenever an operation
+needs a finer one, or ints do not repeat a failure. If none will do, they are searched as ints.
 """
 
 from __future__ import annotations
@@ -17,7 +20,7 @@ import numpy as np
 
 from roamcheck.checker.core.engines.compiled.graphs import scc
 from roamcheck.checker.core.engines.compiled.memory import NO_MEMORY
-from roamcheck.checker.core.engines.compiled.normal_search import NormalSearch
+from roamcheck.checker.core.engines.compiled.renumbering_search import RenumberingSearch
 from roamcheck.checker.core.engines.compiled.storage.store import StoreError
 from roamcheck.checker.core.engines.compiled.termination import check_termination
 from roamcheck.checker.core.search.reference import StopSearch
@@ -30,14 +33,17 @@ from roamcheck.checker.hunts.scenarios.findings import SeedFinding, finding_of
 from roamcheck.checker.hunts.scenarios.hunt import Hunt
 from roamcheck.checker.hunts.scenarios.monitor import NEVER_AT_REST
 from roamcheck.checker.pubsub.normal.calls import DoubtedPremise
+from roamcheck.checker.pubsub.normal.counters import COARSEST
 from roamcheck.checker.pubsub.normal.form import READS_RECORDS, Reduction
 from roamcheck.checker.pubsub.normal.number_premise import early_number
 from roamcheck.model.interface import SCENARIO_SEMANTICS, StepKind
+from roamcheck.nodes.counters.ledger import Ledger, counting
+from roamcheck.nodes.errors import ModelError
 from roamcheck.spec.repaired.state import ArrowBroker
 
 from .allowance import first_echo
 from .events import FORGETS_EVENTS, who_remembers
-from .growth import growing_part
+from .growth import LARGE, counter_advice, growing_part
 from .model import MAX_COPIES, ModelKey, ScopeModel, kind_of, needs_leaders
 from .replay import RealRun
 from .result import ScopeResult
@@ -47,6 +53,7 @@ from .scopes import Scope, Sizes
 DOUBTFUL_STATES = 500_000
 # Without these, the states are still finite, but more numerous by about this factor.
 STATES_SAVED = {Reduction.NAMES: 24, Reduction.LEADERS: 8, Reduction.VISITS: 32}
+NUMBERED = {Reduction.RANKS, Reduction.COUNTERS}
 TURNS = 3  # of a cycle, in the run that shows it
 Path = tuple[int, tuple[int, ...]]  # an initial state and steps, by their indices
 
@@ -64,7 +71,8 @@ class ScopeSearch:
     failed: set[str] = field(default_factory=set)  # the properties that have a finding
     results: list[ScopeResult] = field(default_factory=list)  # the last may be unfinished
     disagreements: list[str] = field(default_factory=list)
-    latest: tuple[ScopeModel, NormalSearch | None] | None = None  # for its tables
+    latest: tuple[ScopeModel, RenumberingSearch | None] | None = None  # for its tables
+    finer: Ledger | None = None  # for the next model
 
     @property
     def is_over(self) -> bool:
@@ -102,6 +110,10 @@ class ScopeSearch:
                 yield from attempt.run()
             finally:
                 attempt.report(result)
+            if not attempt.model.is_exact and not self.is_over:
+                if not self.refine(attempt, result, reductions):
+                    extra_states = self.doubtful_states
+                continue
             if attempt.reads_former_broker is not None:
                 result.refuted[Reduction.FORMER] = attempt.reads_former_broker
                 reductions.remove(Reduction.FORMER)
@@ -114,6 +126,11 @@ class ScopeSearch:
             if self.is_over or not (attempt.is_complete or attempt.unconfirmed):
                 return
             refuted = attempt.refuted_premises()
+            is_too_coarse = attempt.unconfirmed and attempt.has_counters and not refuted
+            if is_too_coarse or not attempt.model.is_exact:  # the tests run handlers too
+                if not self.refine(attempt, result, reductions):
+                    extra_states = self.doubtful_states
+                continue
             certain = {
                 each: why for each, why in refuted.items() if not isinstance(why, DoubtedPremise)
             }
@@ -138,6 +155,18 @@ class ScopeSearch:
                 result.why_open = None
                 return
 
+    def refine(self, attempt: Attempt, result: ScopeResult, reductions: set[Reduction]) -> bool:
+        """Choose a finer resolution for the counters, or else give them up and return False."""
+        ledger = attempt.model.ledger
+        assert ledger is not None
+        self.latest = None  # a memoized call would not ask again
+        if not ledger.refused:
+            self.finer = ledger.sharpened() if ledger.is_exact else ledger.refined()
+        if self.finer is None:
+            result.refuted[Reduction.COUNTERS] = next(iter(ledger.refused or attempt.unconfirmed))
+            reductions.remove(Reduction.COUNTERS)
+        return self.finer is not None
+
     def reductions(self, sizes: Sizes) -> set[Reduction]:
         config = self.hunt.config
         protocol = config.definition
@@ -147,6 +176,7 @@ class ScopeSearch:
         applies = {
             Reduction.RANKS: True,
             Reduction.FRAMES: config.readings.acknowledged_links == "on",
+            Reduction.COUNTERS: True,
             Reduction.EVENTS: True,
             Reduction.NAMES: reduces,
             Reduction.LEADERS: reduces and not needs_leaders(self.hunt, protocol.reroot_migrates),
@@ -157,17 +187,20 @@ class ScopeSearch:
 
     def model_for(
         self, scope: Scope, reductions: Collection[Reduction]
-    ) -> tuple[ScopeModel, NormalSearch | None]:
+    ) -> tuple[ScopeModel, RenumberingSearch | None]:
         """Return the model, and an earlier search of it if there is one."""
         key = ModelKey(
             scope.sizes,
             scope.varies_events,
             has_leaders=Reduction.LEADERS not in reductions,
             publisher_stays=Reduction.VISITS not in reductions,
+            renumbers=Reduction.COUNTERS in reductions,
         )
         if self.latest is None or self.latest[0].key != key:
             self.latest = None  # which frees its tables first
-            self.latest = ScopeModel(self.hunt, scope, key), None
+            ledger = (self.finer or Ledger(COARSEST)) if key.renumbers else None
+            self.finer = None
+            self.latest = ScopeModel(self.hunt, scope, key, ledger), None
         return self.latest
 
 
@@ -197,12 +230,15 @@ class Attempt:
         form = self.model.form(scope, reductions, self.properties, max_publications)
         with self.model.guarded():
             starts = tuple(map(self.model.state_of, self.setups))
-        self.search = NormalSearch(
-            replace(self.model.model, initial_states=starts),
-            form,
-            options=replace(scopes.options, reduce=False),
-            previous=previous,
-        )
+        ledger = self.model.ledger
+        self.workers = scopes.options.workers if ledger is None else 1  # it serves one thread
+        with counting(ledger):
+            self.search = RenumberingSearch(
+                replace(self.model.model, initial_states=starts),
+                form,
+                options=replace(scopes.options, reduce=False, workers=self.workers),
+                previous=previous,
+            )
         scopes.latest = self.model, self.search
         self.search.began = self.began
         self.search.between_batches = self.watch_deadline
@@ -222,6 +258,13 @@ class Attempt:
         self.reads_former_broker: str | None = None
         if extra_states is not None:
             self.limit_to(extra_states)
+        if ledger is not None and (ledger.has.floor or 0) > LARGE:
+            self.doubt = f"counters must be exact up to {ledger.has.floor}"
+            self.limit_to(scopes.doubtful_states)
+
+    @property
+    def has_counters(self) -> bool:
+        return self.model.ledger is not None and bool(self.model.ledger.families)
 
     def limit_to(self, extra_states: int) -> None:
         if self.scopes.options.max_states is None:
@@ -256,6 +299,8 @@ class Attempt:
 
     def must_restart(self) -> bool:
         model = self.model
+        if not model.is_exact:
+            return True
         if Reduction.FORMER in self.reductions:
             with gc_disabled(may_collect=False), model.guarded():
                 self.reads_former_broker = model.premises.former_broker_failure()
@@ -282,6 +327,9 @@ class Attempt:
             self.why_stopped = "the time was up"
         except (StoreError, MemoryError) as error:
             self.why_stopped = str(error) or NO_MEMORY
+        except ModelError:
+            if self.model.is_exact:  # otherwise a guess may have caused it
+                raise
         else:
             return True
         return False
@@ -329,7 +377,7 @@ class Attempt:
         no_moves = Scope(self.scope.sizes, overlap=0, counts_pending=True)
         form = self.model.form(no_moves, self.reductions - {Reduction.NAMES}, self.properties)
         model = replace(search.model, initial_states=tuple(search.normal_states(cyclic)))
-        plain = NormalSearch(model, form, previous=search)
+        plain = RenumberingSearch(model, form, previous=search)
         plain.between_batches = self.watch_deadline
         plain.active[:] = 0
         plain.initialize()
@@ -386,7 +434,7 @@ class Attempt:
         model = self.model
         progress = self.search.progress(frontier=0, depth=0, now=monotonic())
         self.observe(replace(progress, task="testing the premises of the reductions"))
-        workers = self.scopes.options.workers
+        workers = self.workers
         if workers > 1 and CAN_FORK:
             with gc_disabled(may_collect=False):
                 model.premises.test_in_parallel(self.tested, workers, model.guarded)
@@ -403,13 +451,16 @@ class Attempt:
         """Write what the search has covered into the result, which stays open for now."""
         search = self.search
         model = self.model
-        result.reductions = self.tested
+        result.reductions = self.tested if self.has_counters else self.tested - {Reduction.COUNTERS}
         result.states = search.states
         result.rest_states = search.quiescent
         result.transitions = int(search.fired.sum())
         result.depth = search.deepest_level()
         why = "it has a failure" if self.scopes.is_over else self.why_stopped
-        result.why_open = "; ".join(filter(None, (why, self.doubt)))
+        # A number that grows for lack of its reduction has its own advice.
+        may_grow = not (self.is_complete or self.scopes.is_over) and NUMBERED <= self.tested
+        advice = counter_advice(search.tables) if may_grow and model.world.is_variant else None
+        result.why_open = "; ".join(filter(None, (why, self.doubt, advice)))
         fired = (step for step, n in zip(search.model.steps, search.fired, strict=True) if n)
         result.fired = {kind_of(step) for step in fired if step.kind is not StepKind.PROTOCOL}
         values: list[Any] = search.tables.values

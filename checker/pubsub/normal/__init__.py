@@ -9,6 +9,8 @@ distinct handler call of the search, and that is enough by induction: a real run
 that the search has seen; each of its calls differs from a tested one only in what the test has
 shown not to matter; so its next state has been seen too.
 
+A variant's counters need no such test, since the search itself runs on Numbers (`counters.py`).
+
 Read `numbers.py` and `names.py`, which rewrite values by the types of `spec/declared.py`; then
 `form.py`, which has the rules; then `premises.py`, and `observers.py` for a variant's properties.
 """

@@ -7,11 +7,14 @@ from typing import Any, NamedTuple
 
 from roamcheck.model.compiler.layout import Inputs, SlotName
 from roamcheck.model.pubsub.world import World
+from roamcheck.nodes.counters.ledger import Ledger
 from roamcheck.nodes.interface import Note
 from roamcheck.nodes.recording import Recorder, recorded, traced
 from roamcheck.nodes.values.identity import identity
 from roamcheck.spec.own import OwnProperty
 from roamcheck.spec.pubsub import Party, party
+
+from .counters import FieldMarker
 
 Reactions = tuple[tuple[Any, Sequence[Any]], ...]  # the node and its sends; none if it defers
 CallKey = tuple[int, str, int]  # a `Call`, with the addresses of its shared values
@@ -82,6 +85,7 @@ class SharedValues:
 
 class RecordingWorld(World):
     lines: Recorder | None = None  # of a variant
+    ledger: Ledger | None = None  # if its counters are Numbers
 
     def __init__(self, plain: World) -> None:
         super().__init__(
@@ -126,6 +130,14 @@ class RecordingWorld(World):
             self.parties[id(own)] = party(own, self.family)
         return self.parties[id(own)]
 
+    def marked(self, value: Any) -> Any:
+        return value if self.ledger is None else FieldMarker(self.ledger).rewrite(value)
+
+    def run_handler(self, node: Party[Any], event: str, arguments: Inputs) -> Reactions:
+        if self.lines is None:
+            return super().react(node.own.me, node, event, arguments)
+        return recorded(self.lines, traced, super().react, node.own.me, node, event, arguments)
+
     def record(self, own: Any, event: str, arguments: Inputs) -> tuple[Reactions, Reaction]:
         """Return the result of a call, as a step needs it and as a test does."""
         share = self.shared.share
@@ -137,11 +149,13 @@ class RecordingWorld(World):
             return known
         call = Call(node.own, event, arguments)
         try:
-            if self.lines is None:
-                reactions = super().react(own.me, node, event, arguments)
+            if self.ledger is None:
+                reactions = self.run_handler(node, event, arguments)
             else:
-                reactions = recorded(
-                    self.lines, traced, super().react, own.me, node, event, arguments
+                reactions = self.ledger.run(self.run_handler, node, event, arguments)
+                reactions = tuple(
+                    (party(self.marked(after.own), self.family), self.marked(sends))
+                    for after, sends in reactions
                 )
         except Exception:
             self.raising_calls.append(call)

@@ -31,15 +31,20 @@ def can_repeat(
 ) -> bool:
     """Return whether `steps`, which lead from `first` to `last`, can be taken for ever."""
     world = RecordingWorld(new_world())
-    if with_least_numbers(world, first) != with_least_numbers(world, last):
+    # What holds for the least gaps holds for all, but not the reverse.
+    least = with_least_numbers(world, first)
+    if least != with_least_numbers(world, last):
         return False
     model = build(world, properties=())
     world.calls.clear()  # those of the initial state
     world.reactions.clear()
     recorded = {(step.action, step.arguments): step for step in model.steps}
-    state = first
+    state = least
     for step in steps:
         after = fire(model, recorded[step.action, step.arguments], state)
-        assert isinstance(after, tuple)
+        if not isinstance(after, tuple):
+            return False
         state = after
+    if with_least_numbers(world, state) != least:
+        return False
     return not any(Premises(world, new_world()).failures(NUMBERS if world.framed else NUMBERS[:1]))

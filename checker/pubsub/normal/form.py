@@ -36,6 +36,7 @@ class Reduction(Enum):
 
     RANKS = "ranks of sequence numbers"
     FRAMES = "shifted frame numbers"
+    COUNTERS = "renumbered counters"
     EVENTS = "reuse of finished events"
     NAMES = "symmetry of brokers"
     LEADERS = "trees without leaders"

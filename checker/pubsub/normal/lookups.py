@@ -1,9 +1,9 @@
 """Find the constants that a call could have looked an opaque value up among.
 
-`t in {8, 16}` never compares t with 8: the hashes differ, so the set answers by itself. All that t
-notices is that it is hashed, as it also is in the harmless `sorted({*numbers, t})`. So a call that
+`e in {"e8"}` never compares e with "e8": the hashes differ, so the set answers by itself. All that
+e notices is that it is hashed, as it also is in the harmless `sorted({*events, e})`. So a call that
 has hashed an opaque value is run again under a trace function, to collect the plain values that it
-has at hand. Collecting too many is safe, since the tests then try each of them.
+has at hand. Collecting too many is safe.
 """
 
 from __future__ import annotations
@@ -17,6 +17,7 @@ from typing import Any
 
 from roamcheck.nodes.analysis.bytecode import nested_code
 from roamcheck.nodes.analysis.origins import Origin, is_user_code, module_origin, origin_of
+from roamcheck.nodes.counters.ledger import counting
 from roamcheck.nodes.counters.watching import TABLE_USES, operand_tracer
 from roamcheck.nodes.guards.reachability import CachedFunction
 from roamcheck.nodes.handler_code import mentioned_globals
@@ -25,6 +26,11 @@ from roamcheck.spec.rules import Rules
 from .opaque import Opaque
 
 NUMBER = re.compile(r"[0-9]{1,18}")
+# Evaluating a call of one of these a second time changes nothing.
+PURE_FUNCTIONS = {
+    name: getattr(builtins, name)
+    for name in ("abs", "int", "len", "max", "min", "ord", "pow", "range", "round", "str", "sum")
+}
 
 
 def values_at_hand(run: Callable[[], object]) -> list[Any]:
@@ -47,7 +53,8 @@ def values_at_hand(run: Callable[[], object]) -> list[Any]:
     sys._getframe().f_trace_opcodes = True  # or else Python 3.12 reports no instructions
     sys.settrace(trace)
     try:
-        run()
+        with counting(None):  # a ledger may have a trace function of its own
+            run()
     finally:
         sys.settrace(previous)
     return [*with_parts(values, sorted(names))]
@@ -76,8 +83,6 @@ def with_parts(values: list[Any], names: list[str]) -> Iterator[Any]:
             if type(function := value.__wrapped__) is FunctionType:
                 values += [code.co_consts for code in nested_code(function.__code__)]
                 values += mentioned_globals(function).values()
-        elif kind is range:
-            values += [*value[:1], *value[-1:]]  # if any member matters, one of these does
         elif issubclass(kind, dict):
             values += [*value, *value.values()]
         elif module_origin(kind.__module__) is not Origin.DIAGNOSTIC:
@@ -85,22 +90,6 @@ def with_parts(values: list[Any], names: list[str]) -> Iterator[Any]:
 
 
 def listed(pattern: re.Pattern[str], text: str) -> list[str]:
-    """Return the words of a text such as "8, 16", which a call may split, if they all match."""
+    """Return the words of a text such as "e8, e16", which a call may split, if they all match."""
     words = re.findall(r"\w+", text)
     return words if all(map(pattern.fullmatch, words)) else []
-
-
-def colliding_hashes(values: list[Any]) -> list[tuple[int, ...]]:
-    """Return the hashes that opaque numbers must give, in turn, to meet each of these values."""
-    hashes: set[tuple[int, ...]] = set()
-    for value in values:
-        if issubclass(type(value), int | float):
-            hashes.add((hash(value),))
-        elif type(value) is str:
-            hashes.update((int(word),) for word in listed(NUMBER, value))
-        elif isinstance(value, set | frozenset | dict):
-            for key in value:
-                if issubclass(type(key), tuple):  # as in `(m.base, m.t) in {(7, 8)}`
-                    parts = [hash(part) for part in key if type(part) is int]
-                    hashes.update((*parts[k:], *parts[:k]) for k in range(len(parts)))
-    return sorted(hashes)

@@ -25,8 +25,8 @@ from .calls import DoubtedPremise, Observation, RecordingWorld
 from .event_premise import EventTest
 from .form import Reduction, event_records
 from .names import Renaming
-from .number_premise import NumberTest
-from .numbers import NOWHERE, End, with_fields
+from .number_premise import NumberTest, RankTest
+from .numbers import NOWHERE, End, Owner, with_fields
 from .opaque import Misuse
 
 Change = Callable[[Any, End], Any]  # of a node, or of a message on that link
@@ -99,11 +99,13 @@ class ObserverTests:
             return False
 
     def test_numbers(self, test: NumberTest, call: Observation) -> str | None:
-        test.usage.reset()
-        run = partial(self.agrees, call, [changed(value, test.hidden) for value in call.arguments])
-        if run() and test.usage.misuse is None:
-            return test.try_lookups(run)
-        return test.usage.misuse or f"depends on the value of a {test.noun}"
+        test.context = ()
+        is_ranked = isinstance(test, RankTest)
+        arguments = with_closed_gaps(test, call.arguments) if is_ranked else call.arguments
+        run = partial(self.agrees, call, [changed(value, test.hidden) for value in arguments])
+        if test.ledger.attempt(run) and not test.ledger.refused:
+            return test.unasked_use(run)
+        return test.refusal(test.ledger) or f"depends on the value of a {test.noun}"
 
     def test_names(self, call: Observation) -> str | None:
         if any(role in self.world.broker for roles in call.own.parameters for role in roles):
@@ -146,6 +148,25 @@ class ObserverTests:
                     arguments = [visited(value, p, b, waiting) for value in call.arguments]
                     if arguments != [*call.arguments]:
                         yield arguments
+
+
+def with_closed_gaps(test: NumberTest, arguments: Sequence[Any]) -> list[Any]:
+    """Replace sequence numbers by their ranks.
+
+    A state is checked before it is normalised. `sent >= 3` holds for "3 or more", but that state
+    also stands for one with a 2.
+    """
+    numbers: set[tuple[Owner, int]] = set()
+
+    def rank(owner: Owner, n: int) -> int:
+        if n <= 1 or owner not in test.world.subscriber:
+            return n
+        numbers.add((owner, n))
+        return 1 + sum(whose == owner and other <= n for whose, other in numbers)
+
+    for value in arguments:  # only to collect them
+        changed(value, partial(test.changed, rank))
+    return [changed(value, partial(test.changed, rank)) for value in arguments]
 
 
 def changed(value: Any, change: Change) -> Any:

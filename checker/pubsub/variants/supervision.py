@@ -12,6 +12,7 @@ from dataclasses import fields, is_dataclass
 from enum import Enum
 from typing import Any
 
+from roamcheck.nodes.counting import COUNTING
 from roamcheck.nodes.errors import ModelError, RoamcheckError
 from roamcheck.spec.copying import replace
 from roamcheck.spec.messages import KINDS, EventId, SubscriberId
@@ -119,7 +120,9 @@ class Supervisor:
             try:
                 result = function(*arguments)
             except AssertionError as error:
-                return str(error).strip().partition("\n")[0]
+                result = str(error).strip().partition("\n")[0]
+            if isinstance(result, str) and (ledger := COUNTING.value) is not None:
+                ledger.texts.clear()  # whatever the text of a number has decided, it was no pass
             if isinstance(result, bool | str):
                 return result
             return other_results.meaning(result, lambda: function(*arguments))
@@ -204,7 +207,7 @@ def storable(value: Any, where: str) -> Any:
     could store it.
     """
     kind: Any = type(value)
-    # A `SequenceNumber` under test is an `int` only to `isinstance`. Costs and the radio tag
+    # A `Number` is an `int` only to `isinstance`. Costs and the radio tag
     # an event with a subclass of `str`.
     if value is None or isinstance(value, str | int | Enum):
         return value

@@ -74,9 +74,9 @@ def test_a_requested_move_that_never_fires_fails_strict(keywords, warning):
         (cleared_if(lambda i, z: i.number("s1") == 1000), "compares 1000 with"),
         (cleared_if(lambda i, z: i.number("s1") % 64 == 63), "computes with"),
         (cleared_if(lambda i, z: str(i.number("s1")) == "999"), "formats"),
-        (cleared_if(lambda i, z: hash(i.number("s1")) == 999), "hashes"),
+        (cleared_if(lambda i, z: hash(i.number("s1")) == 999), "calls hash()"),
         (cleared_if(lambda i, z: isinstance(t := i.number("s1"), int) and t > 99), "compares 99"),
-        (cleared_if(lambda i, z: i.number("s1") + 1 < 0), "computes with"),
+        (cleared_if(lambda i, z: i.number("s1") * 2 < 0), "multiplies"),
         (with_hops(lambda t, h: t), "copies one to a field that is not declared"),
     ],
 )

@@ -81,8 +81,10 @@ class ModelKey(NamedTuple):
 class ScopeModel:
     """The steps of one size. Fire them within `guarded`."""
 
-    def __init__(self, hunt: Hunt, scope: Scope, key: ModelKey, ledger: Ledger | None = None) -> None:
-        """The bound of `scope` does not matter. `ledger` is used if the protocol has counters."""
+    def __init__(
+        self, hunt: Hunt, scope: Scope, key: ModelKey, ledger: Ledger | None = None
+    ) -> None:
+        """The bound of `scope` does not matter. `ledger` is used only if there are counters."""
         self.hunt = hunt
         self.sizes = sizes = scope.sizes
         self.has_leaders = key.has_leaders

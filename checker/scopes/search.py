@@ -458,7 +458,7 @@ class Attempt:
         result.depth = search.deepest_level()
         why = "it has a failure" if self.scopes.is_over else self.why_stopped
         # A number that grows for lack of its reduction has its own advice.
-        may_grow = not (self.is_complete or self.scopes.is_over) and NUMBERED <= self.tested
+        may_grow = not (self.is_complete or self.scopes.is_over) and self.tested >= NUMBERED
         advice = counter_advice(search.tables) if may_grow and model.world.is_variant else None
         result.why_open = "; ".join(filter(None, (why, self.doubt, advice)))
         fired = (step for step, n in zip(search.model.steps, search.fired, strict=True) if n)

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from dataclasses import replace
 from random import Random
 from typing import Literal
@@ -23,7 +23,7 @@ from roamcheck.checker.explorer.sampling import sampler
 from roamcheck.checker.explorer.sampling.lazy_graph import LazyGraph
 from roamcheck.checker.hunts.interface import Failure
 from roamcheck.checker.pubsub.config import make_config
-from roamcheck.checker.pubsub.normal.cycles import with_least_numbers
+from roamcheck.checker.pubsub.normal.cycles import cycle_keys
 from roamcheck.model.interface import Disabled, Model, State, fire, state_after
 from roamcheck.model.pubsub.world import World
 from roamcheck.model.scenario import Scenario
@@ -60,8 +60,9 @@ def verdict_of(model: Model, world: World, run: Run, failure: Failure) -> Verdic
     if lassos := [path.counterexample(PROPERTY) for path in paths if PROPERTY in path.violations]:
         return Violated(min(lassos, key=lambda lasso: lasso.length))
     start = calm_start(run)
-    if (lasso := lasso_within(model, world, steps, start)) is not None:
-        return Violated(lasso)
+    for key in cycle_keys(world):
+        if (lasso := lasso_within(model, key, steps, start)) is not None:
+            return Violated(lasso)
     calm_steps = len(steps) - start
     return Suspected(
         f"still busy {calm_steps:,} steps after the last move, but no fair cycle was found",
@@ -74,7 +75,7 @@ def verdict_of(model: Model, world: World, run: Run, failure: Failure) -> Verdic
 
 
 def lasso_within(
-    model: Model, world: World, steps: tuple[int, ...], start: int
+    model: Model, key: Callable[[State], State], steps: tuple[int, ...], start: int
 ) -> Counterexample | None:
     """Return a prefix of `steps` that ends in a fair cycle after `start`, up to its numbers."""
     states = [state_after(model, 0, steps[:start])] * (start + 1)  # the earlier ones are not read
@@ -82,7 +83,7 @@ def lasso_within(
     space = ReferenceSpace(model)
     tried = 0
     for end in range(start, min(len(steps), start + MAX_CALM_STEPS)):
-        loop = first_visits.setdefault(with_least_numbers(world, states[end]), end)
+        loop = first_visits.setdefault(key(states[end]), end)
         # A longer cycle may be fair where a shorter is not, but each test builds a model.
         if end - loop > 2 * tried:
             tried = end - loop

@@ -6,15 +6,14 @@ from collections.abc import Callable, Sequence
 from typing import Any, NamedTuple
 
 from roamcheck.model.compiler.layout import Inputs, SlotName
+from roamcheck.model.marking import Marking
 from roamcheck.model.pubsub.world import World
-from roamcheck.nodes.counters.ledger import Ledger
+from roamcheck.nodes.counters.ledger import Ledger, counting
 from roamcheck.nodes.interface import Note
 from roamcheck.nodes.recording import Recorder, recorded, traced
 from roamcheck.nodes.values.identity import identity
 from roamcheck.spec.own import OwnProperty
 from roamcheck.spec.pubsub import Party, party
-
-from .counters import FieldMarker
 
 Reactions = tuple[tuple[Any, Sequence[Any]], ...]  # the node and its sends; none if it defers
 CallKey = tuple[int, str, int]  # a `Call`, with the addresses of its shared values
@@ -131,7 +130,11 @@ class RecordingWorld(World):
         return self.parties[id(own)]
 
     def marked(self, value: Any) -> Any:
-        return value if self.ledger is None else FieldMarker(self.ledger).rewrite(value)
+        """Turn the ints in the fields whose default is a `counter` into Numbers."""
+        if self.ledger is None:
+            return value
+        with counting(self.ledger):
+            return Marking(lambda number: number).rewrite(value)
 
     def run_handler(self, node: Party[Any], event: str, arguments: Inputs) -> Reactions:
         if self.lines is None:

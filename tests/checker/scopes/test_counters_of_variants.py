@@ -63,7 +63,7 @@ def close(tmp_path):
         ({**COUNTS, "on_pub": "n=i.n + 2"}, "i.n % 2"),
         ({"fields": "n: tuple = ()", "on_pub": "n=(max(i.n, default=counter(0)) + 1,)"}, "False"),
         (SEEN, "m.event in i.seen or not {m.event} - i.seen"),
-        (LAST, "any(t > i.number(s) for s, t in i.last)"),
+        (LAST, "('s1', -1) in i.last"),
     ],
 )
 def test_a_declared_variant_closes(close, design, drops):
@@ -73,13 +73,13 @@ def test_a_declared_variant_closes(close, design, drops):
 @pytest.mark.parametrize(
     ("design", "drops"),
     [
-        (COUNTS, "i.n == 12"),
-        (COUNTS, "i.n in {9}"),
-        (COUNTS, "i.n % 8 == 7"),
-        (COUNTS, "i.n * i.n == 49"),
+        (COUNTS, "i.n == 6"),
+        (COUNTS, "i.n in {4}"),
+        (COUNTS, "i.n % 4 == 3"),
+        (COUNTS, "i.n * i.n == 16"),
         (COUNTS, "type(i.n) is int and i.n > 3"),
-        (LAGS, "i.old and i.n - i.old > 4"),
-        (LAST, "('s1', 7) in i.last"),
+        (LAGS, "i.old and i.n - i.old > 2"),
+        (LAST, "('s1', 5) in i.last"),
     ],
 )
 def test_a_bug_that_needs_large_numbers_has_a_trace(close, design, drops):

@@ -99,6 +99,7 @@ class RecordingWorld(World):
         self.calls: list[tuple[Call, Reaction]] = []
         self.reactions: dict[CallKey, tuple[Reactions, Reaction]] = {}
         self.parties: dict[int, Party[Any]] = {}  # by the address of their shared state
+        self.markings: dict[str, Any] = {}  # by identity
         self.raising_calls: list[Call] = []
         self.observations: list[Observation] = []
 
@@ -133,8 +134,10 @@ class RecordingWorld(World):
         """Turn the ints in the fields whose default is a `counter` into Numbers."""
         if self.ledger is None:
             return value
-        with counting(self.ledger):
-            return Marking(lambda number: number).rewrite(value)
+        if (text := identity(value)) not in self.markings:
+            with counting(self.ledger):
+                self.markings[text] = Marking(lambda number: number).rewrite(value)
+        return self.markings[text]
 
     def run_handler(self, node: Party[Any], event: str, arguments: Inputs) -> Reactions:
         if self.lines is None:

@@ -90,6 +90,7 @@ def lasso_within(
             found = find_violations(space, model.properties[PROPERTY], steps[:end], states, loop)
             if not isinstance(found, str):
                 return Counterexample(0, steps[:end], loop, found[0])
+            first_visits.clear()  # in the first turns, the numbers may not yet rise evenly
         after = fire(model, model.steps[steps[end]], states[end])
         assert not isinstance(after, Disabled)
         states.append(after)

@@ -25,13 +25,6 @@ from roamcheck.spec.rules import Rules
 
 from .opaque import Opaque
 
-NUMBER = re.compile(r"[0-9]{1,18}")
-# Evaluating a call of one of these a second time changes nothing.
-PURE_FUNCTIONS = {
-    name: getattr(builtins, name)
-    for name in ("abs", "int", "len", "max", "min", "ord", "pow", "range", "round", "str", "sum")
-}
-
 
 def values_at_hand(run: Callable[[], object]) -> list[Any]:
     """Return the constants, operands and results of the user's code in `run`, and their parts."""

@@ -8,15 +8,12 @@ from dis import get_instructions
 from inspect import CO_OPTIMIZED
 from itertools import count
 from types import CodeType
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from .errors import ModelError
 from .per_thread import PerThread
 
-if TYPE_CHECKING:
-    from .counters.ledger import Ledger
-
-COUNTING: PerThread[Ledger] = PerThread()
+COUNTING = PerThread[Any]()  # the `Ledger` of the running search, whose module imports this one
 COUNTER_FIELDS = "__counters__"  # of a class whose body calls `counter`: the family by attribute
 CALLS = count()  # `counter` takes one each time, so that a check can tell whether a model uses it
 # The calls that have returned an int, by file, code and offset. Each has its family.

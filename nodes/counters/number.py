@@ -282,7 +282,7 @@ def total(first: Number, second: Number) -> Any:
         ledger.subtraction = ledger.place()
         if 0 in plus + minus and ledger.has.floor is None:
             ledger.need_floor(0)
-    return interned(a.family, *plus or [None], *minus or [None], a.known + b.known)
+    return interned(a.family, min(plus, default=None), min(minus, default=None), a.known + b.known)
 
 
 def compare(test: Test, number: Number, other: Any) -> Any:

@@ -25,7 +25,7 @@ from .rewriting import LEAVES, NOT_DATA, parts_of
 
 ITEMS: type = type({}.items())
 VALUES: type = type({}.values())
-TABLES = (dict, set, frozenset, type({}.keys()), ITEMS, MappingProxyType)
+TABLES: tuple[type, ...] = (dict, set, frozenset, type({}.keys()), ITEMS, MappingProxyType)
 SEQUENCES = (tuple, list, deque)
 COLLECTIONS: tuple[Any, ...] = (*TABLES, *SEQUENCES, VALUES, str, bytes)
 
@@ -87,16 +87,17 @@ def compare_tables(first: Any, second: Any, seen: set[tuple[int, int]]) -> None:
     if type(first) in LEAVES or is_a(first, NOT_DATA) or (id(first), id(second)) in seen:
         return
     seen.add((id(first), id(second)))
+    kind: Any = type(first)
     pairs: list[tuple[Any, Any]] = []
     if is_a(first, TABLES) and is_a(second, TABLES):
         compare_own_keys(first)
         compare_own_keys(second)
         compare_keys(members(first) or (), members(second) or ())
         if is_a(first, dict) and is_a(second, dict):
-            pairs = [(part, dict.get(second, key)) for key, part in dict.items(first)]
+            pairs = [(first.get(key), second.get(key)) for key in members(first) or ()]
     elif is_a(first, SEQUENCES) and is_a(second, SEQUENCES):
         pairs = [*zip(members(first) or (), members(second) or (), strict=False)]
-    elif type(first) is type(second) and type(first).__eq__ is not object.__eq__:
+    elif kind is type(second) and kind.__eq__ is not object.__eq__:
         others = attributes(second)
         pairs = [(part, others.get(name)) for name, part in attributes(first).items()]
     for pair in pairs:

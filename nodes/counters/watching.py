@@ -11,7 +11,7 @@ import gc
 import operator
 import sys
 from collections.abc import Callable, Sequence
-from dis import Instruction, get_instructions, stack_effect
+from dis import Instruction, get_instructions, opname, stack_effect
 from functools import _lru_cache_wrapper, lru_cache, partial
 from itertools import pairwise, permutations
 from types import BuiltinFunctionType, CodeType, FrameType, FunctionType, MethodType
@@ -21,6 +21,7 @@ from typing import Any, TypeVar
 from roamcheck.nodes.analysis.bytecode import CONSTANT_LOADS
 from roamcheck.nodes.analysis.operands import CALL, Operands, operands_in
 from roamcheck.nodes.analysis.origins import Origin, origin_of, top_level
+from roamcheck.nodes.counting import COUNTING
 from roamcheck.nodes.guards.reachability import Scan
 from roamcheck.nodes.inspection import is_a
 from roamcheck.nodes.objects.class_layout import is_native
@@ -51,6 +52,7 @@ SUBSCRIPTS = {"BINARY_SUBSCR", "STORE_SUBSCR", "DELETE_SUBSCR"}
 BINARY = {*SUBSCRIPTS, "IS_OP", "CONTAINS_OP", "COMPARE_OP", "BINARY_OP", "MATCH_KEYS"}
 READS = {"GET_ITER", "GET_YIELD_FROM_ITER", "GET_LEN", "LIST_EXTEND"}
 READS |= {"UNPACK_SEQUENCE", "UNPACK_EX"}
+UNWATCHED = "could not be watched, as under a debugger"
 TABLE_USES = CALLS | BINARY | READS
 
 
@@ -99,7 +101,7 @@ class OperandWatch:
             return function(*arguments)
         finally:
             if sys.gettrace() is not tracer:
-                self.refuse("could not be watched, as under a debugger")
+                self.refuse(UNWATCHED)
             sys.settrace(previous)
             while self.caches:  # a Number means something else in the next call
                 self.caches.pop().cache_clear()
@@ -115,10 +117,7 @@ class OperandWatch:
             caller = caller.f_back
         if caller is None or not origin_of(caller.f_globals).is_checked:
             return None  # the standard library works for the checker, or for a logger
-        frame.f_trace = known[1]
-        frame.f_trace_lines = False
-        frame.f_trace_opcodes = True
-        return known[1]
+        return attach(frame, known[1])
 
     def tracer_of(self, frame: FrameType) -> Any:
         origin = origin_of(frame.f_globals)
@@ -221,14 +220,30 @@ def operand_tracer(
 ) -> Any:
     """Return a trace function that shows `observe` each wanted instruction, with its operands."""
     sites = sites_in(code, frozenset(wanted))
+    last = None  # the offset of the latest instruction
 
     def trace(frame: FrameType, event: str, _: object) -> None:
-        if event == "opcode" and (site := sites.get(frame.f_lasti)):
-            observe(site.instruction, site.read(frame, operand_count(site.instruction)))
+        nonlocal last
+        if event == "opcode":
+            if site := sites.get(last := frame.f_lasti):
+                observe(site.instruction, site.read(frame, operand_count(site.instruction)))
         elif event == "return":
+            is_return = opname[code.co_code[frame.f_lasti]] in ("RETURN_VALUE", "RETURN_CONST")
+            if is_return and last != frame.f_lasti and (ledger := COUNTING.value) is not None:
+                ledger.refuse(UNWATCHED)
+            last = None
             frame.f_trace = None  # a suspended generator may become part of a state
 
     return trace if sites else None
+
+
+def attach(frame: FrameType, tracer: Any) -> Any:
+    frame.f_trace = tracer
+    frame.f_trace_lines = False
+    # Newer versions lose an earlier request for instructions once a profile hook joins in.
+    frame.f_trace_opcodes = False
+    frame.f_trace_opcodes = True
+    return tracer
 
 
 @lru_cache(1024)

@@ -66,8 +66,8 @@ HOOKS = {"model/hooks.py", "checker/explorer/hooks.py", "checker/sweeps/hooks.py
 CORE = [
     "hooks",
     *("support", "storage", "verdicts", "liveness", "search", "wording", "traces", "presenter"),
-    *("system", "results", "engines", "live", "loading", "networks", "audit", "diagnosis"),
-    *("checkpoints", "dispatch", "counters", "refinement", "check"),
+    *("system", "results", "engines", "live", "loading", "networks", "audit"),
+    *("checkpoints", "dispatch", "counters", "diagnosis", "refinement", "check"),
 ]
 # The other parts of checker/, and those that each may import besides the core.
 FEATURES = {

@@ -18,7 +18,7 @@ from typing import Any
 from roamcheck.nodes.analysis.bytecode import nested_code
 from roamcheck.nodes.analysis.origins import Origin, is_user_code, module_origin, origin_of
 from roamcheck.nodes.counters.ledger import counting
-from roamcheck.nodes.counters.watching import TABLE_USES, operand_tracer
+from roamcheck.nodes.counters.watching import TABLE_USES, attach, operand_tracer
 from roamcheck.nodes.guards.reachability import CachedFunction
 from roamcheck.nodes.handler_code import mentioned_globals
 from roamcheck.spec.rules import Rules
@@ -38,9 +38,8 @@ def values_at_hand(run: Callable[[], object]) -> list[Any]:
         code = frame.f_code
         names.update(code.co_names)
         values.extend([*code.co_consts, *map(frame.f_globals.get, code.co_names)])
-        frame.f_trace = operand_tracer(code, wanted, lambda _, operands: values.extend(operands))
-        frame.f_trace_opcodes = True
-        return frame.f_trace
+        tracer = operand_tracer(code, wanted, lambda _, operands: values.extend(operands))
+        return attach(frame, tracer)
 
     previous = sys.gettrace()
     sys._getframe().f_trace_opcodes = True  # or else Python 3.12 reports no instructions

@@ -174,3 +174,16 @@ def test_a_cache_keeps_no_number():
     successor = functools.cache(lambda n, step: n + step)
     ask(lambda n, m: successor(n, 1))
     assert successor.cache_info().currsize == 0
+
+
+def test_code_that_was_watched_before_is_watched_beside_a_profile_hook():
+    def probe(n, m):
+        return type(n)
+
+    ask(probe)
+    sys.setprofile(lambda *event: None)
+    try:
+        ledger, _ = ask(probe)
+    finally:
+        sys.setprofile(None)
+    assert "calls type()" in next(iter(ledger.refused))

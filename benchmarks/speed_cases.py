@@ -143,6 +143,9 @@ CASES: dict[str, Case | Sampling] = {
         options="--no-reduction",
         exit_code=1,
     ),
+    "counters": Case(
+        "benchmarks/models/babel.py", "", 212_695, options="--nodes 3 --concurrent-moves 2"
+    ),
     "scopes": Case(
         "--protocol=mft-pubsub-r", "", 1_378_477, options="--brokers 3 --concurrent-moves 2"
     ),

@@ -324,7 +324,9 @@ class Reporter:
 
     def print_trace(self, name: str, prop: PropertyResult) -> None:
         assert prop.trace is not None
-        report.prose(f"\n{name}: {prop.caption()}\n{prop.trace}")
+        with prop.trace.system.imports():  # or else each step of a long trace sets up the guards
+            text = str(prop.trace)
+        report.prose(f"\n{name}: {prop.caption()}\n{text}")
         self.has_shown_trace = True
         if self.output.has_output:
             print_output(prop.trace)

@@ -16,7 +16,7 @@ from roamcheck.checker.core.traces.stored import network_reader
 from roamcheck.checker.core.traces.stored.recording import Recording
 from roamcheck.model.compiler.faults.ticks import Scale
 from roamcheck.model.compiler.network_layout import Pairing
-from roamcheck.model.formats import NETWORK_TRACE
+from roamcheck.model.formats import NETWORK_TRACE_3
 from roamcheck.model.network import ALL, Network
 from roamcheck.model.worlds import WORLDS
 from roamcheck.nodes.errors import ReplayMismatch, UsageError
@@ -78,7 +78,7 @@ def as_recorded(system: NetworkSystem, inputs: Mapping[str, Any]) -> NetworkSyst
         system = replace(system, pairing=Pairing.DISTINCT | Pairing.SAME)
     if reruns_handlers(system.runtime) and "built_sets" not in inputs:  # up to release 0.5
         learned |= Learned(runtime_settings={FORMER_SETS: 1})
-    if inputs["format"] != NETWORK_TRACE:
+    if inputs["format"] != NETWORK_TRACE_3:
         learned = system.runtime.as_released(inputs.get("version"), learned)
     return system.with_learned(system.runtime.as_stored(learned))
 

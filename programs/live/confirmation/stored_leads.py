@@ -20,7 +20,7 @@ from roamcheck.checker.core.traces.stored.network_format import deviation_record
 from roamcheck.checker.core.traces.stored.network_reader import NetworkRecording
 from roamcheck.model.classes.calls import Script
 from roamcheck.model.compiler.durations import MICROSECONDS
-from roamcheck.model.formats import NETWORK_TRACE
+from roamcheck.model.formats import NETWORK_TRACE_3
 from roamcheck.model.interface import Model, Step, StepKind
 from roamcheck.programs.live.calm import Calm
 from roamcheck.programs.live.replays import Origin, RandomStart, Turn
@@ -35,7 +35,7 @@ def encode_lead(lead: Lead, system: System, model: Model) -> str:
     """Return the text of the file. `model` is the system's guarded one."""
     assert isinstance(system, NetworkSystem)
     header = {
-        "format": NETWORK_TRACE,
+        "format": NETWORK_TRACE_3,
         **stored_inputs(system, model),
         "lanes": lane_count(model),
         "property": lead.name,

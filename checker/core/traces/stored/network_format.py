@@ -27,9 +27,10 @@ from roamcheck.checker.core.support.hash_seed import RANDOM, sample_hash
 from roamcheck.checker.core.traces.links import LinkSlots
 from roamcheck.checker.core.traces.trace import Trace, remembering
 from roamcheck.model.compiler.layout import without_origin
-from roamcheck.model.formats import NETWORK_TRACE, NETWORK_TRACE_1, NETWORK_TRACE_2
+from roamcheck.model.formats import NETWORK_TRACE, NETWORK_TRACE_1, NETWORK_TRACE_2, NETWORK_TRACE_3
 from roamcheck.model.interface import Model, State
 from roamcheck.model.text import digest_text
+from roamcheck.nodes.learned import SHORT_WAITS
 from roamcheck.nodes.snapshot import Digested
 from roamcheck.nodes.values.identity import SCALARS, canonical
 from roamcheck.nodes.violation import Violation
@@ -93,6 +94,19 @@ def portable_text(value: Any, sorts_classes: bool) -> str:
     return portable_value_digest(value)
 
 
+def exact_format(trace: Trace, inputs: Mapping[str, Any]) -> str:
+    """Return the oldest version that can express a trace of plain nodes."""
+    has_fine_waits = trace.system.learned.runtime_settings.get(SHORT_WAITS, 0) > 1
+    has_deadline = any(prop.deadline is not None for prop in trace.model.properties)
+    loop = trace.loop_start
+    rises = loop is not None and state_digest(trace.vectors[loop]) != state_digest(
+        trace.vectors[-1]
+    )
+    if has_fine_waits or has_deadline or rises or "unbounded_moves" in inputs:
+        return NETWORK_TRACE
+    return NETWORK_TRACE_1 if VERSION_2_KEYS.isdisjoint(inputs) else NETWORK_TRACE_2
+
+
 def dumps(trace: Trace, inputs: Mapping[str, Any]) -> str:
     """Return the file's text. `inputs` are the header fields that identify the network.
 
@@ -107,11 +121,10 @@ def dumps(trace: Trace, inputs: Mapping[str, Any]) -> str:
     is_exact = not has_private_names(trace.vectors[0])
     if not is_exact and inputs.get("hash_seed") == RANDOM:
         inputs = {**inputs, "sample_hash": sample_hash()}
-    exact_format = NETWORK_TRACE_1 if VERSION_2_KEYS.isdisjoint(inputs) else NETWORK_TRACE_2
     stored = remembering(stored_text)
     portable = remembering(partial(portable_text, sorts_classes=True))
     header = {
-        "format": exact_format if is_exact else NETWORK_TRACE,
+        "format": exact_format(trace, inputs) if is_exact else NETWORK_TRACE_3,
         **inputs,
         "property": trace.property or "",
         "breach": {"conjunct": violation.conjunct, "values": dict(violation.values)},

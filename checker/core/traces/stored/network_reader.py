@@ -18,7 +18,7 @@ from roamcheck.checker.core.traces.trace import TraceStep
 from roamcheck.checker.core.verdicts.deviation import Deviation, DeviationKind, Postponed
 from roamcheck.checker.core.verdicts.verdict import NOT_QUIESCENT
 from roamcheck.model.compiler.layout import without_origin
-from roamcheck.model.formats import NETWORK_TRACE, NETWORK_TRACE_1, NETWORK_TRACE_2
+from roamcheck.model.formats import NETWORK_TRACE, NETWORK_TRACE_1, NETWORK_TRACE_2, NETWORK_TRACE_3
 from roamcheck.model.interface import Model, State
 from roamcheck.model.text import digest_text
 from roamcheck.nodes.snapshot import Digested
@@ -116,7 +116,9 @@ class NetworkRecording(Recording):
         state = tuple(value for slot, value in enumerate(state) if slot not in self.omitted)
         if self.is_lenient and (self.predates_moving_clocks() or lacks_released_digest(state)):
             return True
-        is_detailed = self.inputs["format"] == NETWORK_TRACE and self.inputs.get("python") == PYTHON
+        is_detailed = (
+            self.inputs["format"] == NETWORK_TRACE_3 and self.inputs.get("python") == PYTHON
+        )
         if is_detailed and self.is_edited and not super().has_state(number, state):
             return False
         if self.is_followed_portably:
@@ -160,7 +162,7 @@ class NetworkRecording(Recording):
         )
 
     def general_correction(self) -> tuple[Recording, str] | None:
-        if not self.is_summarized or self.inputs["format"] == NETWORK_TRACE:
+        if not self.is_summarized or self.inputs["format"] == NETWORK_TRACE_3:
             return None
         reason = MOVING_CLOCKS if self.predates_moving_clocks() else PRIVATE_FIELDS
         return replace(self, is_lenient=True), reason
@@ -251,7 +253,7 @@ def parse_header(location: str, data: Mapping[str, Any]) -> RecordedHeader:
             actual = json.dumps(data.get(key))[:60]
             raise FileError(f"{location}: {key} = {actual} is not valid in the format {marker}")
 
-    is_later = data.get("format") in (NETWORK_TRACE_2, NETWORK_TRACE)
+    is_later = data.get("format") in (NETWORK_TRACE_2, NETWORK_TRACE_3, NETWORK_TRACE)
     marker = data["format"] if is_later else NETWORK_TRACE_1
     require("format", data.get("format") == marker)
     for key, types in HEADER_TYPES.items():

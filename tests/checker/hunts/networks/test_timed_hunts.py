@@ -49,6 +49,13 @@ def test_the_slowest_convergence_is_the_least_deadline_that_passes():
     assert late.trace.loop_start is None
 
 
+def test_a_late_trace_has_a_new_format_and_replays(tmp_path):
+    path = tmp_path / "late.jsonl"
+    hunt(within=1)["lit"].trace.save(path)
+    assert "roamcheck-network-trace/4" in path.read_text()
+    assert roamcheck.replay(path, model=coast).property == "lit"
+
+
 def test_a_repeated_state_decides():
     assert hunt(wraps_at=4)["lit"].trace.loop_start is not None
     assert "cycle" in hunt(wraps_at=2, lit_at=0, examples=4).to_json()["endings"]

@@ -20,7 +20,7 @@ VENV := .venv
 BIN := $(VENV)/bin
 
 NATIVE_SOURCES := $(shell find native \( -name extension.pyx -o -name '*.pxi' -o -name '*.pxd' -o -name '*.h' \) ! -name '.*' | LC_ALL=C sort)
-SOURCES := $(NATIVE_SOURCES) $(shell find native nodes spec model checker programs simulator server app \( -name '*.py' -o -name '*.pyi' -o -name '*.toml' -o -name py.typed \) ! -name '.*' | LC_ALL=C sort)
+SOURCES := $(NATIVE_SOURCES) $(shell find native nodes spec model checker programs pubsub simulator server app \( -name '*.py' -o -name '*.pyi' -o -name '*.toml' -o -name py.typed \) ! -name '.*' | LC_ALL=C sort)
 ONE_AT_A_TIME := $(shell command -v flock >/dev/null 2>&1 && echo flock $(VENV)/lock)
 PIP := $(ONE_AT_A_TIME) $(BIN)/python -m pip --disable-pip-version-check --quiet
 EDITABLE := install --no-build-isolation --config-settings editable_mode=strict --editable
@@ -156,7 +156,7 @@ bench: $(VENV)/installed-for-use
 # MkDocs wants all pages in one folder: build/pages links to them, so that their links to each other are the same here and there.
 PAGES := README.md FINDINGS.md ARCHITECTURE.md CONTRIBUTING.md CHANGELOG.md LICENSE docs examples traces benchmarks spec
 # The API reference is read from the source, which build/source lays out as `package-dir` does.
-DOCUMENTED := app checker model nodes programs server simulator spec
+DOCUMENTED := app checker model nodes programs pubsub server simulator spec
 
 docs: $(VENV)/installed-for-docs
 	@rm -rf build/pages build/source build/site && mkdir -p build/pages/tests build/source/roamcheck

@@ -9,7 +9,7 @@ import pytest
 FEATURES = [
     *(f"checker.{name}" for name in ("cluster", "explorer", "logs", "probability", "proofs")),
     *(f"checker.{name}" for name in ("pubsub", "spark", "sweeps")),
-    *("programs", "server", "simulator", "model.pubsub", "model.scenario", "spec"),
+    *("programs", "pubsub", "server", "simulator", "model.pubsub", "model.scenario", "spec"),
 ]
 MODEL = """
 from roamcheck import Inject, Network, Node

@@ -24,6 +24,7 @@ LAYERS: dict[str, set[str]] = {
     "model": {"spec", "nodes", "native"},
     "checker": {"model", "spec", "nodes", "native"},
     "programs": {"checker", "model", "nodes", "native"},
+    "pubsub": {"model", "spec", "nodes"},
     "simulator": {"model", "spec", "nodes"},
     "server": {"model", "spec", "nodes"},
     "app": {"programs", "checker", "simulator", "server", "model", "spec", "nodes", "native"},

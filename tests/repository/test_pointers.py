@@ -4,7 +4,18 @@ import re
 from pathlib import Path
 
 ROOT = Path(__file__).parents[2]
-PACKAGES = ("app", "checker", "model", "native", "nodes", "programs", "server", "simulator", "spec")
+PACKAGES = (
+    "app",
+    "checker",
+    "model",
+    "native",
+    "nodes",
+    "programs",
+    "pubsub",
+    "server",
+    "simulator",
+    "spec",
+)
 # A name without a folder is often an example, such as `mine.py`, so it is not tested.
 POINTER = re.compile(r"`([a-z_]+)(/[a-z_0-9/]+\.(?:py|pxi))`")
 

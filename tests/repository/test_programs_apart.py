@@ -9,7 +9,7 @@ from roamcheck import Program
 from roamcheck.nodes.runtime import PLAIN_RUNTIME, RUNTIME_PACKAGES, STEP_MODULES
 
 ROOT = Path(__file__).parents[2]
-PACKAGES = ("app", "checker", "model", "native", "nodes", "server", "simulator", "spec")
+PACKAGES = ("app", "checker", "model", "native", "nodes", "pubsub", "server", "simulator", "spec")
 RULES = {  # a pattern, and the only files that may contain it
     "module": (r"roamcheck[./]programs", {"app/_parent/__init__.py"}),  # exports `Program`
     # These list the folders of examples, and all of roamcheck's packages.

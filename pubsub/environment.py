@@ -1,0 +1,214 @@
+"""The moves, on a forest of brokers with its subscribers, and which events those are owed.
+
+No protocol can serve a subscription that is still on its way, and only its tables would show when
+it has arrived. But once the network rests, the protocol has had its chance. So an event is *owed*
+to a subscriber for a matching filter if, at some moment of rest since it took that filter, it was
+attached in the tree of the event's broker. The event is also *due* if nothing has moved since the
+last moment of rest, and the subscriber is in that tree now.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from dataclasses import dataclass, replace
+from typing import Any, NamedTuple
+
+from roamcheck.model.network import Change
+
+from .nodes import JUDGE
+
+MAY_BEGIN = "another move may begin"
+
+
+class Client(NamedTuple):
+    name: str
+    at: str | None
+    phase: str  # "new", "attached", "leaving" or "away"
+    filters: tuple[tuple[str, tuple[str, ...]], ...]  # each with the brokers that need not know it
+
+
+@dataclass(frozen=True)
+class World:
+    parents: tuple[tuple[str, str | None], ...]
+    clients: tuple[Client, ...]
+    moves: int  # that are left
+    overlap: int
+    events: int
+    has_racing_joins: bool  # otherwise no move overlaps a subscriber's first attachment
+    published: int = 0
+    unfinished: int = 0  # the moves that have begun since a moment of rest, or were open then
+    is_calm: bool = True
+
+    def client(self, name: str) -> Client:
+        return next(c for c in self.clients if c.name == name)
+
+    def with_client(self, client: Client) -> World:
+        clients = tuple(client if c.name == client.name else c for c in self.clients)
+        return replace(self, clients=clients)
+
+    def with_parent(self, broker: str, parent: str | None) -> World:
+        parents = tuple((b, parent if b == broker else p) for b, p in self.parents)
+        return replace(self, parents=parents)
+
+    def neighbours(self, broker: str) -> tuple[str, ...]:
+        pairs = [(b, p) for b, p in self.parents if p and broker in (b, p)]
+        return tuple(sorted(p if b == broker else b for b, p in pairs))
+
+    def path(self, broker: str) -> list[str]:
+        """Return the brokers from this one up to its root."""
+        parents, path = dict(self.parents), [broker]
+        while parent := parents[path[-1]]:
+            path.append(parent)
+        return path
+
+    def splits(self) -> int:
+        return [p for _, p in self.parents].count(None) - 1
+
+    def joins(self, a: str | None, b: str) -> bool:
+        return a is not None and (not self.splits() or self.path(a)[-1] == self.path(b)[-1])
+
+    def is_empty(self) -> bool:
+        return all(c.phase == "new" for c in self.clients)
+
+    def may_begin(self) -> bool:
+        return self.moves > 0 and self.unfinished < self.overlap and not self.is_empty()
+
+    def begun(self) -> World:
+        return replace(self, moves=self.moves - 1, unfinished=self.unfinished + 1)
+
+
+def moved(world: World, tells: Iterable[tuple[str, Any]] = (), **links: Any) -> Change:
+    served = () if world.splits() else tuple(c.name for c in world.clients if c.phase == "attached")
+    tells = [*tells, (JUDGE, ("moved", served))]
+    return Change(environment=replace(world, is_calm=False), tells=tells, **links)
+
+
+def rest(environment: World) -> Change | str:
+    world = environment
+    if world.is_calm:
+        return "something has moved"
+    for c in world.clients:
+        filters = ((f, tuple(b for b in far if not world.joins(c.at, b))) for f, far in c.filters)
+        world = world.with_client(c._replace(filters=tuple(filters)))
+    unfinished = world.splits() + sum(c.phase in ("leaving", "away") for c in world.clients)
+    return Change(environment=replace(world, unfinished=unfinished, is_calm=True))
+
+
+def publish(broker: str, topic: str, environment: World) -> Change | str:
+    world = environment
+    if world.published == world.events or world.is_empty():
+        return "an event is left, and a subscriber has come"
+    event = f"e{world.published + 1}:{topic}@{broker}"
+    owed, due = [], []
+    for c in world.clients:
+        if reasons := tuple(f for f, far in c.filters if f in topic and broker not in far):
+            owed.append((c.name, reasons))
+            if world.is_calm and c.phase == "attached" and world.joins(c.at, broker):
+                due.append(c.name)
+    tells = [(JUDGE, ("published", event, tuple(owed), tuple(due))), (broker, event)]
+    return Change(environment=replace(world, published=world.published + 1), tells=tells)
+
+
+def attach(subscriber: str, to: str, environment: World) -> Change | str:
+    world, c = environment, environment.client(subscriber)
+    if c.at:
+        return "the subscriber is away"
+    if c.phase == "new":
+        unfinished = world.unfinished + (1 if world.has_racing_joins else world.overlap)
+        if unfinished > world.overlap:
+            return MAY_BEGIN
+        world = replace(world, unfinished=unfinished)
+    return moved(world.with_client(c._replace(at=to, phase="attached")), opens=[(subscriber, to)])
+
+
+def detach(subscriber: str, environment: World) -> Change | str:
+    c = environment.client(subscriber)
+    if c.phase != "attached" or not environment.may_begin():
+        return f"the subscriber is attached, and {MAY_BEGIN}"
+    world = environment.begun().with_client(c._replace(at=None, phase="away"))
+    return moved(world, falls=[(subscriber, c.at)])
+
+
+def announce(subscriber: str, environment: World) -> Change | str:
+    c = environment.client(subscriber)
+    if c.phase != "attached" or not environment.may_begin():
+        return f"the subscriber is attached, and {MAY_BEGIN}"
+    world = environment.begun().with_client(c._replace(phase="leaving"))
+    return moved(world, [(JUDGE, ("leaving", subscriber)), (subscriber, "leave")])
+
+
+def depart(subscriber: str, environment: World) -> Change | str:
+    """The judge defers this move until the subscriber is ready."""
+    c = environment.client(subscriber)
+    if c.phase != "leaving":
+        return "the subscriber has announced a move"
+    world = environment.with_client(c._replace(at=None, phase="away"))
+    return moved(world, [(JUDGE, ("left", subscriber))], falls=[(subscriber, c.at)])
+
+
+def subscribe(subscriber: str, topic: str, environment: World) -> Change | str:
+    c = environment.client(subscriber)
+    if topic in dict(c.filters) or not environment.may_begin():
+        return f"the subscriber lacks the filter, and {MAY_BEGIN}"
+    filters = sorted([*c.filters, (topic, tuple(b for b, _ in environment.parents))])
+    return refiltered(environment.begun(), c._replace(filters=tuple(filters)))
+
+
+def unsubscribe(subscriber: str, topic: str, environment: World) -> Change | str:
+    c = environment.client(subscriber)
+    if topic not in dict(c.filters) or not environment.may_begin():
+        return f"the subscriber has the filter, and {MAY_BEGIN}"
+    filters = tuple((f, far) for f, far in c.filters if f != topic)
+    return refiltered(environment.begun(), c._replace(filters=filters))
+
+
+def refiltered(world: World, c: Client) -> Change:
+    names = tuple(f for f, _ in c.filters)
+    tells = [(JUDGE, ("filters", c.name, names)), (c.name, ("filters", names))]
+    return moved(world.with_client(c), tells)
+
+
+def migrate(broker: str, to: str, environment: World) -> Change | str:
+    if not environment.may_begin():
+        return MAY_BEGIN
+    old = dict(environment.parents)[broker]
+    if old in (None, to) or broker in environment.path(to):
+        return "the broker has another parent, and the new one is outside its subtree"
+    return joined(environment.begun(), broker, to, falls=[(broker, old)])
+
+
+def link_down(broker: str, environment: World) -> Change | str:
+    old = dict(environment.parents)[broker]
+    if old is None or not environment.may_begin():
+        return f"the broker has a parent, and {MAY_BEGIN}"
+    return moved(environment.begun().with_parent(broker, None), cuts=[(broker, old)])
+
+
+def merge(broker: str, to: str, environment: World) -> Change | str:
+    if dict(environment.parents)[broker] or environment.joins(broker, to):
+        return "the broker is the root of another tree"
+    return joined(environment, broker, to)
+
+
+def joined(world: World, broker: str, to: str, **links: Any) -> Change:
+    world = world.with_parent(broker, to)
+    tells = [(broker, ("neighbours", world.neighbours(broker)))]
+    return moved(world, tells, opens=[(broker, to)], **links)
+
+
+def crash(broker: str, state: str, environment: World) -> Change | str:
+    """As in a scenario, the broker loses all its links, and is back at once as a tree of one."""
+    if not environment.may_begin():
+        return MAY_BEGIN
+    parents = tuple((b, None if broker in (b, p) else p) for b, p in environment.parents)
+    world = replace(environment.begun(), parents=parents)
+    dropped = [c for c in world.clients if c.at == broker]
+    for c in dropped:
+        world = world.with_client(c._replace(at=None, phase="away"))
+    return moved(
+        world,
+        [(JUDGE, ("dropped", c.name)) for c in dropped],
+        falls=[(c.name, broker) for c in dropped],
+        cuts=[(broker, other) for other in environment.neighbours(broker)],
+        forgets=[broker] if state == "volatile" else [],
+    )

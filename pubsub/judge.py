@@ -1,0 +1,105 @@
+"""The oracle. It sees the moves and what the applications receive, and nothing of the protocol."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from roamcheck.nodes.class_node import Node
+from roamcheck.nodes.interface import LATER
+
+from .nodes import READY, matches
+
+
+class Judge(Node):
+    def __init__(self, subscribers: tuple[str, ...], wanted: str) -> None:
+        self.published: list[str] = []
+        self.asked = {s: [wanted] for s in subscribers}  # at any time
+        self.had: dict[str, list[str]] = {s: [] for s in subscribers}
+        # The events that have yet to arrive, each with the filters for which it is owed.
+        self.owed: dict[str, dict[str, tuple[str, ...]]] = {s: {} for s in subscribers}
+        self.due: list[tuple[str, str]] = []  # (subscriber, event); any move cancels these
+        self.served: tuple[str, ...] = ()  # the attached subscribers, if the brokers form one tree
+        self.leaving: list[str] = []  # those that have not called `ready` yet
+        self.twice: str | None = None
+        self.phantom: str | None = None
+        self.late: str | None = None
+
+    def receive(self, sender: None, message: Any) -> Any:
+        match message:
+            case "published", event, owed, due:
+                self.published.append(event)
+                for s, filters in owed:
+                    self.owed[s][event] = filters
+                self.due += [(s, event) for s in due]
+            case "moved", served:
+                self.served, self.due = served, []
+            case "filters", s, filters:
+                self.change_filters(s, filters)
+            case "leaving", s:
+                self.leaving = sorted([*self.leaving, s])
+            case "left", s if s in self.leaving:
+                return LATER
+            case "dropped", s:
+                self.noted((s, READY))
+        return None
+
+    def change_filters(self, s: str, filters: tuple[str, ...]) -> None:
+        self.asked[s] = sorted(self.asked[s] + [f for f in filters if f not in self.asked[s]])
+        self.owed[s] = {
+            event: kept
+            for event, reasons in self.owed[s].items()
+            if (kept := tuple(f for f in reasons if f in filters))
+        }
+
+    def noted(self, word: tuple[str, str]) -> None:
+        s, event = word
+        if event == READY:
+            self.leaving = [other for other in self.leaving if other != s]
+        elif event not in self.published:
+            self.phantom = self.phantom or f"{s} receives {event}, which is no published event"
+        elif not matches(event, self.asked[s]):
+            self.phantom = self.phantom or f"{s} receives {event}, which it has not asked for"
+        elif event in self.had[s]:
+            self.twice = self.twice or f"{s} receives {event} twice"
+        else:
+            for newer in self.published[self.published.index(event) :]:
+                if newer in self.had[s] and newer.partition("@")[2] == event.partition("@")[2]:
+                    self.late = self.late or f"{s} receives {event} after {newer}"
+            self.had[s] = sorted([*self.had[s], event])
+            self.owed[s].pop(event, None)
+            self.due = [pair for pair in self.due if pair != word]
+
+
+def no_duplicate(judge: Judge) -> bool | str:
+    """A subscriber receives each event at most once."""
+    return judge.twice or True
+
+
+def no_phantom(judge: Judge) -> bool | str:
+    """A subscriber receives only published events, for filters that it has had."""
+    return judge.phantom or True
+
+
+def in_order(judge: Judge) -> bool | str:
+    """The events of one publisher arrive in order."""
+    return judge.late or True
+
+
+def no_loss(judge: Judge) -> bool | str:
+    """Each attached subscriber has the events that it is owed, once the brokers form one tree."""
+    for s in judge.served:
+        if judge.owed[s]:
+            return f"{s} is owed {min(judge.owed[s])}"
+    return True
+
+
+def service_resumes(judge: Judge) -> bool | str:
+    """An event arrives if nothing moves from a moment of rest before it, and nobody is held up."""
+    if judge.leaving:
+        return f"{judge.leaving[0]} is never ready to leave"
+    return f"{judge.due[0][0]} does not get {judge.due[0][1]}" if judge.due else True
+
+
+def something_is_owed(judge: Judge) -> bool:
+    """The network comes to rest after a subscription. Otherwise no event could be lost."""
+    return any(judge.owed.values())

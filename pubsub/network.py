@@ -1,0 +1,211 @@
+"""Put a protocol's two classes, the environment and the judge together as a `Network`."""
+
+from __future__ import annotations
+
+import sys
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from functools import partial
+from inspect import signature
+from itertools import permutations, product
+from typing import Any
+
+from roamcheck.model.network import Network, links_of
+from roamcheck.nodes.errors import ModelError, UsageError
+
+from . import environment as env
+from . import judge
+from .nodes import JUDGE, Broker, Line, Subscriber, line_of
+from .validation import chosen, require_counts, validate_class, validate_keywords
+
+CRASHES = "crash-durable", "crash-volatile"
+KINDS = (
+    *("client-move", "announced-move", "join", "subscribe", "unsubscribe"),
+    *("migrate", "link-down", *CRASHES),
+)
+FILTERS = "a", "b"  # a subscriber starts with the first
+TOPICS = *FILTERS, "ab"
+
+
+def model(
+    broker: type[Broker],
+    subscriber: type[Subscriber],
+    *,
+    direct: bool = False,
+    periodic: Iterable[str] = (),
+    **keywords: Any,
+) -> Callable[..., Network]:
+    """Return the model's function for a protocol, which every command takes.
+
+    Args:
+        broker: The class of the brokers.
+        subscriber: The class of the subscribers.
+        direct: Give each pair of brokers a line outside the tree, for `Broker.direct`.
+        periodic: The names of the timers that may be running while the network rests.
+        keywords: Defaults for the function's parameters, such as `kinds`, and keywords of
+            `Network`, such as `latency`. Properties are added to those of the judge.
+    """
+    validate_class(broker, Broker)
+    validate_class(subscriber, Subscriber)
+    validate_keywords(keywords)
+    is_one = isinstance(periodic, str) or not isinstance(periodic, Iterable)
+    timers: tuple[Any, ...] = (periodic,) if is_one else tuple(periodic)
+    if not all(isinstance(name, str) for name in timers):
+        raise ModelError(f"periodic must list the names of timers, got {periodic!r}")
+
+    def protocol(
+        graph: Mapping[str, Iterable[str]] | None = None,
+        brokers: int = 3,
+        subscribers: int = 1,
+        kinds: str = "client-move",
+        moves: int = 2,
+        overlap: int = 1,
+        events: int = 2,
+        topics: str = "a+b",
+        radio_losses: int = 0,
+    ) -> Network:
+        require_counts(1, brokers=brokers, subscribers=subscribers, overlap=overlap, events=events)
+        require_counts(0, moves=moves, radio_losses=radio_losses)
+        if graph is not None and brokers != defaults["brokers"]:
+            raise UsageError("brokers has no effect beside a graph; a hunt takes --nodes instead")
+        allowed = chosen("kinds", kinds, KINDS)
+        parents = line(brokers) if graph is None else spanning_tree(graph)
+        clients = [f"s{k + 1}" for k in range(subscribers)]
+        filters = ((FILTERS[0], tuple(sorted(parents))),)
+        world = env.World(
+            parents=tuple(sorted(parents.items())),
+            clients=tuple(env.Client(name, None, "new", filters) for name in clients),
+            moves=moves,
+            overlap=overlap,
+            events=events,
+            has_racing_joins="join" in allowed,
+        )
+        parts = {
+            **nodes_and_links(broker, subscriber, world, direct),
+            **moves_of(world, allowed, chosen("topics", topics, TOPICS)),
+            **properties(timers),
+        }
+        if radio_losses:
+            if "losses" in keywords:
+                raise UsageError("radio_losses cannot be combined with the model's own `losses`")
+            parts["losses"] = dict.fromkeys(clients, radio_losses)
+        for name, value in keywords.items():
+            is_added = isinstance(parts.get(name), list) and isinstance(value, Iterable)
+            parts[name] = [*parts[name], *value] if is_added else value
+        return Network(**parts)
+
+    parameters = signature(protocol).parameters.values()
+    defaults: dict[str, Any] = {p.name: keywords.pop(p.name, p.default) for p in parameters}
+    protocol.__defaults__ = tuple(defaults.values())
+    protocol.__module__ = calling_module()
+    return protocol
+
+
+def bundled(name: str, **readings: str) -> Callable[..., Network]:
+    """Return the model's function for one of the papers' protocols.
+
+    Args:
+        name: A protocol, such as "phoenix".
+        readings: How to read its paper, as in `mig_stop="routing-table"`.
+    """
+    from .papers import classes_of  # a user's protocol need not load the papers'
+
+    return model(*classes_of(name, readings))
+
+
+def calling_module() -> str:
+    """A file's models are the functions that belong to its module."""
+    frame = sys._getframe()
+    while frame.f_globals is globals() and frame.f_back:
+        frame = frame.f_back
+    return str(frame.f_globals.get("__name__"))
+
+
+def line(size: int) -> dict[str, str | None]:
+    """Return the parents in a line. Its root is the second broker, so both ends can migrate."""
+    if size == 1:
+        return {"b1": None}
+    return {"b1": "b2", "b2": None, **{f"b{k + 1}": f"b{k}" for k in range(2, size)}}
+
+
+def spanning_tree(graph: Mapping[str, Iterable[str]]) -> dict[str, str | None]:
+    """Return the parents in the breadth-first tree from the lowest name."""
+    if not isinstance(graph, Mapping) or not graph or not all(isinstance(b, str) for b in graph):
+        raise UsageError(f"graph must map the brokers' names to their neighbours, got {graph!r}")
+    near: dict[str, list[str]] = {name: [] for name in graph}
+    for a, b in links_of(graph, [graph]):
+        near[a].append(b)
+        near.setdefault(b, []).append(a)
+    queue = [min(near)]
+    parents: dict[str, str | None] = {queue[0]: None}
+    for a in queue:  # the queue grows during the loop
+        for b in sorted(near[a]):
+            if b not in parents:
+                parents[b] = a
+                queue.append(b)
+    if len(parents) < len(near):
+        raise UsageError("the brokers must be connected")
+    return parents
+
+
+def nodes_and_links(
+    broker: type[Broker], subscriber: type[Subscriber], world: env.World, direct: bool
+) -> dict[str, Any]:
+    clients = tuple(c.name for c in world.clients)
+    # This only serves an error message, so a protocol's own `__init__` need not pass it on.
+    lines = {"has_lines": direct} if broker.__init__ is Broker.__init__ else {}
+    brokers = {
+        b: broker(parent, world.neighbours(b), clients, **lines) for b, parent in world.parents
+    }
+    others: dict[str, Any] = {name: subscriber(FILTERS[:1]) for name in clients}
+    others[JUDGE] = judge.Judge(clients, FILTERS[0])
+    links = [(b, parent) for b, parent in world.parents if parent]
+    if direct:
+        others |= {line_of(b): Line(b) for b in brokers}
+        links += product(brokers, map(line_of, brokers))
+    if taken := brokers.keys() & others.keys():
+        raise UsageError(f"graph: rename the broker {min(taken)!r}, since that name is reserved")
+    # As in the papers, a link has no connections that could overlap.
+    return {"nodes": brokers | others, "links": links, "transport": "link"}
+
+
+def moves_of(world: env.World, kinds: Sequence[str], topics: Sequence[str]) -> dict[str, Any]:
+    wanted = FILTERS if "subscribe" in kinds and world.moves else FILTERS[:1]
+    if not any(name in topic for name in wanted for topic in topics):
+        raise UsageError("topics: no subscriber could want any of these events; add a")
+    brokers = [b for b, _ in world.parents]
+    clients = [c.name for c in world.clients]
+    states = [kind.removeprefix("crash-") for kind in kinds if kind in CRASHES]
+    table: list[tuple[bool, Callable[..., Any], Iterable[tuple[str, ...]]]] = [
+        (True, env.attach, product(clients, brokers)),
+        (True, env.publish, product(brokers, topics)),
+        ("client-move" in kinds, env.detach, product(clients)),
+        ("announced-move" in kinds, env.announce, product(clients)),
+        ("announced-move" in kinds, env.depart, product(clients)),
+        ("subscribe" in kinds, env.subscribe, product(clients, FILTERS)),
+        ("unsubscribe" in kinds, env.unsubscribe, product(clients, FILTERS)),
+        ("migrate" in kinds, env.migrate, permutations(brokers, 2)),
+        ("link-down" in kinds, env.link_down, product(brokers)),
+        (bool(states), env.crash, product(brokers, states)),
+        ("link-down" in kinds or bool(states), env.merge, permutations(brokers, 2)),
+    ]
+    # An announced hand-over takes three steps. After a crash, all other nodes may have to rejoin.
+    steps_per_move = max(3, len(brokers) + len(clients)) if states else 3
+    return {
+        "may": [partial(move, *each) for is_on, move, cases in table if is_on for each in cases],
+        # The world's own bounds come first. This one tells a hunt how long to go on.
+        "at_most": len(clients) + steps_per_move * world.moves + world.events,
+        "environment": world,
+        "on_rest": env.rest,
+    }
+
+
+def properties(periodic: tuple[str, ...]) -> dict[str, Any]:
+    # Periodic timers may leave no state quiescent.
+    at_end = "eventually_always" if periodic else "when_quiescent"
+    return {
+        "background": periodic,
+        "always": [judge.no_duplicate, judge.no_phantom, judge.in_order],
+        at_end: [judge.no_loss, judge.service_resumes],
+        "sometimes": [judge.something_is_owed],
+        "terminates": not periodic,
+    }

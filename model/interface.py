@@ -203,6 +203,7 @@ class Step:
     needs_effect: bool = False  # it counts as enabled only where it changes the state
     constraints: tuple[StepConstraint, ...] = field(default=(), repr=False)  # may read any slot
     is_transient: bool = False  # a fair execution takes it only finitely often
+    former_key: StepKey | None = field(default=None, compare=False, repr=False)  # in stored traces
 
     def __str__(self) -> str:
         return f"{self.action}({', '.join(value for _, value in self.arguments)})"

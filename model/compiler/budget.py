@@ -19,6 +19,7 @@ from roamcheck.nodes.values.identity import serialized_as
 
 KEYED_BUDGETS = ("losses", "duplicates", "disconnects", "crashes")
 RENEW = "renew moves"  # the action of `faults/renewal.py`; no function move has such a name
+AT_REST = ("when", "at rest")  # the last argument of the move `on_rest`
 Names = tuple[str, ...]
 Counters = tuple[float, ...]  # what is left of each key, in the order of `FaultBudget.limits`
 

@@ -95,6 +95,8 @@ class StepFactory:
     With `keeps_delivered`, a message stays on one of the `set_channels` and can be delivered again.
     """
 
+    repeats_states = True  # so that it pays to memoize a function move
+
     def __init__(
         self,
         layout: NodeLayout,

@@ -17,8 +17,8 @@ from roamcheck.model.compiler.faults.losses import lose
 from roamcheck.model.compiler.faults.partitions import STATUS
 from roamcheck.model.compiler.faults.renewal import Renewal
 from roamcheck.model.compiler.faults.tcp import Tcp
-from roamcheck.model.compiler.layout import HALF_OPEN, LANE, has_tag
-from roamcheck.model.compiler.moves import action_steps, move_label, move_outcomes
+from roamcheck.model.compiler.layout import HALF_OPEN, LANE, SlotName, has_tag
+from roamcheck.model.compiler.moves import action_steps, bound_texts, function_action, move_outcomes
 from roamcheck.model.compiler.timers import UntimedTimeouts, expire
 from roamcheck.model.compiler.validation import flatten_moves, require_node
 from roamcheck.model.interface import StepKind
@@ -36,7 +36,7 @@ from roamcheck.model.network import (
 from roamcheck.model.text import stable_str
 from roamcheck.nodes.recording import BY_BUDGET, BY_MOVE
 
-from .runs import DYING, ONE_WAY
+from .runs import DYING, ON_REST, ONE_WAY
 
 # A `GraphStep` without its choices. It is a plain tuple, since a network may list thousands.
 Key = tuple[str, tuple[str, ...], str]
@@ -52,6 +52,8 @@ SERVING_ACTIONS = {"back": "return", HALF_OPEN: "notice", "wish": "relink", "ope
 
 def key_of(move: Any) -> Key:
     """Return the step of an entry of `moves` or `may`."""
+    if isinstance(move, partial):
+        return "call", bound_texts(move), function_action(move)
     if isinstance(move, Walk):
         if move.leaves is None:
             return "up", (move.who, move.joins or move.who), ""
@@ -65,7 +67,12 @@ def key_of(move: Any) -> Key:
     if isinstance(move, Partition | Heal):
         return "heal" if isinstance(move, Heal) else "block", (), ""
     flatten_moves([move])  # it refuses what is no move
-    return "call", (), move_label(move)[0]
+    return "call", (), function_action(move)
+
+
+def shape_of(move: Any) -> object:
+    """Return what function moves share if they differ only in the values of their arguments."""
+    return (id(move.func), len(move.args), *move.keywords) if type(move) is partial else id(move)
 
 
 def key_serving(slot: tuple[str, ...]) -> Key:
@@ -87,7 +94,7 @@ class Actions(dict[Key, list[SparseAction]]):
         self.layout = layout
         net = layout.net
         self.settles = {
-            ("settle", f"{move_label(move)[0]} {number}", "", ""): move
+            ("settle", f"{function_action(move)} {number}", "", ""): move
             for number, move in enumerate(net.settles)
         }
         self.blocks: dict[Partition, int] = {}
@@ -101,7 +108,9 @@ class Actions(dict[Key, list[SparseAction]]):
                 self.optional.setdefault(self.numbered_key(move), []).append(move)
         self.bare = [action for action, make in MOVE_MAKERS.items() if make in bare]
         self.movable = frozenset(net.movable_nodes() if bare else ())
-        named = {name for _, nodes, _ in (*self.once, *self.optional) for name in nodes}
+        self.input_slots: dict[object, SlotName] = {}
+        keys = *self.once, *self.optional
+        named = {name for action, nodes, _ in keys if action != "call" for name in nodes}
         for name in sorted(named - layout.nodes.keys(), key=str):
             require_node(name, layout.nodes, "a move")
 
@@ -131,7 +140,8 @@ class Actions(dict[Key, list[SparseAction]]):
         return work
 
     def __missing__(self, key: Key) -> list[SparseAction]:
-        exists = all(name in self.layout.nodes for name in key[1])
+        is_call = key[0].removeprefix(DYING) == "call"
+        exists = is_call or all(name in self.layout.nodes for name in key[1])
         found = self[key] = [*self.build(key)] if exists else []
         return found
 
@@ -141,11 +151,15 @@ class Actions(dict[Key, list[SparseAction]]):
         ends: Any = key[1]
         if key[0].startswith(DYING):
             whole = self[key[0].removeprefix(DYING), ends, key[2]]
-            twin = partial(layout.fault(SparseCuts).twin_for, ends)
+            twin = partial(
+                layout.fault(SparseCuts).twin_for, tuple(filter(layout.nodes.__contains__, ends))
+            )
             return [action._replace(act=twin(action.act)) for action in whole]
         if key[0] == RENEW:
             renewed = layout.fault(Renewal).renewed
             return [SparseAction(lambda slots, _: [Outcome(slots, {})], cost=renewed)]
+        if key[0] == ON_REST and layout.net.on_rest is not None:  # the driver waits for rest
+            return self.move_actions(layout.net.on_rest, None)
         if key[0].startswith(LANE):
             return layout.fault(Tcp).lane_steps(factory, ends, int(key[0].removeprefix(LANE)))
         match key[0]:
@@ -221,6 +235,21 @@ class Actions(dict[Key, list[SparseAction]]):
         for move in optional:
             yield from self.move_actions(move, layout.optional_move_cost())
 
+    def is_refused(self, call: Key, state: SparseState) -> bool:
+        """Ask a function of `may` alone, which costs far less than to build its step."""
+        layout = self.layout
+        for move in self.optional[call]:
+            slot = self.input_slot(move)
+            if not layout.refuses(move, layout.move_argument(slot, state[slot])):
+                return False
+        return True
+
+    def input_slot(self, move: Any) -> SlotName:
+        shape = shape_of(move)
+        if shape not in self.input_slots:
+            self.input_slots[shape] = move_input_slot(self.layout, move)
+        return self.input_slots[shape]
+
     def move_actions(self, move: Any, cost: BudgetCost | None) -> Iterable[Any]:
         layout = self.layout
         if callable(move):
@@ -229,7 +258,7 @@ class Actions(dict[Key, list[SparseAction]]):
                 action="",
                 arguments=(),
                 kind=StepKind.MAY,
-                input_slot=move_input_slot(layout, move),
+                input_slot=self.input_slot(move),
                 effect=partial(layout.change_or_guard, move),
                 cost=cost,
                 max_accesses=([], []),

@@ -9,6 +9,7 @@ from __future__ import annotations
 from abc import ABC, abstractmethod
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
+from functools import cached_property
 from random import Random
 from typing import Any, Generic, TypeVar
 
@@ -19,14 +20,15 @@ from roamcheck.model.network import ALL
 from roamcheck.model.text import stable_str
 
 from .actions import Key, key_serving
+from .calls import FunctionMoves
 from .running import Doom, RunningNetwork
-from .runs import DYING, MESSAGE_FAULTS, MOVES, ONE_WAY, REST, GraphStep
+from .runs import DYING, MESSAGE_FAULTS, MOVES, ON_REST, ONE_WAY, REST, GraphStep
 from .untimed import UntimedNetwork
 
 N = TypeVar("N", bound=RunningNetwork)
 # A plan has few digits, so a rare action has the weight of a similar one.
 WEIGHED_AS = {"early": "lose", "split": "cut", "block": "down", "heal": "up", DYING: "fail"}
-ACTIONS = sorted(MOVES - {"recover", "mend", *WEIGHED_AS})  # fairness brings those two about
+ACTIONS = sorted(MOVES - {"recover", "mend", ON_REST, *WEIGHED_AS})  # those three are not drawn
 MAX_BLOCKED_PAIRS = 1_000  # each is a slot, which every step copies
 WEIGHTS = (1, 1, 1, 1, 0.1, 0.1, 4, 4)
 TABLES = {
@@ -40,6 +42,13 @@ SLOW_SPEED = 0.02  # of a slow slot, against 1
 UNLIMITED_MOVES = 20  # what a run takes at most from a budget without a limit
 PROPOSALS = 12  # for each move; most kinds are disabled in most places
 PATIENCE = 8  # one wait takes at most this fraction of a run's steps
+# A model with `on_rest` promises little before its first rest. So most of its runs *warm up*: they
+# wait for that rest, call each function first with its usual arguments, and spend their budgets.
+WARM_SHARE = 0.95
+REST_SHARES = (0, 0.2, 0.5)  # of a run's later moves, which wait for rest too
+SKIPPED_RESTS = 0.1  # of those that come by chance, since `on_rest` is optional
+EARLIEST_RESTS = 0.3  # of the awaited ones, which leave the background timers no extra turn
+REST_ROUNDS = 20  # of timeouts in one wait, and one more for each node
 
 
 @dataclass(frozen=True, slots=True)
@@ -80,6 +89,25 @@ class Driver(ABC, Generic[N]):
         # The moves that `may` writes out, by action and by their first node.
         self.listed: dict[str, dict[tuple[str, ...], list[Key]]] = {}
         self.acting = running.layout.nodes_with("act")
+        self.has_rest_move = running.layout.net.on_rest is not None
+        self.is_warming_up = False
+
+    @cached_property
+    def functions(self) -> FunctionMoves:
+        return FunctionMoves(self.running, self.rng)
+
+    @abstractmethod
+    def await_rest(self) -> None:
+        """Take the network's own steps until `on_rest` may happen, or for long enough."""
+
+    def rest(self, choices: tuple[int, ...] = ()) -> None:
+        """Wait for `on_rest`, and make that move."""
+        running = self.running
+        self.await_rest()
+        if self.is_over() or not running.has_finished_work():
+            self.patience = 4 * len(self.names)  # it may never rest, and the moves need steps too
+        elif running.attempt((ON_REST, (), ""), choices) and self.latest[0]:
+            self.is_warming_up = False
 
     @abstractmethod
     def advance(self, pace: float) -> None:
@@ -102,7 +130,9 @@ class Driver(ABC, Generic[N]):
         if move.action.startswith(DYING):
             self.running.doom = Doom(move.nodes, move.choices)
             move = move._replace(action=move.action.removeprefix(DYING))
-        if move.is_move and not self.is_over():
+        if move.action == ON_REST:
+            self.rest(move.choices)
+        elif move.is_move and not self.is_over():
             self.running.attempt(move[:3], move.choices)
 
     def is_over(self) -> bool:
@@ -118,10 +148,19 @@ class Driver(ABC, Generic[N]):
         weights = [self.plan.weights[WEIGHED_AS.get(action, action)] for action in actions]
         total = sum(UNLIMITED_MOVES if limit == ALL else limit for limit in budgets.values())
         count = most = int(min(total, self.max_steps))
-        if rng.random() >= self.plan.eagerness:
+        rest_share = rng.choice(REST_SHARES) if self.has_rest_move else 0
+        if self.has_rest_move and rng.random() < WARM_SHARE:
+            self.is_warming_up = True
+            self.functions.plain.update(self.functions.by_name)
+        elif rng.random() >= self.plan.eagerness:
             count = rng.randint(0, rng.choice((min(3, most), most)))
         for left in range(count + len(running.actions.once), 0, -1):
-            self.advance(self.plan.pace if rng.random() < 0.7 else rng.choice((0, 30)))
+            waits = self.has_rest_move and (self.is_warming_up or rng.random() < rest_share)
+            pace = self.plan.pace if rng.random() < 0.7 else rng.choice((0, 30))
+            if not waits or rng.random() >= EARLIEST_RESTS:
+                self.advance(0 if waits else pace)
+            if waits or (self.has_rest_move and self.rests_by_chance()):
+                self.rest()
             self.await_renewal()
             if self.is_over():
                 return
@@ -131,7 +170,29 @@ class Driver(ABC, Generic[N]):
             for action in rng.choices(actions, weights, k=PROPOSALS) if actions else ():
                 if (proposal := self.propose(action)) and self.move(proposal):
                     break
+            else:
+                if (
+                    self.has_rest_move
+                    and not self.move_after_rest()
+                    and actions == ["call"]
+                    and not due
+                ):
+                    break
         self.advance(0)
+        if self.has_rest_move:
+            self.rest()
+
+    def rests_by_chance(self) -> bool:
+        return self.running.has_finished_work() and self.rng.random() >= SKIPPED_RESTS
+
+    def move_after_rest(self) -> bool:
+        """The functions may all be waiting for `on_rest`. Return whether any is willing then."""
+        self.advance(0)
+        self.rest()
+        if self.is_over() or (key := self.functions.last_resort()) is None:
+            return False
+        self.move(key)
+        return True
 
     def budgets(self) -> dict[tuple[str, ...], float]:
         """Return how many steps the environment may take, by the actions that share a budget."""
@@ -154,7 +215,8 @@ class Driver(ABC, Generic[N]):
             return True
         is_taken = self.running.attempt(key)
         if is_taken:
-            self.recent += key[1]
+            self.recent += filter(self.running.layout.nodes.__contains__, key[1])
+            self.functions.plain.discard(key[2])
             self.latest = key
         return is_taken
 
@@ -185,6 +247,8 @@ class Driver(ABC, Generic[N]):
         who = self.node()
         if action == DYING:
             return action, rng.choice([(), (who,)]), ""
+        if action == "call":
+            return self.functions.draw(who)
         if action == "split":
             return action, self.side_around(who), rng.choice(("", "", ONE_WAY))
         if action == "act":
@@ -227,6 +291,8 @@ class UntimedDriver(Driver[UntimedNetwork]):
         for step in steps:
             if step.action == REST.action:
                 self.running.drain(self.max_steps)
+            elif step.action == ON_REST:
+                self.rest(step.choices)
             elif step.action != RENEW and not self.is_over():  # each rest renews
                 self.running.take(step)
 
@@ -265,6 +331,15 @@ class UntimedDriver(Driver[UntimedNetwork]):
                 stuck.clear()
             else:
                 stuck.add(slot)
+
+    def await_rest(self) -> None:
+        running = self.running
+        end = min(self.max_steps, len(running.steps) + self.patience)
+        for _ in range(REST_ROUNDS + len(self.names)):
+            if not running.drain(end) or len(running.steps) >= end:
+                return
+            if not [key for key in [*running.awaited_timers()] if running.attempt(key)]:
+                return
 
     def pick(self, pending: list[Any], stuck: set[Any], pace: float) -> Any:
         """Return the slot to serve next, or None if a move comes first."""

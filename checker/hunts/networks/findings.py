@@ -17,7 +17,7 @@ from roamcheck.checker.core.traces.trace import Trace
 from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
 from roamcheck.checker.core.verdicts.unreached import Caveat
 from roamcheck.checker.hunts.interface import Cause, Failure, Finding, FindingFiles, SeedHunter
-from roamcheck.model.compiler.budget import RENEW
+from roamcheck.model.compiler.budget import AT_REST, RENEW
 from roamcheck.model.interface import Step, StepKind
 from roamcheck.nodes.errors import ModelError, RoamcheckError
 from roamcheck.nodes.guards.purity import Guards
@@ -185,7 +185,8 @@ class GraphHunter(SeedHunter[GraphRun, GraphFinding]):
 def moves_of(trace: Trace | None) -> list[str]:
     """Return the action of each step that the environment takes."""
     steps = () if trace is None else (each.step for each in trace.steps if not is_tick(each.step))
-    return [move_name(s) for s in steps if s.kind is not StepKind.PROTOCOL and s.action != RENEW]
+    moves = (step for step in steps if step.kind is not StepKind.PROTOCOL)
+    return [move_name(s) for s in moves if s.action != RENEW and AT_REST not in s.arguments]
 
 
 def move_name(step: Step) -> str:

@@ -18,6 +18,7 @@ from .long_runs import USUAL_ROUNDS
 Graph = dict[str, list[str]]  # the sorted neighbours of each node; a link is listed at both ends
 MAX_STEPS = 20_000
 WORD = re.compile(r"\w+")
+NAME_PART = re.compile(r"[^\W_]+")
 
 # The actions, and the nodes that their steps name.
 MOVES = frozenset({
@@ -25,7 +26,8 @@ MOVES = frozenset({
     "walk",  # who, leaves, joins
     "crash", "restart",  # the moves: who
     "inject",  # the receiver; the detail is the message
-    "call",  # none; the detail is the name of the function move
+    "call",  # the arguments of a function move, which need not be nodes; the detail is its name
+    "on rest",  # none
     "act",  # the node; the detail is one of its `actions()`
     "fail", "recover",  # the budget of `crashes`: the node
     "cut",  # the budget of `disconnects`: both ends
@@ -34,6 +36,7 @@ MOVES = frozenset({
     "split", "mend",  # the budget of `partitions`: one side, or none; the detail is ONE_WAY or ""
     "block", "heal",  # Partition and Heal: none; the detail numbers the Partition
 })  # fmt: skip
+ON_REST = "on rest"
 ONE_WAY = "one way"
 DYING = "crash in "  # before another action: a crash cuts its handler short
 MESSAGE_FAULTS = ("lose", "repeat")
@@ -67,9 +70,18 @@ class GraphStep(NamedTuple):
 
     def renamed(self, names: Mapping[str, str]) -> GraphStep:
         """Return the step for other nodes. A timer or a message may name them too."""
-        nodes = tuple(names.get(name, name) for name in self.nodes)
-        detail = self.detail and WORD.sub(lambda word: names.get(word[0], word[0]), self.detail)
+
+        def rename(word: re.Match[str]) -> str:
+            return names.get(word[0], word[0])
+
+        nodes = tuple(names.get(name) or NAME_PART.sub(rename, name) for name in self.nodes)
+        detail = self.detail and WORD.sub(rename, self.detail)
         return GraphStep(self.action, nodes, detail, self.choices, self.time)
+
+    def places(self, graph: Graph) -> list[str]:
+        """Return its nodes in the graph. One outside it, such as "n03-disk", counts as n03."""
+        parts = ([name] if name in graph else NAME_PART.findall(name) for name in self.nodes)
+        return [part for each in parts for part in each if part in graph]
 
 
 REST = GraphStep("rest")  # no step of the model: the run waits until nothing is pending

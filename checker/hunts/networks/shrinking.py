@@ -200,7 +200,7 @@ class Shrinker:
         """Return the script for another graph, without the steps of its deleted nodes."""
         deleted = self.best.graph.keys() - edited.names.keys()
         steps = (without_members(step, deleted) for step in self.steps)
-        kept = (step for step in steps if deleted.isdisjoint(step.nodes))
+        kept = (step for step in steps if deleted.isdisjoint(step.places(self.best.graph)))
         return Script(edited.graph, [step.renamed(edited.names) for step in kept])
 
     def without(self, positions: Iterable[int]) -> Script:

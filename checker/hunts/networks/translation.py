@@ -16,6 +16,7 @@ from roamcheck.checker.core.networks.system import NetworkSystem
 from roamcheck.checker.core.results.replay import Execution
 from roamcheck.checker.core.traces.elapsed import is_tick
 from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
+from roamcheck.model.compiler.budget import AT_REST
 from roamcheck.model.compiler.channels import Ended, Timed
 from roamcheck.model.compiler.faults.common_clock import (
     FINE_DELAYS,
@@ -38,7 +39,7 @@ from roamcheck.nodes.snapshot import is_snapshot, unpack
 
 from .actions import MOVE_MAKERS
 from .network import Launcher
-from .runs import DYING, ONE_WAY, REST, WAIT, FastRun, GraphStep
+from .runs import DYING, ON_REST, ONE_WAY, REST, WAIT, FastRun, GraphStep
 
 Label = tuple[str, ...]  # an action, and the values of the arguments that say where it happens
 Look = dict[str, str]  # by label, the text of each slot that is not empty
@@ -239,6 +240,10 @@ class Follower:
 def compiled_labels(step: Step) -> list[Label]:
     arguments = [each for each in step.arguments if each[0] not in VARIANT_ARGUMENTS]
     places = [value for name, value in arguments if (name, value) != CUTTING]
+    if AT_REST in arguments:
+        return [] if CUTTING in arguments else [(ON_REST,)]
+    if step.former_key and step.kind.is_node_step:  # a run does not name the arguments of `settles`
+        return [(step.action,)]
     if step.action == "walk":  # the names tell a link that opens from one that closes
         places += [name for name, value in arguments if (name, value) != CUTTING]
     if step.action == "partition" and BUDGETED in arguments:
@@ -267,7 +272,7 @@ def labels_of(step: GraphStep) -> list[Label]:
         case "inject":
             return [(action_of(Inject("", None)), *nodes)]
         case "call":
-            return [(step.detail,)]
+            return [(step.detail, *nodes)]
         case "return":
             return [("return", *reversed(nodes))]
         case "repeat":

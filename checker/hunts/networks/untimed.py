@@ -23,6 +23,9 @@ class UntimedNetwork(RunningNetwork):
     def has_timers(self) -> bool:
         return any(self.offered("timeout", name) for name in self.timed)
 
+    def is_resting(self) -> bool:
+        return not self.pending() or (self.steps[-1:] == [REST] and not self.is_cut_off)
+
     def rest(self) -> None:
         """Note that no pending slot can be served."""
         self.catch_up()

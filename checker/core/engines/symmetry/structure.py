@@ -49,8 +49,12 @@ class Automorphism:
         # A list or tuple among the moves is a sequence. A single move is a sequence of one.
         self.moves = self.match([m if isinstance(m, list | tuple) else [m] for m in net.moves])
         # These moves need counterparts too, but no state refers to them by index.
-        for repeatable in (layout.may, net.settles):
+        for repeatable in (layout.may, net.settles, [net.on_rest] if net.on_rest else []):
             self.match([[move] for move in repeatable])
+        for timer in net.background:
+            if swap(timer) not in net.background:
+                example = f"background has {timer}, but not {swap(timer)}"
+                raise asymmetry(swap, example, UNIFORM_HINT)
         budgets = layout.losses, layout.duplicates, layout.disconnects, layout.crashes
         self.accounts = {budget.name: self.match_accounts(budget) for budget in budgets}
         self.slots = [*map(self.slot_image, layout.names)]

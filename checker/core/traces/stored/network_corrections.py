@@ -70,6 +70,8 @@ def had_label(step: Step, recorded: RecordedStep) -> bool:
     Moves used to share labels, and sets in a message were printed in hash order. That order also
     numbered the alternatives (`way`) of a handler that iterates over a set.
     """
+    if step.former_key is not None and step.former_key[0] == recorded.kind:
+        step = replace(step, action=recorded.kind, arguments=step.former_key[1])
     # The suffix and the "move" argument, which now tell moves apart, may be absent from an old
     # label.
     if step.action.removesuffix(MOVE_SUFFIX) != recorded.kind:

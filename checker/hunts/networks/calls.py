@@ -1,0 +1,63 @@
+"""Draw the function moves of `may`: first the function, and then its arguments.
+
+Among 32 nodes, a function of two nodes has a thousand moves, and one of none has a single move. To
+draw from all moves alike would starve the second. Most arguments are refused, so several are tried.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from random import Random
+
+from .actions import Key
+from .running import RunningNetwork
+
+AIMED_TRIES = 4
+OTHER_TRIES = 8
+WEIGHTS = (1, 1, 1, 0.2, 4)  # of a function, in one run
+
+
+class FunctionMoves:
+    def __init__(self, running: RunningNetwork, rng: Random) -> None:
+        self.running = running
+        self.rng = rng
+        self.by_name: dict[str, list[Key]] = {}
+        for key in running.actions.optional:
+            if key[0] == "call":
+                self.by_name.setdefault(key[2], []).append(key)
+        self.weights = [rng.choice(WEIGHTS) for _ in self.by_name]
+        self.plain: set[str] = set()  # the functions whose next call prefers `usual` arguments
+
+    def draw(self, aim: str) -> Key | None:
+        """Return a move that its function accepts, if possible with the node `aim`."""
+        (name,) = self.rng.choices([*self.by_name], self.weights)
+        keys = self.by_name[name]
+        if name in self.plain and (key := self.aimed(self.usual(keys), aim)):
+            return key
+        return self.aimed(keys, aim)
+
+    def usual(self, keys: list[Key]) -> list[Key]:
+        """Return the moves that differ from the first listed one only in their nodes."""
+        values = {*keys[0][1], *self.running.layout.nodes}
+        return [key for key in keys if values.issuperset(key[1])]
+
+    def aimed(self, keys: list[Key], aim: str) -> Key | None:
+        near = self.some([key for key in keys if aim in key[1]], AIMED_TRIES)
+        return self.accepted(near) or self.accepted(self.some(keys, OTHER_TRIES))
+
+    def last_resort(self) -> Key | None:
+        """Try every function, with enough arguments to find the one node that it may accept."""
+        tries = 2 * len(self.running.layout.nodes)
+        for name in self.rng.sample([*self.by_name], len(self.by_name)):
+            keys = self.by_name[name]
+            usual = self.some(self.usual(keys), tries) if name in self.plain else []
+            if key := self.accepted(usual + self.some(keys, tries)):
+                return key
+        return None
+
+    def some(self, keys: list[Key], count: int) -> list[Key]:
+        return self.rng.sample(keys, min(count, len(keys)))
+
+    def accepted(self, keys: Iterable[Key]) -> Key | None:
+        running = self.running
+        return next((k for k in keys if not running.actions.is_refused(k, running.state)), None)

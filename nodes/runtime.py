@@ -141,8 +141,8 @@ class Hooks:
     """
 
     @classmethod
-    def of(cls, runtime: Runtime) -> Self:
-        return runtime if isinstance(runtime, cls) else cls()
+    def of(cls, owner: object) -> Self:
+        return owner if isinstance(owner, cls) else cls()
 
 
 def runtime_of(kind: object) -> Runtime:

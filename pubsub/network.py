@@ -14,6 +14,7 @@ from roamcheck.nodes.errors import ModelError, UsageError
 
 from . import environment as env
 from . import judge
+from .hooks import PubSubNetwork
 from .nodes import JUDGE, Broker, Line, Subscriber, line_of
 from .validation import chosen, require_counts, validate_class, validate_keywords
 
@@ -91,7 +92,7 @@ def model(
         for name, value in keywords.items():
             is_added = isinstance(parts.get(name), list) and isinstance(value, Iterable)
             parts[name] = [*parts[name], *value] if is_added else value
-        return Network(**parts)
+        return PubSubNetwork(**parts)
 
     parameters = signature(protocol).parameters.values()
     defaults: dict[str, Any] = {p.name: keywords.pop(p.name, p.default) for p in parameters}

@@ -9,17 +9,21 @@ from pathlib import Path
 from roamcheck.checker.core.storage.files import read_text, write_text
 from roamcheck.checker.core.traces.trace import Trace, TraceStep
 from roamcheck.checker.pubsub.presenter.trace import PubSubPresenter
+from roamcheck.pubsub.wording import StoryPresenter
 
 from . import page, shiviz
 from .builder import PagePresenter, build_view
 from .network_presenter import NetworkPagePresenter
 from .pubsub_presenter import PubSubPagePresenter
+from .story_presenter import StoryPagePresenter
 from .view import TraceView
 
 
 def page_presenter(trace: Trace) -> PagePresenter:
     if isinstance(trace.system.presenter, PubSubPresenter):
         return PubSubPagePresenter(trace)
+    if isinstance(trace.system.presenter, StoryPresenter):
+        return StoryPagePresenter(trace)
     return NetworkPagePresenter(trace)
 
 

@@ -168,6 +168,8 @@ class NetworkPagePresenter(PagePresenter):
         """Return the fields of each node, with extra rows for its timers and a crash."""
         tables = {}
         for name, value in node_states(self.trace.model, state).items():
+            if self.presenter.is_hidden(name):
+                continue
             deadlines = timer_deadlines(self.trace.model, value)
             tables[name] = [*self.field_table(value.node)]
             tables[name] += [(f"timer {timer}", [due]) for timer, due in deadlines.items()]
@@ -238,6 +240,7 @@ def change_lines(step: TraceStep, presenter: NodePresenter) -> list[str]:
             changes += note_changes(name, step, histories[name])
         elif before[name] is not after[name]:
             changes += slot_differences(name, before[name], after[name])
+    changes = [change for change in changes if not presenter.is_bookkeeping(change)]
     if step.error is None:
         changes += presenter.runtime_changes(step)
     frames = user_frames(step.error) if step.error else ()

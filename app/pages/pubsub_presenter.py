@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 import shlex
 from collections import defaultdict
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import asdict, is_dataclass, replace
 from typing import cast
 
@@ -339,10 +339,14 @@ def route_phrase(change: RouteChange, routes: Sequence[RouteChange]) -> str:
 
 
 def broker_order(overlay: Overlay) -> list[str]:
+    return tree_order({broker: overlay.follows(broker) for broker, _ in overlay.parents})
+
+
+def tree_order(parents: Mapping[str, str | None]) -> list[str]:
     """Return the brokers from left to right, by an in-order traversal of the overlay tree."""
     children: dict[str | None, list[str]] = defaultdict(list)
-    for broker, _ in overlay.parents:
-        children[overlay.follows(broker)].append(broker)
+    for broker, parent in parents.items():
+        children[parent].append(broker)
 
     def walk(broker: str) -> list[str]:
         half = len(children[broker]) // 2
@@ -352,7 +356,7 @@ def broker_order(overlay: Overlay) -> list[str]:
     # A root follows no broker, so the roots are listed under None.
     ordered = [name for root in children[None] for name in walk(root)]
     # brokers on a cycle have no root
-    return [*ordered, *(b for b, _ in overlay.parents if b not in ordered)]
+    return [*ordered, *(b for b in parents if b not in ordered)]
 
 
 def node_kind(node: object) -> str:

@@ -1,4 +1,4 @@
-"""What a `Runtime` may replace in the checker's core.
+"""What a `Runtime`, or a subclass of `Network`, may replace in the checker's core.
 
 Nearly every part of the core calls a hook, so this module names none of their types. Each caller
 passes what serves plain nodes, and a runtime returns something of that kind in its place.
@@ -6,6 +6,7 @@ passes what serves plain nodes, and a runtime returns something of that kind in 
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from typing import Any, TypeVar
 
 from roamcheck.nodes.errors import ReplayMismatch, UsageError
@@ -47,3 +48,16 @@ class CheckerHooks(Hooks):
     def wording(self, plain: T) -> T:
         """Return what words the difference between two states of one node."""
         return plain
+
+
+class NetworkHooks(Hooks):
+    """A library that builds a `Network` around its user's nodes keeps its own parts out of view."""
+
+    def presenter(self, plain: T) -> T:
+        return plain
+
+    def assumptions(self, plain: Iterable[str], learned: Any) -> Iterable[str]:
+        return plain
+
+    def hides_file(self, path: str) -> bool:
+        return False

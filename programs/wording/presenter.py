@@ -17,7 +17,8 @@ from typing import TYPE_CHECKING, Any
 
 from roamcheck.checker.core.presenter.dial_text import dial_phrases
 from roamcheck.checker.core.presenter.fault_text import cut_phrases
-from roamcheck.checker.core.presenter.presenter import NodePresenter, node_lines
+from roamcheck.checker.core.presenter.presenter import NodePresenter
+from roamcheck.checker.core.presenter.slot_text import node_lines
 from roamcheck.checker.core.presenter.tcp_text import LinkLine, step_end
 from roamcheck.checker.core.support.collector import gc_disabled
 from roamcheck.checker.core.traces.connection_events import End

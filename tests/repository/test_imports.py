@@ -24,10 +24,12 @@ LAYERS: dict[str, set[str]] = {
     "model": {"spec", "nodes", "native"},
     "checker": {"model", "spec", "nodes", "native"},
     "programs": {"checker", "model", "nodes", "native"},
-    "pubsub": {"model", "spec", "nodes"},
+    "pubsub": {"checker", "model", "spec", "nodes"},
     "simulator": {"model", "spec", "nodes"},
     "server": {"model", "spec", "nodes"},
-    "app": {"programs", "checker", "simulator", "server", "model", "spec", "nodes", "native"},
+    "app": {
+*("programs", "pubsub", "checker", "simulator", "server"),
+*("model", "spec", "nodes", "native"),},
 }
 
 IO_MODULES = {"os", "pathlib", "io", "random", "time", "datetime", "subprocess", "socket"}

@@ -6,10 +6,8 @@ from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
-from roamcheck.checker.core.system.system import (
-    OtherMeaning,
-    Review,
-)
+from roamcheck.checker.core.hooks import NetworkHooks
+from roamcheck.checker.core.system.system import OtherMeaning, Review
 from roamcheck.checker.core.verdicts.unreached import Unreached
 from roamcheck.checker.core.verdicts.verdict import Exploration
 from roamcheck.model.compiler.guards import NetworkGuards
@@ -86,4 +84,6 @@ class NetworkReview(Review):
         gaps = SearchGaps(self.compiler, model, exploration, symmetric)
         yield from gaps.handlers()
         yield from gaps.faults()
-        yield from missed_lines(self.handler_functions, self.recorder)
+        hooks = NetworkHooks.of(self.system.network)
+        shown = (f for f in self.handler_functions if not hooks.hides_file(f.code.co_filename))
+        yield from missed_lines(shown, self.recorder)

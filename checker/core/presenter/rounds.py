@@ -77,8 +77,9 @@ def extent(run: Sequence[TraceStep]) -> str:
 
 def net_changes(run: Sequence[TraceStep], recurring: Sequence[Place]) -> Iterator[str]:
     """Yield how far each node has counted, and which of its changes have recurred."""
+    presenter = run[0].presenter
     for spec, old, new in zip(run[0].model.layout.slots, run[0].before, run[-1].after, strict=True):
-        if not isinstance(old, NodeState):
+        if not isinstance(old, NodeState) or presenter.is_hidden(spec.name):
             continue
         if texts := [each.description for each in slot_differences(spec.name, old, new)]:
             if len(texts) > MAX_CHANGES:

@@ -8,10 +8,58 @@ from typing import Any
 from roamcheck.checker.core.traces.elapsed import Microseconds
 from roamcheck.model.compiler import channels
 from roamcheck.model.compiler.channels import Ended, Opening, Timed
+from roamcheck.checker.core.wording.readable import fold, node_attributes, readable
+from roamcheck.model.compiler.budget import FaultBudget, NetworkBudget, RenewableBudget, key_label
+from roamcheck.model.compiler.validation import BUDGETS
+from roamcheck.model.network import Network
+from roamcheck.nodes.interface import NodeState
+from roamcheck.nodes.snapshot import Snapshot
 
-from .fault_text import (
-    format_due,
-)
+from .fault_text import format_due
+
+
+def node_lines(node: Any) -> list[str]:
+    """Format a node in full; a class node gets a line for each attribute."""
+    if isinstance(node, Snapshot):
+        return [
+            line
+            for name, text in node_attributes(node).items()
+            for line in fold(f"{name} = {text}")
+        ]
+    return [readable(node)]
+
+
+def node_state_lines(value: NodeState) -> list[str]:
+    links = f"links: {', '.join(sorted(value.links))}"
+    # In timed mode, a clock is (timer, earliest, latest), in ticks until it fires.
+    timers = [
+        f"timer {name}: {format_ticks(*due)}"
+        for name, *due in value.clocks
+        if due
+    ]
+    return [*node_lines(value.node), links, *timers, *([] if value.up else ["crashed"])]
+
+
+def budget_lines(network: Network | None, value: NetworkBudget) -> list[str]:
+    left = value.at_most, value.losses, value.duplicates, value.early
+    budgets = [
+        f"{name}={budget_text(network, name, count)}"
+        for name, count in zip(BUDGETS, left, strict=True)
+    ]
+    if isinstance(value, RenewableBudget):
+        budgets.append(f"concurrent_moves={value.concurrent_moves}")
+    return [f"remaining: moves={len(value.moves)}, {', '.join(budgets)}"]
+
+
+def budget_text(network: Network | None, name: str, left: Any) -> str:
+    """Format what is left of a budget: a number, or one for each key, as in "{a→b: 1}"."""
+    counts = [str(n).replace("inf", "ALL") for n in (left if type(left) is tuple else [left])]
+    if type(left) is tuple and network is not None:
+        budget = FaultBudget(network, name)
+        if budget.is_keyed:
+            pairs = zip(budget.limits, counts, strict=True)
+            return "{" + ", ".join(f"{key_label(name, key)}: {n}" for key, n in pairs) + "}"
+    return ", ".join(counts)
 
 
 def format_ticks(earliest: int, latest: int) -> str:

@@ -504,6 +504,8 @@ class Trace:
         if self.violation is None:
             return None
         shown = without_histories(display_violation(self.violation), self.model)
+        is_hidden = self.system.presenter.is_hidden
+        shown = replace(shown, values=tuple(v for v in shown.values if not is_hidden(v[0])))
         text = shown.conjunct
         nodes = self.system.presenter.nodes(self.model, self.vectors[-1])
         names = [name for name, _ in shown.values if name in nodes]
@@ -521,7 +523,8 @@ class Trace:
                 from .lassos import culprits
 
                 start = self.length if self.loop_start is None else self.loop_start
-                names = [n for n in culprits(self.model, prop, self.vectors, start) if n in nodes]
+                blamed = culprits(self.model, prop, self.vectors, start)
+                names = [name for name in blamed if name in nodes and not is_hidden(name)]
                 failure = CYCLE_FAILURES[prop.kind] + for_nodes(names)
                 text = (
                     f"{failure} in a cycle that can repeat forever"
@@ -571,7 +574,7 @@ class Trace:
             with suppress(Exception), self.system.imports():  # the trace must print in any case
                 violations = space.failing(prop, self.vectors[-1])
             for violation in violations[:1]:
-                nodes = self.system.presenter.nodes(self.model, self.vectors[-1])
+                nodes = self.system.presenter.participants(self)
                 names = [name for name, _ in violation.values if name in nodes]
                 line = f"{prop.name} is false{for_nodes(names)} at t = {format_seconds(self.time)}"
                 if violation.describes_failure:
@@ -608,6 +611,9 @@ class Trace:
         """Return which element or part makes the property false, if that can be told."""
         prop = next((p for p in self.model.properties if p.name == self.property), None)
         if prop is None or self.violation is None:
+            return []
+        read = [self.model.layout.slots[slot].name for p in prop.predicates for slot in p.reads]
+        if read and all(map(self.system.presenter.is_hidden, read)):
             return []
         from .reasons import reason_lines
 
@@ -866,7 +872,22 @@ class Presenter(ABC):
 
     def participants(self, trace: Trace) -> list[str]:
         """Return the lifelines of a sequence diagram."""
-        return [*self.nodes(trace.model, trace.vectors[0])]
+        return [n for n in self.nodes(trace.model, trace.vectors[0]) if not self.is_hidden(n)]
+
+    def is_hidden(self, name: str) -> bool:
+        """Return whether a node or another slot belongs to a library; see `NetworkHooks`."""
+        return False
+
+    def is_bookkeeping(self, change: SlotChange) -> bool:
+        return self.is_hidden(change.slot)
+
+    def shown_arguments(self, step: TraceStep) -> dict[str, str]:
+        """Return the step's arguments, without the names of hidden nodes."""
+        return step.arguments
+
+    def move_kind(self, step: TraceStep) -> str | None:
+        """Return a move's name in the cause of a failure; None if any run has such a step."""
+        return step.action
 
     def transmitted(self, step: TraceStep) -> Any:
         """Return the message that the step takes off a link, or None."""

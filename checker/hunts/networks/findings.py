@@ -13,7 +13,7 @@ from roamcheck.checker.core.networks.system import NetworkSystem
 from roamcheck.checker.core.storage.filenames import safe_stem
 from roamcheck.checker.core.support.text import plural
 from roamcheck.checker.core.traces.elapsed import is_tick
-from roamcheck.checker.core.traces.trace import Trace
+from roamcheck.checker.core.traces.trace import Trace, TraceStep
 from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
 from roamcheck.checker.core.verdicts.unreached import Caveat
 from roamcheck.checker.hunts.interface import Cause, Failure, Finding, FindingFiles, SeedHunter
@@ -184,16 +184,17 @@ class GraphHunter(SeedHunter[GraphRun, GraphFinding]):
 
 def moves_of(trace: Trace | None) -> list[str]:
     """Return the action of each step that the environment takes."""
-    steps = () if trace is None else (each.step for each in trace.steps if not is_tick(each.step))
-    moves = (step for step in steps if step.kind is not StepKind.PROTOCOL)
-    return [move_name(s) for s in moves if s.action != RENEW and AT_REST not in s.arguments]
+    steps = () if trace is None else (each for each in trace.steps if not is_tick(each.step))
+    moves = (each for each in steps if each.step.kind is not StepKind.PROTOCOL)
+    names = (move_name(s) for s in moves if s.action != RENEW and AT_REST not in s.step.arguments)
+    return [*filter(None, names)]
 
 
-def move_name(step: Step) -> str:
+def move_name(step: TraceStep) -> str | None:
     """The model's action for LinkUp and LinkDown is a walk that lacks one of its two links."""
-    ends = {name for name, _ in step.arguments} & {"leaves", "joins"}
+    ends = step.arguments.keys() & {"leaves", "joins"}
     if step.action != "walk" or len(ends) != 1:
-        return step.action
+        return step.presenter.move_kind(step)
     return "link-up" if "joins" in ends else "link-down"
 
 

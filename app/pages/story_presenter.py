@@ -1,0 +1,84 @@
+"""The page of a `roamcheck.pubsub` model: the steps of a network, on the tree of a scenario."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from roamcheck.checker.core.traces.trace import Trace, TraceStep
+from roamcheck.checker.core.traces.tracking import TrackedMessage
+from roamcheck.model.interface import State
+from roamcheck.pubsub import story
+from roamcheck.pubsub.wording import INTERNAL, is_relayed
+
+from .builder import Captions, NodePlacement, half_open_ends
+from .network_presenter import NetworkPagePresenter
+from .pubsub_presenter import tree_order
+from .view import Arrow, Row, Table, Topology, TraceView
+
+
+class StoryPagePresenter(NetworkPagePresenter):
+    def __init__(self, trace: Trace) -> None:
+        super().__init__(trace)
+        with trace.system.imports():
+            self.wrong = story.misdelivery(trace)
+
+    def captions(self, messages: list[TrackedMessage]) -> Captions:
+        captions = super().captions(messages)
+        if self.wrong is not None:
+            notes = "".join(f" Note: {note}." for note in self.trace.notes)
+            detail = self.wrong.detail + notes
+            captions = captions._replace(sentence=self.wrong.sentence, detail=detail)
+        detail = f"{story.moves_paragraph(self.trace)} {captions.detail}"
+        return captions._replace(detail=detail.strip())
+
+    def node_layout(self) -> NodePlacement:
+        world = story.world_of(self.trace.vectors[0])
+        brokers = tree_order(dict(world.parents))
+        kinds = dict.fromkeys(brokers, "broker") | {c.name: "subscriber" for c in world.clients}
+        return NodePlacement(
+            kinds=kinds,
+            diagram_order=tuple(brokers),
+            lifeline_order=tuple(kinds),
+            in_violation=self.violation_values.keys() & kinds.keys(),
+        )
+
+    def row(self, step: TraceStep) -> Row:
+        row = super().row(step)
+        if is_relayed(step):
+            return replace(row, actor=None)
+        if step.action == "rest":
+            return replace(row, badge="at rest")
+        if story.move_text(step):
+            actor = step.arguments.get("subscriber") or step.arguments["broker"]
+            return replace(row, actor=actor, link=None)
+        return row
+
+    def arrows(self, messages: list[TrackedMessage]) -> tuple[Arrow, ...]:
+        arrows = super().arrows(messages)
+        if (wrong := self.wrong) is None:
+            return arrows
+        return tuple(
+            replace(arrow, is_highlighted=story.mentions(arrow.message.payload, wrong.event))
+            for arrow in arrows
+        )
+
+    def topology(self, state: State) -> Topology:
+        world = story.world_of(state)
+        parents = dict(world.parents)
+        return Topology(
+            links=tuple((b, parent) for b, parent in parents.items() if parent),
+            follows=parents,
+            attachments={client.name: client.at for client in world.clients},
+            half_open=half_open_ends(self.trace.model, state, [*parents]),
+        )
+
+    def node_tables(self, state: State) -> dict[str, Table]:
+        tables = super().node_tables(state).items()
+        return {name: [row for row in rows if row[0] not in INTERNAL] for name, rows in tables}
+
+    def annotate(self, view: TraceView) -> TraceView:
+        view = super().annotate(view)
+        if (wrong := self.wrong) is None:
+            return view
+        missing = (wrong.subscriber, wrong.event) if wrong.is_missing else None
+        return replace(view, subject=wrong.event, missing_event=missing)

@@ -1,0 +1,222 @@
+"""Tell a counterexample in a few sentences and a picture, before its steps.
+
+The protocol's messages can be anything. So the story follows an event by its name: a message or a
+node *has* the event if its text contains that name. No verdict depends on this.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+from itertools import zip_longest
+from typing import Any, NamedTuple
+
+from roamcheck.checker.core.support.text import text_width
+from roamcheck.checker.core.traces import fates
+from roamcheck.checker.core.traces.trace import Trace, TraceStep, live_node
+from roamcheck.checker.core.wording.changes import display_value
+from roamcheck.model.compiler.moves import MOVE_SUFFIX
+from roamcheck.model.interface import State
+from roamcheck.nodes.snapshot import unpack
+
+from . import judge as oracle
+from .environment import World
+from .nodes import JUDGE, READY
+
+ENVIRONMENT = "(ground)"  # the name of its slot
+MAX_SENTENCES = 6  # on moves; a run that was not shrunk can have hundreds
+CRASH = f"crash{MOVE_SUFFIX}"
+DEPARTURES = ("detach", "depart")
+MARGIN = " " * 6  # as that of a headline
+
+
+class Misdelivery(NamedTuple):
+    """What has gone wrong with one event."""
+
+    subscriber: str
+    event: str
+    sentence: str
+    detail: str = ""
+    is_missing: bool = False
+
+
+def world_of(state: State) -> World:
+    return next(value for value in state if isinstance(value, World))
+
+
+def judge_of(step: TraceStep, state: State) -> Any:
+    return live_node(step.presenter.nodes(step.model, state)[JUDGE])
+
+
+def mentions(value: object, event: str) -> bool:
+    return re.search(rf"(?<!\w){re.escape(event)}(?!\w)", display_value(value)) is not None
+
+
+def published_event(step: TraceStep) -> str:
+    number = world_of(step.before).published + 1
+    return f"e{number}:{step.arguments['topic']}@{step.arguments['broker']}"
+
+
+def newly_owed(step: TraceStep) -> list[tuple[str, str]]:
+    if step.action != "publish":
+        return []
+    event = published_event(step)
+    return [(s, event) for s, owed in judge_of(step, step.after).owed.items() if event in owed]
+
+
+def deliveries(step: TraceStep) -> list[tuple[str, Any]]:
+    """Return the subscriber and the event of each call of `deliver`."""
+    notes = (args[0] for node, call, args in step.events if (node, call) == (JUDGE, "noted"))
+    return [(s, event) for s, event in map(unpack, notes) if event != READY]
+
+
+def move_text(step: TraceStep) -> str | None:
+    """Word a step of the environment; None for any other."""
+    world = world_of(step.before)
+    match step.action, step.arguments:
+        case "rest", _:
+            return "the network comes to rest"
+        case "publish", {"broker": b}:
+            return f"{b} publishes {published_event(step)}"
+        case "attach", {"subscriber": s, "to": b}:
+            return f"{s} attaches to {b}"
+        case "detach", {"subscriber": s}:
+            return f"{s} leaves {world.client(s).at} without notice"
+        case "announce", {"subscriber": s}:
+            return f"{s} gives notice at {world.client(s).at}"
+        case "depart", {"subscriber": s}:
+            return f"{s} leaves {world.client(s).at}"
+        case "subscribe", {"subscriber": s, "topic": topic}:
+            return f"{s} subscribes to {topic}"
+        case "unsubscribe", {"subscriber": s, "topic": topic}:
+            return f"{s} unsubscribes from {topic}"
+        case "migrate", {"broker": b, "to": parent}:
+            return f"{b} migrates from {dict(world.parents)[b]} to {parent}"
+        case "link_down", {"broker": b}:
+            return f"{b} loses its link to {dict(world.parents)[b]}"
+        case "merge", {"broker": b, "to": parent}:
+            return f"{b} rejoins the tree at {parent}"
+        case action, {"broker": b, "state": state} if action == CRASH:
+            return f"{b} crashes and {'loses' if state == 'volatile' else 'keeps'} its state"
+    return None
+
+
+def story(trace: Trace) -> list[str]:
+    """Return a paragraph on the moves, and one on the event that goes wrong."""
+    if trace.violation is None or trace.is_witness:
+        return []
+    paragraphs = [moves_paragraph(trace)]
+    if wrong := misdelivery(trace):
+        paragraphs.append(f"{wrong.sentence} {wrong.detail}".rstrip())
+    return [*filter(None, paragraphs)]
+
+
+def moves_paragraph(trace: Trace) -> str:
+    sentences = [*move_sentences(trace)]
+    if (earlier := len(sentences) - MAX_SENTENCES) > 1:
+        sentences[:earlier] = [f"First come {earlier:,} moves, publications or faults."]
+    return " ".join(sentences)
+
+
+def move_sentences(trace: Trace) -> Iterator[str]:
+    """A departure and its arrival share a sentence, unless something happens between them."""
+    steps = [s for s in trace.steps if s.action == "lose" or (s.action != "rest" and move_text(s))]
+    while steps:
+        step = steps.pop(0)
+        s = step.arguments.get("subscriber", "")
+        arrives = steps and steps[0].action == "attach" and steps[0].arguments["subscriber"] == s
+        if step.action in DEPARTURES and arrives:
+            arrival = steps.pop(0)
+            old, new = world_of(step.before).client(s).at, arrival.arguments["to"]
+            text = f"leaves {old} and returns" if old == new else f"moves from {old} to {new}"
+            yield f"Subscriber {s} {text} (steps {step.number}–{arrival.number})."
+        else:
+            role = "Message" if step.action == "lose" else "Subscriber" if s else "Broker"
+            yield f"{role} {step.presenter.headline(step)} (step {step.number})."
+
+
+def misdelivery(trace: Trace) -> Misdelivery | None:
+    """Return the event that the violation is about. None if it is about none."""
+    if trace.violation is None or not trace.steps or trace.steps[-1].error is not None:
+        return None
+    judge = judge_of(trace.steps[-1], trace.steps[-1].after)
+    if trace.property == oracle.no_loss.__name__:
+        return next((loss(trace, s, e) for s in judge.served for e in judge.owed[s]), None)
+    if trace.property == oracle.service_resumes.__name__ and not judge.leaving:
+        return next((loss(trace, s, event) for s, event in judge.due), None)
+    published = [published_event(step) for step in trace.steps if step.action == "publish"]
+    first: dict[tuple[str, str], int] = {}  # the step of each delivery
+    for step in trace.steps:
+        for s, event in deliveries(step):
+            if event not in published:
+                continue
+            gets = f"Subscriber {s} gets event {event}"
+            if (s, event) in first:
+                if trace.property == oracle.no_duplicate.__name__:
+                    when = in_steps(first[s, event], step.number)
+                    return Misdelivery(s, event, f"{gets} twice, {when}.")
+                continue
+            publisher = event.partition("@")[2]
+            later = [e for e in published[published.index(event) :] if e.endswith(f"@{publisher}")]
+            overtaking = next((e for e in later if (s, e) in first), None)
+            if overtaking and trace.property == oracle.in_order.__name__:
+                when = in_steps(first[s, overtaking], step.number)
+                detail = f"The later {overtaking} overtakes it: they arrive {when}."
+                return Misdelivery(s, event, f"{gets} out of order.", detail)
+            first[s, event] = step.number
+    return None
+
+
+def in_steps(first: int, second: int) -> str:
+    return f"in step {first}" if first == second else f"in steps {first} and {second}"
+
+
+def loss(trace: Trace, subscriber: str, event: str) -> Misdelivery:
+    """Say where the event was last seen, and who still has it."""
+    presenter = trace.system.presenter
+    carriers = [m for m in presenter.messages(trace) if mentions(m.payload, event)]
+    # A copy that was meant for the subscriber says more than one that floods the rest of the tree.
+    carriers = [m for m in carriers if m.receiver == subscriber] or carriers
+    detail = "No message names it."
+    if carriers:
+        last = max(carriers, key=lambda m: (m.fate != fates.DELIVERED, m.ended_at or m.sent_at))
+        when = f" (step {last.ended_at})" if last.ended_at else ""
+        copy = "Its last copy" if last.fate == fates.DELIVERED else "A copy"
+        route = f"from {last.sender} to {last.receiver}"
+        detail = f"{copy}, {route}, {fates.FATE_TEXTS[last.fate]}{when}."
+    nodes = presenter.nodes(trace.model, trace.vectors[-1])
+    if holders := [name for name in presenter.participants(trace) if mentions(nodes[name], event)]:
+        detail += f" It is still in the state of {', '.join(holders)}."
+    sentence = f"Subscriber {subscriber} never gets event {event}."
+    return Misdelivery(subscriber, event, sentence, detail, is_missing=True)
+
+
+def tree_lines(trace: Trace) -> list[str]:
+    """Draw the tree before anybody has moved, and beside it the last one, if that differs."""
+    moves = (s for s in trace.steps if s.action in (*DEPARTURES, "migrate", "link_down", CRASH))
+    last = [*forest(world_of(trace.vectors[-1]))]
+    lines = ["at the end:", *last]
+    if (move := next(moves, None)) and (first := [*forest(world_of(move.before))]) != last:
+        first.insert(0, f"before step {move.number}:")
+        width = max(map(len, first)) + 6
+        beside = [f"{a:{width}}{b}".rstrip() for a, b in zip_longest(first, lines, fillvalue="")]
+        lines = beside if max(map(len, beside)) + len(MARGIN) <= text_width() else first + lines
+    return [MARGIN + line for line in lines]
+
+
+def forest(world: World) -> Iterator[str]:
+    def children(parent: str | None) -> list[str]:
+        return [b for b, above in world.parents if above == parent]
+
+    def subtree(broker: str, branch: str, indent: str) -> Iterator[str]:
+        here = ", ".join(client.name for client in world.clients if client.at == broker)
+        yield f"{branch}{broker} ({here})" if here else branch + broker
+        below = children(broker)
+        for child in below:
+            fork, trunk = ("└─", "  ") if child == below[-1] else ("├─", "│ ")
+            yield from subtree(child, indent + fork, indent + trunk)
+
+    for root in children(None):
+        yield from subtree(root, "", "")
+    if away := [client.name for client in world.clients if client.phase == "away"]:
+        yield f"away: {', '.join(away)}"

@@ -1,0 +1,175 @@
+"""Word the steps of a trace as hand-overs and events, without the parts that the user never wrote.
+
+The judge, the relays of direct lines and the environment are ordinary slots, whose changes would
+fill most of a trace. Only the display leaves them out: every step keeps its number, and trace files
+keep every slot.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from functools import partial
+from dataclasses import replace
+from typing import Any
+
+from roamcheck.checker.core.hooks import NetworkHooks
+from roamcheck.checker.core.networks.assumptions import assumed
+from roamcheck.checker.core.presenter.presenter import NodePresenter
+from roamcheck.checker.core.support.text import escape_controls, plural, wrap_lines
+from roamcheck.checker.core.traces import fates
+from roamcheck.checker.core.traces.trace import Trace, TraceStep
+from roamcheck.checker.core.traces.tracking import TrackedMessage
+from roamcheck.checker.core.wording.changes import SlotChange, SourceLine
+from roamcheck.model.network import ALL, Network
+from roamcheck.model.interface import Value
+from roamcheck.nodes.interface import NodeState
+from roamcheck.nodes.learned import Learned
+from roamcheck.nodes.overriding import override
+from roamcheck.nodes.snapshot import unpack
+
+from .nodes import JUDGE, Direct, line_of
+from .story import CRASH, ENVIRONMENT, deliveries, move_text, newly_owed, story, tree_lines, world_of
+
+RELAY = line_of("")  # ends the name of a relay
+# The base classes keep these, and the headlines of the moves say the same.
+OF_BROKERS = ("parent", "former_parent", "neighbours", "clients", "_links")
+OF_SUBSCRIBERS = ("broker", "filters")
+INTERNAL = ("former_parent", "subscribers", "_links", "_has_lines")  # hidden in a full state too
+# By action, the move's name in `kinds`. The other steps finish a move, or happen in any run.
+KINDS = {
+    "detach": "client-move",
+    "announce": "announced-move",
+    "link_down": "link-down",
+    **{name: name for name in ("migrate", "subscribe", "unsubscribe")},
+}
+
+
+def kind_of(action: str, arguments: Sequence[str]) -> str | None:
+    return f"crash-{arguments[1]}" if action in ("crash", CRASH) else KINDS.get(action)
+
+
+def assumptions(network: Network, learned: Learned) -> Iterator[str]:
+    """Yield the bounds that the user has chosen, in place of the keywords that implement them."""
+    world = network.environment
+    offered = (kind_of(m.func.__name__, m.args) for m in network.may if isinstance(m, partial))
+    kinds = [*dict.fromkeys(filter(None, offered))]
+    yield f"{plural(len(world.clients), 'subscriber')}, at most {plural(world.events, 'event')}"
+    if kinds and world.moves:
+        moves = f"{plural(world.moves, 'move')} ({', '.join(kinds)})"
+        yield f"at most {moves}, {world.overlap} at a time"
+    else:
+        yield "no moves"
+    if world.has_racing_joins:
+        yield "first attachments may overlap moves"
+    yield from assumed(replace(network, at_most=ALL), learned)
+
+
+def is_relayed(step: TraceStep) -> bool:
+    """Return whether a message only gets from the first half of a direct line to the second."""
+    return step.action in fates.DELIVERIES and step.arguments["to"].endswith(RELAY)
+
+
+class StoryPresenter(NodePresenter):
+    @override
+    def is_hidden(self, name: str) -> bool:
+        return name in (JUDGE, ENVIRONMENT) or name.endswith(RELAY)
+
+    @override
+    def is_bookkeeping(self, change: SlotChange) -> bool:
+        assert self.network is not None
+        is_subscriber = any(c.name == change.slot for c in self.network.environment.clients)
+        attribute = (change.path or "").removeprefix(".")
+        is_of_base = attribute in (OF_SUBSCRIBERS if is_subscriber else OF_BROKERS)
+        return is_of_base or self.is_hidden(change.slot) or change.slot == ENVIRONMENT.strip("()")
+
+    @override
+    def move_kind(self, step: TraceStep) -> str | None:
+        return kind_of(step.action, [*step.arguments.values()]) if move_text(step) else step.action
+
+    @override
+    def shown_arguments(self, step: TraceStep) -> dict[str, str]:
+        arguments = step.arguments
+        if is_relayed(step):
+            return {"node": arguments["from"]}
+        if isinstance(direct := step.message, Direct):
+            arguments["from"] = direct.sender
+        return {key: name.removesuffix(RELAY) for key, name in arguments.items()}
+
+    @override
+    def transmitted(self, step: TraceStep) -> Any:
+        return None if is_relayed(step) else super().transmitted(step)
+
+    @override
+    def format_message(self, message: Any) -> str:
+        direct = unpack(message)
+        return super().format_message(direct.message if isinstance(direct, Direct) else message)
+
+    @override
+    def failed_headline(self, step: TraceStep) -> str | None:
+        return move_text(step) or super().failed_headline(step)
+
+    @override
+    def action_text(self, step: TraceStep) -> str:
+        arguments = step.arguments
+        if is_relayed(step):
+            route = f"from {arguments['from']} to {arguments['to'].removesuffix(RELAY)}"
+            return f"{self.format_message(step.consumed)} is under way {route}"
+        if step.action == "deliver" and isinstance(direct := step.message, Direct):
+            message = self.format_message(direct)
+            return f"{arguments['to']} receives {message}{self.route(direct.sender)} (direct)"
+        return move_text(step) or super().action_text(step)
+
+    @override
+    def changing_lines(self, step: TraceStep, node: str) -> list[tuple[str, SourceLine]]:
+        hooks = NetworkHooks.of(self.network)
+        changes = super().changing_lines(step, node)
+        return [(path, line) for path, line in changes if not hooks.hides_file(line.path)]
+
+    @override
+    def differences(self, step: TraceStep) -> list[SlotChange]:
+        if self.is_stored:
+            return super().differences(step)
+        changes = []
+        for change in super().differences(step):
+            sender, _, receiver = change.slot.partition("→")
+            if receiver.endswith(RELAY):
+                change = replace(change, slot=f"{change.slot.removesuffix(RELAY)} (direct)")
+            if not self.is_hidden(sender) and not self.is_bookkeeping(change):
+                changes.append(change)
+        return changes
+
+    @override
+    def runtime_changes(self, step: TraceStep) -> list[SlotChange]:
+        changes = super().runtime_changes(step)
+        if not self.is_stored:
+            changes += (SlotChange(s, f"is owed {event}") for s, event in newly_owed(step))
+            changes += (SlotChange(s, f"delivers {event}") for s, event in deliveries(step))
+        return changes
+
+    @override
+    def slot_lines(self, value: Value) -> list[str]:
+        if isinstance(value, NodeState):
+            peers = frozenset(name for name in value.links if not self.is_hidden(name))
+            value = replace(value, links=peers)
+        return [x for x in super().slot_lines(value) if x.partition(" = ")[0] not in INTERNAL]
+
+    @override
+    def messages(self, trace: Trace) -> list[TrackedMessage]:
+        """Join the two halves of each direct message. A relay sends in the step that receives."""
+        halves = super().messages(trace)
+        onward = {m.sent_at: m for m in halves if m.sender.endswith(RELAY)}
+        messages = [m for m in halves if not m.sender.endswith(RELAY)]
+        for message in messages:
+            if message.receiver.endswith(RELAY):
+                message.receiver = message.receiver.removesuffix(RELAY)
+                if message.fate == fates.DELIVERED and message.ended_at in onward:
+                    second = onward[message.ended_at]
+                    message.ended_at = second.ended_at
+                    message.fate = second.fate
+        return messages
+
+    @override
+    def start_lines(self, trace: Trace) -> list[str]:
+        with self.imports():
+            paragraphs = wrap_lines(story(trace))
+        return [*paragraphs, *tree_lines(trace), *super().start_lines(trace)]

@@ -77,6 +77,7 @@ nav:
       - Nodes, state and known holes: docs/reference/nodes.md
       - Hunts of a network: docs/reference/hunts.md
       - Every small graph: docs/reference/graph-scopes.md
+      - Publish/subscribe protocols: docs/reference/pubsub.md
       - Counters: docs/reference/counters.md
       - Programs: docs/reference/programs.md
       - Deviations: docs/reference/deviations.md

@@ -23,15 +23,20 @@ class ScopedNetwork(Network):
         return self.starting_links[index]
 
 
-def scoped(networks: Sequence[Network], concurrent_moves: int) -> ScopedNetwork:
+def paces_itself(network: Network) -> bool:
+    """An environment that is told of rest may count moves itself, and no scope can lift that."""
+    return network.on_rest is not None
+
+
+def scoped(networks: Sequence[Network], concurrent_moves: int | None) -> ScopedNetwork:
     """Unite networks that differ only in their nodes and links, and have the same slots."""
     keywords: dict[str, Any] = {f.name: getattr(networks[0], f.name) for f in fields(Network)}
     starts = [(nodes, each.initial_links()) for each in networks for nodes in each.initial_nodes()]
     keywords |= {
         "nodes": [nodes for nodes, _ in starts],
         "starting_links": [links for _, links in starts],
-        "at_most": ALL,
-        "concurrent_moves": concurrent_moves,
+        "at_most": networks[0].at_most if paces_itself(networks[0]) else ALL,
+        "concurrent_moves": concurrent_moves or networks[0].concurrent_moves,
         "symmetric": (),  # most graphs tell the nodes apart
     }
     return ScopedNetwork(**keywords)

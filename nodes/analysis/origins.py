@@ -132,6 +132,9 @@ def classify(name: str, file: object) -> Origin:
     package = top_level(name)
     if name == "roamcheck" or f"{name}.".startswith(OWN_PACKAGES):
         return Origin.CHECKER
+    # Its base classes call the user's hooks, so analyses must read them wherever it is installed.
+    if f"{name}.".startswith("roamcheck.pubsub."):
+        return Origin.USER
     # Tested before the package's name, since a user's file may be named like a library.
     if (
         isinstance(file, str)

@@ -95,6 +95,7 @@ def with_details(stats: ScopesStats, results: Sequence[Result]) -> ScopesStats:
     parts = [each.stats for each in results]
     # Every search names `concurrent_moves`, and some also a constraint or a capacity.
     bounds = max((each.bounds or "" for each in parts), key=len, default=stats.bounds)
+    bounds = bounds or stats.bounds  # the model paces itself
     diagnosis = next((each.diagnosis for each in parts if each.diagnosis), None)
     notes = [*dict.fromkeys(note for each in parts for note in each.notes)]
     if stats.complete:

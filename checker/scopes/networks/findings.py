@@ -52,7 +52,9 @@ def finding_of(hunt: NetworkHunt, scope: GraphScope, name: str, found: GraphTrac
     failure = generalized(Failure(name, trace.violation))
     moves = moves_of(trace)
     params = {key: text for key, text in system.params.items() if key != GRAPH}
-    sizes = "--nodes", str(scope.nodes), "--concurrent-moves", str(scope.overlap)
+    sizes = ["--nodes", str(scope.nodes)]
+    if scope.overlap:
+        sizes += "--concurrent-moves", str(scope.overlap)
     return ScopeFinding(
         name=name,
         failures=(failure,),

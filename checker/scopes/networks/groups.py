@@ -11,6 +11,7 @@ from __future__ import annotations
 from collections.abc import Hashable, Iterable, Iterator
 from contextlib import suppress
 from dataclasses import dataclass, field, fields, is_dataclass
+from functools import partial
 from itertools import combinations
 from types import FunctionType
 from typing import Any
@@ -28,7 +29,7 @@ from roamcheck.nodes.errors import ModelError, RoamcheckError, UsageError
 from roamcheck.nodes.guards.shared_state import SharedState
 from roamcheck.nodes.values.identity import SCALARS
 
-MAX_DEPTH = 8  # of the values that are compared by content; a closure may contain itself
+MAX_DEPTH = 10  # of the values that are compared by content; a closure may contain itself
 
 
 def is_connected(graph: Graph) -> bool:
@@ -117,6 +118,8 @@ def content(value: Any, depth: int = MAX_DEPTH) -> Hashable:
         cells = [cell.cell_contents for cell in value.__closure__ or ()]
         code = value.__code__, id(value.__globals__), value.__name__
         parts = *code, value.__defaults__, value.__kwdefaults__, *cells
+    elif kind is partial:
+        parts = value.func, value.args, value.keywords
     elif kind is dict:
         parts = *value, *value.values()
     elif kind in (list, set, frozenset) or isinstance(value, tuple):

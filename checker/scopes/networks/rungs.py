@@ -9,7 +9,7 @@ from __future__ import annotations
 import shlex
 from collections.abc import Generator
 from contextlib import suppress
-from dataclasses import fields
+from dataclasses import fields, replace
 from functools import partial
 from typing import Any
 
@@ -21,6 +21,7 @@ from roamcheck.checker.core.verdicts.verdict import Progress
 from roamcheck.checker.hunts.networks.search import GraphResult, GraphSearch
 from roamcheck.checker.hunts.networks.system import GraphSystem
 from roamcheck.checker.scopes.ladder import Ladder
+from roamcheck.model.scoped import paces_itself
 from roamcheck.nodes.errors import ModelError, UsageError
 
 from .check import ResultOfGraphScopes
@@ -42,6 +43,9 @@ def run_graph_hunt(system: GraphSystem, **options: Any) -> GraphResult:
         for nodes, overlap in RUNGS
         if nodes in system.hunt.nodes and overlap <= system.network.concurrent_moves
     ]
+    if paces_itself(system.network):
+        own = (replace(scope, overlap=None, keeps_bounds=True) for scope in scopes)
+        scopes = [*dict.fromkeys(own)]
     if search.max_runs is not None or search.obstacle or system.hunt.topology or not scopes:
         return search.run()
     ladder = GraphLadder(search, scopes)
@@ -106,5 +110,7 @@ class GraphLadder(Ladder):
                 return
             if limit.has_stopped:
                 search.scopes[-1].why_open = "its share of the hunt's time ran out"
+                if scope.keeps_bounds:  # the next has the same moves on more nodes
+                    return
                 open_sizes.add(scope.nodes)
             yield

@@ -21,7 +21,7 @@ from roamcheck.checker.hunts.networks.system import (
 from roamcheck.checker.hunts.sizes import counted
 from roamcheck.checker.scopes.verdict import DEFAULT_CONCURRENT_MOVES, STORED_NAME, require_overlap
 from roamcheck.model.network import ALL
-from roamcheck.model.scoped import scoped
+from roamcheck.model.scoped import paces_itself, scoped
 from roamcheck.nodes.errors import ModelError, UsageError
 from roamcheck.nodes.records import record
 
@@ -33,18 +33,23 @@ MAX_NODES = 5  # which have 1,024 graphs; six have 32,768
 @dataclass(frozen=True, slots=True)
 class GraphScope:
     nodes: int
-    overlap: int  # the moves between two moments of rest
+    overlap: int | None  # the moves between two moments of rest; None leaves that to the model
     starts_connected: bool = False
+    keeps_bounds: bool = False  # see `paces_itself`
 
     def bound(self) -> str:
-        return plural(self.overlap, "concurrent move")
+        bounds = ["the model's own limits on moves"] if self.keeps_bounds else []
+        if self.overlap:
+            bounds.append(plural(self.overlap, "concurrent move"))
+        return " and ".join(bounds)
 
     def __str__(self) -> str:
         start = ", connected at first" if self.starts_connected else ""
         return f"{plural(self.nodes, 'node')}{start}; {self.bound()}"
 
     def label(self) -> str:
-        return f"n{self.nodes}-concurrent{self.overlap}"
+        overlap = f"-concurrent{self.overlap}" if self.overlap else ""
+        return f"n{self.nodes}{overlap}{'-limited' if self.keeps_bounds else ''}"
 
     def to_json(self) -> dict[str, Any]:
         return {"nodes": self.nodes, "concurrent_moves": self.overlap}
@@ -99,7 +104,9 @@ def load_graph_scopes(
             " nodes and links from that parameter"
         )
     own = sample.network.concurrent_moves
-    overlap = concurrent_moves or (DEFAULT_CONCURRENT_MOVES if own == ALL else int(own))
+    keeps_bounds = paces_itself(sample.network)
+    default = None if keeps_bounds else DEFAULT_CONCURRENT_MOVES
+    overlap = concurrent_moves or (default if own == ALL else int(own))
     parts = {field.name: getattr(sample, field.name) for field in fields(sample)}
     parts["params"] = {name: text for name, text in sample.params.items() if name != GRAPH}
     parts["network"] = scoped([sample.network], overlap)
@@ -108,8 +115,8 @@ def load_graph_scopes(
         hunt=hunt,
         libraries=builder.library_hashes(),
         warnings=tuple(scope_warnings(hunt, sample)),
-        scopes=tuple(GraphScope(size, overlap) for size in sizes),
-        lifted=sample.network.at_most if sample.network.may else ALL,
+        scopes=tuple(GraphScope(size, overlap, keeps_bounds=keeps_bounds) for size in sizes),
+        lifted=sample.network.at_most if sample.network.may and not keeps_bounds else ALL,
     )
 
 

@@ -33,7 +33,8 @@ LEGEND = (
 )
 GRAPH_LEGEND = (
     "A scope such as n3-concurrent2 has every graph of 3 nodes, under any number of moves, at most"
-    " 2 of them between two moments of rest."
+    " 2 of them between two moments of rest. One that is called limited has only as many moves as"
+    " its model allows."
 )
 HOLDS = "holds (bounded)"
 # Both in the order of a report, the worst first.

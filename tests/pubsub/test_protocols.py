@@ -1,0 +1,73 @@
+"""The judge tells right protocols from wrong ones, in every tool."""
+
+from pathlib import Path
+
+import pytest
+
+from roamcheck import check, replay
+from support.commands import roamcheck as command
+
+MODELS = Path(__file__).with_name("pubsub_protocols.py")
+SMALL = {"brokers": 2, "moves": 1, "events": 1, "topics": "a"}
+NO_SERVICE = {"no_loss", "service_resumes"}
+pytestmark = pytest.mark.integration
+
+
+@pytest.mark.parametrize(
+    ("name", "params", "failures"),
+    [
+        ("archive", {"kinds": "announced-move+unsubscribe+link-down"}, set()),
+        ("archive", {"kinds": "crash-durable"}, set()),
+        ("archive", {"kinds": "crash-volatile"}, {"no_loss"}),
+        ("on_disk", {"kinds": "crash-volatile"}, set()),
+        ("archive", {"moves": 0, "radio_losses": 1}, NO_SERVICE),
+        ("per_filter", {"topics": "a+b"}, set()),
+        ("per_filter", {"topics": "ab"}, {"no_duplicate"}),
+        ("home_agent", {}, set()),
+        ("proactive", {}, set()),
+        ("proactive", {"brokers": 3}, {"no_loss"}),
+        ("soft_state", {"brokers": 1}, set()),
+        ("short_lease", {"brokers": 1}, NO_SERVICE),
+        ("mute", {}, NO_SERVICE),
+        ("ticking", {}, {"rests", "something_is_owed"}),
+        ("echoing", {}, {"rests"}),
+    ],
+)
+def test_a_check_finds_exactly_the_failures(name, params, failures):
+    result = check(f"{MODELS}:{name}", params=SMALL | params)
+    assert {name for name, each in result.properties.items() if not each.ok} == failures
+    assert failures or result.strict().ok
+
+
+def hunted(name, folder, *options):
+    sizes = "--nodes", 2, "--examples", 6, "--steps", 300
+    return command("hunt", f"{MODELS}:{name}", *sizes, *options, cwd=folder)
+
+
+@pytest.mark.parametrize("name", ["home_agent", "soft_state"])
+def test_a_correct_protocol_passes_a_strict_hunt(name, tmp_path):
+    done = hunted(name, tmp_path, "--strict")
+    assert done.returncode == 0, done.stdout + done.stderr
+
+
+@pytest.mark.parametrize("name", ["mute", "counting", "escalating", "periodic_echoing"])
+def test_a_mute_or_restless_protocol_fails_a_plain_hunt(name, tmp_path):
+    done = hunted(name, tmp_path, "--first")
+    assert done.returncode in (1, 3), done.stdout + done.stderr
+
+
+def test_every_tree_is_checked_within_the_models_own_limits():
+    result = check(f"{MODELS}:proactive", nodes=2, params={"moves": 1, "events": 1})
+    assert result.strict().ok
+    assert "own limits on moves" in str(result)
+    assert "number of optional moves" not in str(result)
+    assert "lifted" not in str(result)
+
+
+def test_a_trace_replays(tmp_path):
+    check(f"{MODELS}:mute", params=SMALL)["no_loss"].trace.save(tmp_path / "lost.jsonl")
+    assert replay(tmp_path / "lost.jsonl", str(MODELS)).property == "no_loss"
+
+
+def test_the_pytest_fixture_takes_a_protocol(roamcheck):
+    roamcheck(f"{MODELS}:archive", params=SMALL).holds()

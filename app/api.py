@@ -284,7 +284,7 @@ def sweep(
     for a large sweep: a folder that the cluster cannot see passes through the driver's memory.
 
     Args:
-        target: The model, as `load` takes it. It may also be a folder or a list of scenarios.
+        target: The model, as `load` takes it. It may also be a folder, or a list of models.
         spark: The session, by default the active one. It is neither stopped nor reconfigured.
         progress: Is called with a line of text on how far the sweep has come.
         **options: The command's options, such as `params`, `max_states`, `seeds` and `out`.

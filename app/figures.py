@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
+from functools import partial
+from itertools import cycle
 from pathlib import Path
 from textwrap import wrap
 from typing import TYPE_CHECKING, Any
@@ -16,6 +18,7 @@ if TYPE_CHECKING:
     from matplotlib.figure import Figure
 
     from roamcheck.checker.sweeps.report.hunt_overview import Discoveries
+    from roamcheck.checker.sweeps.report.matrix import CostPlot
     from roamcheck.checker.sweeps.report.overview import HeatMap
 
 Row = Mapping[str, Any]
@@ -29,8 +32,12 @@ def draw_sweep_figures(folder: Path, summary: Row) -> list[Path]:
     """Write a sweep's figures and return their paths. Raises FileError, EngineSetupError."""
     # These need pyarrow, without which a command must still load, to print its install hint.
     from roamcheck.checker.sweeps.report.hunt_overview import discoveries
+    from roamcheck.checker.sweeps.report.matrix import cost_plots
     from roamcheck.checker.sweeps.report.overview import heat_map, violation_rates
 
+    if "table" in summary and (plots := cost_plots(summary["table"])):
+        costs = {f"costs-{k}": partial(plot_costs, plot) for k, plot in enumerate(plots, 1)}
+        return write_figures(folder, costs)
     if "hunts" in summary:
         return write_figures(folder, {"causes": lambda: plot_discoveries(discoveries(summary))})
     figures = {"verdicts": lambda: plot_verdicts(heat_map(summary))}
@@ -134,6 +141,19 @@ def plot_discoveries(hunts: Sequence[Discoveries]) -> Figure:
             label = plot_text(f"{found.label}: {meaning}")
             axes.plot(seeds, counts, style, color=f"C{index}", label=label)
     axes.legend(loc="upper left", bbox_to_anchor=(0, -0.18), frameon=False)
+    return figure
+
+
+def plot_costs(plot: CostPlot) -> Figure:
+    from matplotlib.figure import Figure
+
+    figure = Figure(figsize=(5, 3))
+    axes = figure.add_subplot(yscale="log", xlabel=plot.unit, ylabel=plot.title)
+    axes.set_title(plot_text("\n".join(plot.columns)))
+    for (model, curve), marker in zip(plot.curves.items(), cycle("os^Dx+")):
+        label = plot_text(model)
+        axes.plot([*curve], [*curve.values()], marker=marker, fillstyle="none", label=label)
+    axes.legend(loc="upper left", bbox_to_anchor=(1, 1), frameon=False)
     return figure
 
 

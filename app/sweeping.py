@@ -134,15 +134,16 @@ def plan_of(question: Sweep) -> Plan:
         return plan_hunts(axes_of(question), mutants, seeds_of(question), bounds, message_size)
     if isinstance(question, ScenarioSweep):
         return scenario_plan(question).at_losses(losses_of(question))
+    targets = question.asked.targets
     points = points_of(question)
     worlds = axis(question, "world")
     if isinstance(question, GraphHuntSweep):
         from roamcheck.checker.sweeps.hunts.networks import plan_network_hunts
 
         bounds = {**question.graph_keywords(), "properties": question.selected, **runs}
-        return plan_network_hunts(target, points, worlds, seeds_of(question), bounds)
+        return plan_network_hunts(targets, points, worlds, seeds_of(question), bounds)
     assert isinstance(question, GridSweep)
-    plan = plan_network(target, points, limits_of(question), worlds, question.selected)
+    plan = plan_network(targets, points, limits_of(question), worlds, question.selected)
     return plan.at_losses(losses_of(question))
 
 

@@ -9,12 +9,12 @@ from roamcheck.app import report
 from roamcheck.checker.core.results.result import NOT_STRICT, display_status
 from roamcheck.checker.core.verdicts.exit_code import ExitCode, worst
 from roamcheck.checker.sweeps.assumptions import stated_phrases
-from roamcheck.checker.sweeps.report import probabilities
+from roamcheck.checker.sweeps.report import matrix, probabilities
 from roamcheck.checker.sweeps.results import json_results
 from roamcheck.checker.sweeps.store import Store
 from roamcheck.checker.sweeps.sweep import Plan
 
-from .sweep_tables import print_fault_models, print_probabilities, print_text
+from .sweep_tables import print_fault_models, print_matrix, print_probabilities, print_text
 
 
 def print_grid(target: str, plan: Plan, store: Store, lines: report.JsonLines) -> ExitCode:
@@ -26,7 +26,7 @@ def print_grid(target: str, plan: Plan, store: Store, lines: report.JsonLines) -
     """
     # A job's payload is its parameter values and its world (network assumptions), if one was
     # chosen. All jobs have the same parameters, so the first one supplies the column names.
-    first_point, world = next(iter(plan.jobs)).payload
+    first_point, world, _ = next(iter(plan.jobs)).payload
     axes = [*first_point, *(["world"] if world else [])]
     rows = []
     fault_models = []
@@ -57,6 +57,28 @@ def print_grid(target: str, plan: Plan, store: Store, lines: report.JsonLines) -
         if searches:
             report.say(f"random searches after incomplete explorations: {searches:,}")
         print_fault_models(fault_models, ["label"])
+    return worst(codes)
+
+
+def print_models(plan: Plan, store: Store, lines: report.JsonLines) -> ExitCode:
+    """As `print_grid`, for several models."""
+    codes = set()
+    doubtful = []
+    for record in json_results(store, plan.jobs):
+        lines.add(record)
+        codes.add(ExitCode(record["exit_code"]))
+        label = " ".join([record["model"], *(f"{k}={v}" for k, v in record["set"].items())])
+        warn_problems(label, record)
+        if record["exit_code"] == ExitCode.HOLDS and record.get("passes_strict") is False:
+            doubtful.append(label)
+    lines.close()
+    if not lines.quiet:
+        table = matrix.summarize_matrix(store, plan.asked)
+        print_text(matrix.headline(table))
+        print_matrix(table)
+        if doubtful:
+            report.prose(f"passed, but {NOT_STRICT}: {'; '.join(doubtful)}")
+        report.say(f"for the traces, run: roamcheck report {store.location} --html table.html")
     return worst(codes)
 
 

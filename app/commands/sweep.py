@@ -66,11 +66,11 @@ STORED_AXES |= {name: name for name in ("readings", "in_flight", "bounce", "clie
 @click.argument("models", nargs=-1, metavar="MODEL|FOLDER…")
 @debug_option
 def sweep(models: tuple[str, ...], **flags: Any) -> None:
-    """Check one Python model, or many scenarios, under every combination of options.
+    """Check Python models, or scenarios, under every combination of options.
 
     `bundled` names all bundled scenarios. Each configuration is explored up to --max-states; if it
     has more, a random search for each seed follows. The results go to --out, which is required, and
-    `roamcheck report` summarizes them.
+    `roamcheck report` summarizes them. Several Python models give a table with a row for each.
 
     \b
     These options choose other kinds of job:
@@ -93,7 +93,7 @@ def sweep(models: tuple[str, ...], **flags: Any) -> None:
     from roamcheck.checker.sweeps.pipeline import sweep_session
     from roamcheck.checker.sweeps.storage import open_store, parse_location
 
-    from .grid import print_grid, print_losses
+    from .grid import print_grid, print_losses, print_models
 
     lines = report.JsonLines(question.json)
     start_time = monotonic()
@@ -109,7 +109,8 @@ def sweep(models: tuple[str, ...], **flags: Any) -> None:
             plan.prepare(store, question.resume)
             early_code = execute_sweep(plan, store)
         except RoamcheckError as error:
-            sys.exit(refuse_target(models[0], error, lines) if is_grid else refuse(error))
+            is_one_model = is_grid and len(models) == 1
+            sys.exit(refuse_target(models[0], error, lines) if is_one_model else refuse(error))
         total = {"out": out, "questions": len(plan.jobs), "complete": early_code is None}
         seconds = monotonic() - start_time
         # After an early end, Spark may be unable to read the results.
@@ -124,6 +125,8 @@ def sweep(models: tuple[str, ...], **flags: Any) -> None:
                 from .sweep_scopes import print_scopes
 
                 code = print_scopes(plan, store, total, seconds, lines)
+            elif is_grid and len(models) > 1:
+                code = print_models(plan, store, lines)
             elif is_grid:
                 code = print_grid(models[0], plan, store, lines)
             else:

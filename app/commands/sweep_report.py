@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import sys
-from collections.abc import Collection
+from collections.abc import Collection, Sequence
 from contextlib import nullcontext
 from pathlib import Path
 from typing import Any
@@ -26,6 +26,7 @@ from roamcheck.app.sweep_options import (
     spark_properties,
 )
 from roamcheck.checker.cluster.failures import SparkJobError
+from roamcheck.checker.core.networks.loading import split_target
 from roamcheck.checker.core.storage.files import (
     require_writable_file,
     write_text,
@@ -63,7 +64,9 @@ SESSION_DEFAULTS = {
 @click.option(
     "--model",
     metavar="FILE.py",
-    help="The Python model or variant that was swept. --html runs it to draw its traces.",
+    multiple=True,
+    help="The Python model or variant that was swept. --html runs it to draw its traces. Repeat it"
+    " for each file of a table.",
 )
 @common_options
 def sweep_report(
@@ -71,7 +74,7 @@ def sweep_report(
     traces: str | None,
     figures: str | None,
     html: str | None,
-    model: str | None,
+    model: tuple[str, ...],
     json_to: str | None,
     master: str | None,
     conf: tuple[str, ...],
@@ -117,7 +120,9 @@ def sweep_report(
             reject_options(["figures"], "does not apply to a sweep of scopes, which has no plots")
         if "hunts" in summary or "scopes" in summary:
             save_scenarios(summary["causes"], trace_folder)
-        texts = save_traces([*summary["causes"], *summary.get("changes", ())], trace_folder)
+        of_cells = summary["table"]["traces"] if "table" in summary else ()
+        traced = [*summary["causes"], *summary.get("changes", ()), *of_cells]
+        texts = save_traces(traced, trace_folder)
         if html is not None:
             write_page(Path(html), folder, summary, texts, model)
         paths = [] if figure_folder is None else draw_sweep_figures(figure_folder, summary)
@@ -196,14 +201,16 @@ def known_lines(protocol: str) -> Collection[str]:
 
 
 def write_page(
-    path: Path, folder: str, summary: dict[str, Any], texts: dict[str, str], model: str | None
+    path: Path, folder: str, summary: dict[str, Any], texts: dict[str, str], models: Sequence[str]
 ) -> None:
     """Write the page of the sweep in `folder`. `texts` has each trace by its name."""
     from roamcheck.app.pages.hunt_page import render_hunt
     from roamcheck.app.pages.sweep_causes import Traces
+    from roamcheck.app.pages.sweep_matrix import render_matrix
     from roamcheck.app.pages.sweep_page import render_sweep
     from roamcheck.app.pages.sweep_scopes import render_scopes
 
+    model = models[-1] if models else None
     is_hunt = "hunts" in summary
     rows = summary["asked"].get("configurations") or summary.get("outcomes", ())
     has_variant = any("+" in (row.get("protocol") or "") for row in rows)
@@ -212,8 +219,30 @@ def write_page(
         warn_unused(["model"], f"on {'a hunt' if is_hunt else subject} without a variant")
         model = None
     render = render_hunt if is_hunt else render_scopes if "scopes" in summary else render_sweep
+    targets = {}
+    if "table" in summary:
+        render, model = render_matrix, None
+        targets = targets_by_place({cell["place"] for cell in summary["table"]["cells"]}, models)
+    elif len(models) > 1:
+        report.warn("warning: only the last --model has an effect on this sweep")
     with report.status() as set_status, report.redirect_model_output():
-        write_text(path, render(folder, summary, Traces(texts, model, set_status)))
+        write_text(path, render(folder, summary, Traces(texts, model, set_status, targets)))
+
+
+def targets_by_place(places: Collection[str], models: Sequence[str]) -> dict[str, str]:
+    """Match the files that the user allows to run with those that were swept, which may have moved.
+
+    A trace records the name of its function.
+    """
+    swept = {place: Path(split_target(place)[0]) for place in places}
+    targets = {}
+    for file, _ in map(split_target, models):
+        same = [place for place, path in swept.items() if path.resolve() == Path(file).resolve()]
+        same = same or [place for place, path in swept.items() if path.name == Path(file).name]
+        if not same:
+            report.warn(f"warning: --model {file} has no effect: the sweep has no such file")
+        targets.update(dict.fromkeys(same, file))
+    return targets
 
 
 def save_scenarios(causes: list[dict[str, Any]], folder: Path | None) -> None:

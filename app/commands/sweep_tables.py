@@ -18,7 +18,7 @@ from roamcheck.checker.core.support.text import (
 )
 from roamcheck.checker.pubsub.coverage.line_tags import describe, parse_citations
 from roamcheck.checker.sweeps.assumptions import in_words
-from roamcheck.checker.sweeps.report import changes, hunt_overview, overview, probabilities, scopes
+from roamcheck.checker.sweeps.report import changes, hunt_overview, matrix, overview, probabilities, scopes
 from roamcheck.checker.sweeps.report.overview import Counts, Row
 
 from .papers.paired_costs import print_costs
@@ -43,7 +43,11 @@ def print_report(location: str, summary: Row) -> None:
     """
     for sentence in summary["result"]:
         print_text(sentence)
-    if "hunts" in summary:
+    if "table" in summary:
+        print_matrix(summary["table"])
+        print_matrix_traces(summary["table"]["traces"])
+        print_suspicions(summary.get("suspicions", ()))
+    elif "hunts" in summary:
         print_hunt_report(summary)
     elif "scopes" in summary:
         print_scope_report(location, summary)
@@ -297,6 +301,41 @@ def print_network_causes(summary: Row) -> None:
     print_omitted(len(causes))
 
 
+# ---- several models ------------------------------------------------------------------------------
+
+
+def print_matrix(table: Row) -> None:
+    """Print one column after another, since 80 characters have no room for them side by side."""
+    models = [*matrix.rows_of(table)]
+    for index, column in enumerate(table["columns"]):
+        print_title(column)
+        print_table(["model", "result"], [[name, cell_text(cells[index])] for name, cells in models])
+    for plot in matrix.cost_plots(table):
+        sizes = next(iter(plot.curves.values()))
+        rows = [[name, *(f"{c[n]:.1f}" for n in sizes)] for name, c in plot.curves.items()]
+        title = f"{plot.title}, with {'; '.join(plot.columns)}"
+        print_section(title, [plot.unit, *map(str, sizes)], rows)
+    report.say("")
+    for note in matrix.notes(table):
+        print_text(note)
+
+
+def cell_text(cell: Row | None) -> str:
+    if cell is None:
+        return "not run"
+    failures = ", ".join(matrix.failures(cell).values())
+    return "; ".join(filter(None, [failures, *matrix.remarks(cell)]))
+
+
+def print_matrix_traces(traces: Sequence[Row]) -> None:
+    if traces:
+        print_title("the shortest trace of each failure")
+    for row in traces[:MAX_PRINTED_ROWS]:
+        print_text(matrix.trace_title(row))
+        report.say(INDENT + escape_controls(overview.replay_command(row)))
+    print_omitted(len(traces))
+
+
 # ---- sweeps of scenarios -------------------------------------------------------------------------
 
 
@@ -406,6 +445,9 @@ def print_hunt_tables(store: Store) -> None:
         summary = hunt_summary(store, set_status, is_brief=True)
     for sentence in summary["result"]:
         print_text(sentence)
+    if "table" in summary:
+        print_matrix(summary["table"])
+        return
     for hunt, causes in hunt_overview.causes_by_hunt(summary):
         for group in hunt_overview.cause_groups(hunt, causes):
             print_cause_names(group.title, group.causes)

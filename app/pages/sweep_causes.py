@@ -5,7 +5,7 @@ from __future__ import annotations
 import ast
 import re
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from functools import cache
 from pathlib import Path
 from tempfile import TemporaryDirectory
@@ -50,12 +50,14 @@ class Traces:
     texts: Mapping[str, str]  # by `trace_name`
     model: str | None = None  # the user's file, without which its traces are only listed
     on_progress: Callable[[str], None] = lambda _: None
+    targets: Mapping[str, str] = field(default_factory=dict)  # of several models, by their place
     drawn: int = 0
 
     def draw(self, cause: Row) -> tuple[str, str]:
         self.drawn += 1
         self.on_progress(f"drawing trace {self.drawn:,}")
-        return drawing(cause, self.texts[trace_name(dict(cause))], self.model)
+        model = self.targets.get(cause.get("place", ""), self.model)
+        return drawing(cause, self.texts[trace_name(dict(cause))], model)
 
 
 def render_causes(causes: Sequence[Row], traces: Traces) -> str:

@@ -185,8 +185,11 @@ def sweep_kind(targets: Sequence[Any], given: Mapping[str, Any]) -> str:
             raise UsageError(f"{ONE_MODEL}; name one Python model that has a Program")
         return "DeviationSweep"
     if is_python_model:
-        if len(targets) > 1:
-            raise UsageError("a Python or loaded model must be the only target of a sweep")
+        if len(targets) > 1 and not all(map(loader.takes_params, targets)):
+            raise UsageError("a Python model can be swept only with other Python files or functions")
+        if len(targets) > 1 and ("loss" in given or given.keys() >= GRAPH_SCOPE):
+            option = "--loss" if "loss" in given else "--concurrent-moves"
+            raise UsageError(f"{option} takes one Python model; sweep each by itself")
         if given.keys() >= GRAPH_SCOPE:
             return "GraphScopeSweep"
         return "GraphHuntSweep" if given.keys() & GRAPH_OPTIONS else "GridSweep"

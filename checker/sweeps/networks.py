@@ -1,4 +1,4 @@
-"""Plans the sweep of a Python model: one job for each combination of parameters and world."""
+"""Plans the sweep of Python models: one job for each combination of model, parameters and world."""
 
 from __future__ import annotations
 
@@ -8,7 +8,8 @@ from contextlib import closing, redirect_stderr, redirect_stdout, suppress
 from dataclasses import dataclass, field
 from functools import partial
 from io import StringIO
-from typing import ClassVar
+from itertools import product
+from typing import ClassVar, NamedTuple
 
 from roamcheck.checker.core.checkpoints import library_inputs
 from roamcheck.checker.core.live.known_states import GRACE_STATES
@@ -23,18 +24,21 @@ from roamcheck.checker.core.system.system import System
 from roamcheck.checker.explorer.sampling.live_runs import sampling_of
 from roamcheck.checker.loader import Target
 from roamcheck.checker.spark.shipping import ShippedTarget, ship
-from roamcheck.nodes.errors import ModelError
+from roamcheck.model.rubric import Rubric
+from roamcheck.nodes.errors import ModelError, RoamcheckError
 
 from .grid import Point
 from .jobs import Job, JobList, signature
 from .kept_models import KeepingBuilder
 from .rows import JobChecker, JobLimits
-from .schema import JobRow
+from .schema import JobRow, Row
+from .several import joint_inputs, naming_errors, rubric_column, titled, titles_of
 from .sweep import NETWORK, Plan
 from .warm import WarmSearch
 
 MAX_SAMPLE_ERRORS = 3
 MAX_SAMPLE_DEATHS = 100
+COST_SIZES = range(2, 33)  # a check has no --nodes; the papers measure up to 32 brokers
 
 
 class NetworkSearch(WarmSearch):
@@ -52,13 +56,18 @@ class NetworkSearch(WarmSearch):
         return None if self.builder.may_hide_warning() else result
 
 
-@dataclass(frozen=True)
-class NetworkChecker(JobChecker):
-    """Runs jobs whose payload is a grid point and a world."""
-
+class SweptModel(NamedTuple):
     target: ShippedTarget
     name: str
     place: str
+    title: str
+
+
+@dataclass(frozen=True)
+class NetworkChecker(JobChecker):
+    """Runs jobs whose payload is a grid point, a world and the index of a model."""
+
+    models: Sequence[SweptModel]
     properties: tuple[str, ...]
     libraries: dict[str, str] = field(default_factory=dict)
     late_start_note: str = ""  # as in `Sampling`
@@ -66,10 +75,40 @@ class NetworkChecker(JobChecker):
 
     def identify(self, job: Job) -> JobRow:
         """Return the columns that name the job's model, parameter values and world."""
-        point, world = job.payload
+        point, world, index = job.payload
+        model = self.models[index]
         label = " ".join(f"{name}={value}" for name, value in point.items())
-        names: JobRow = {"place": self.place, "network": self.name}
-        return {**names, "params": point, "label": label, "world": world}
+        names: JobRow = {"place": model.place, "network": model.name}
+        names |= {"params": point, "label": label, "world": world}
+        return titled(names, model.title) if len(self.models) > 1 else names
+
+    def __call__(self, job: Job) -> JobRow:
+        row = super().__call__(job)
+        if len(self.models) == 1 or row["outcome"] == "error":
+            return row
+        for trace in row["traces"]:  # the models' functions may have one name
+            trace["cause"] = signature(row["network"], trace["cause"])
+        if job.seed is None:
+            system = self.load(job)
+            assert isinstance(system, NetworkSystem)
+            cost = self.cost(job) if isinstance(system.network, Rubric) else None
+            row["rubric"] = rubric_column(system, cost)
+        return row
+
+    def cost(self, job: Job) -> Row | None:
+        from roamcheck.checker.hunts.networks.costs import measure_costs  # slow to import
+        from roamcheck.checker.hunts.networks.system import hunt_of
+
+        point, world, index = job.payload
+        target, context = self.models[index].target.unpack()
+        params = as_params({name: text for name, text in point.items() if name != "graph"})
+        try:
+            hunt = hunt_of(
+                target, COST_SIZES, (), "that", import_context=context, params=params, world=world
+            )
+        except RoamcheckError as error:
+            return {"error": str(error)}
+        return measure_costs(hunt)
 
     def load(self, job: Job) -> System:
         """Load the model with the job's parameter values and world ("real", "ideal" or None).
@@ -77,8 +116,8 @@ class NetworkChecker(JobChecker):
         Raises ModelError if this process has other versions of the model's libraries than the
         driver.
         """
-        point, world = job.payload
-        return load_point(self.target, point, world, self.properties, self.libraries)
+        point, world, index = job.payload
+        return load_point(self.models[index].target, point, world, self.properties, self.libraries)
 
     def warm_search(self, system: System) -> WarmSearch | None:
         assert isinstance(system, NetworkSystem)
@@ -90,40 +129,48 @@ class NetworkChecker(JobChecker):
 
 
 def plan_network(
-    target: Target,
+    targets: Sequence[Target],
     points: Sequence[Point],
     limits: JobLimits,
     worlds: Sequence[str] = (),
     properties: Sequence[str] = (),
 ) -> Plan:
-    """Return the plan for a snapshot of the model. Raises UsageError and ModelError.
+    """Return the plan for a snapshot of the models. Raises UsageError and ModelError.
 
     Each of `points` maps the parameter names to one combination of values. The plan has a job for
     each point in each of `worlds` ("real" or "ideal"; empty: the model's own). `properties` names
     those to check; empty means all.
     """
     limits.validate()
-    shipped = ship(target, points)
-    system = load_sample(shipped, points, worlds[0] if worlds else None).select(properties)
-    inputs, libraries = model_inputs(system, shipped, worlds)
+    titles = titles_of(targets)
+    models = []
+    inputs = []
+    libraries: dict[str, str] = {}
+    late_start_note = ""
+    for target, title in zip(targets, titles, strict=True):
+        with naming_errors(target, targets):
+            shipped = ship(target, points)
+            system = load_sample(shipped, points, worlds[0] if worlds else None).select(properties)
+            own_inputs, own_libraries = model_inputs(system, shipped, worlds)
+        models.append(SweptModel(shipped, system.name, system.file or system.name, title))
+        inputs.append(own_inputs)
+        libraries |= own_libraries
+        late_start_note = late_start_note or sampling_of(system.runtime).late_start_note
     asked = {
-        **inputs,
+        **joint_inputs(titles, inputs),
         "--max-states": limits.max_states,
         "--strategy": limits.strategy,
         "--examples": limits.examples,
         "--steps": limits.max_steps,
     }
-    place = system.file or system.name
     checker = NetworkChecker(
         limits=limits,
-        target=shipped,
-        name=system.name,
-        place=place,
+        models=models,
         properties=system.selected,
         libraries=libraries,
-        late_start_note=sampling_of(system.runtime).late_start_note,
+        late_start_note=late_start_note,
     )
-    jobs = JobList(grid_jobs(signature(asked), points, worlds))
+    jobs = JobList(grid_jobs(signature(asked), points, worlds, len(models)))
     return Plan(kind=NETWORK, asked=asked, jobs=jobs, limits=limits, execute=checker)
 
 
@@ -207,16 +254,16 @@ def load_sample(target: ShippedTarget, points: Sequence[Point], world: str | Non
     raise ModelError(f"the process that built the model {deaths[0]}; check it alone to see why")
 
 
-def grid_jobs(digest: str, points: Sequence[Point], worlds: Sequence[str | None]) -> Iterator[Job]:
-    """Yield one job for each distinct pair of point and world. `digest` covers all else.
+def grid_jobs(digest: str, points: Sequence[Point], worlds: Sequence[str | None], models: int) -> Iterator[Job]:
+    """Yield a job for each distinct point, world and model. `digest` covers all else.
 
     A point is one combination of parameter values. A world of None is the model's own. `digest` is
     a hash of the model and the sweep's options, and is part of each job's key.
     """
     keys: set[str] = set()
-    for point in points:
-        for world in worlds or [None]:
-            if (key := signature(digest, point, world)) not in keys:
-                # Jobs are numbered from 0, without gaps for the duplicates.
-                yield Job(key, number=len(keys), payload=(point, world))
-                keys.add(key)
+    for point, world, index in product(points, worlds or [None], range(models)):
+        key = signature(digest, point, world, index) if index else signature(digest, point, world)
+        if key not in keys:
+            # Jobs are numbered from 0, without gaps for the duplicates.
+            yield Job(key, number=len(keys), payload=(point, world, index))
+            keys.add(key)

@@ -20,7 +20,7 @@ from roamcheck.checker.core.verdicts.exit_code import ExitCode, worst
 from .jobs import Job, JobList
 from .parquet import table_rows
 from .schema import JobRow, Row, fails_only_strict
-from .store import Store
+from .store import MODELS, Store
 
 # A sweep is large if it has more random searches than both of these.
 MAX_LISTED = 5_000
@@ -128,8 +128,9 @@ def json_results(store: Store, jobs: JobList[Job] | None = None) -> Iterator[Row
     columns = [
         *("job", "number", "seed", "params", "world", "result", "error", "exit_code", "seconds"),
         *UNSOLVED_NAMES,
-        *("outcome", "warnings"),
+        *("outcome", "warnings", "network"),
     ]
+    names_model = MODELS in (store.manifest() or {}).get("asked", ())
     rows, unlisted = listed_rows(store, columns)
     omitted: dict[int, Counter[str]] = defaultdict(Counter)  # outcomes, by configuration number
     for item, count in unlisted.items():
@@ -147,7 +148,8 @@ def json_results(store: Store, jobs: JobList[Job] | None = None) -> Iterator[Row
                 numbers[row["job"]] = row["number"]
             order = -1 if row["seed"] is None else row["seed"]  # the exploration comes first
             offsets.setdefault(row["number"], []).append((order, spool.tell()))
-            spool.write(json.dumps(json_result(row)).encode() + b"\n")
+            model = {"model": row["network"]} if names_model else {}
+            spool.write(json.dumps(json_result(row) | model).encode() + b"\n")
         keys = sorted(numbers, key=numbers.__getitem__) if jobs is None else (j.key for j in jobs)
         for number in (numbers[key] for key in keys if key in numbers):
             results = [read(offset) for _, offset in sorted(offsets[number])]

@@ -118,6 +118,7 @@ class JobRow(JobIdentity, total=False):
     links: str | None  # in words, those that the function has built from it
     unjudged: list[str]  # the properties about which a seed says nothing
     convergence: float | None  # the least `converges_within` that a passing run on a clock meets
+    rubric: str | None  # with several models, JSON in each exploration or first seed of a hunt
 
 
 def _arrow_type(hint: Any) -> pa.DataType:

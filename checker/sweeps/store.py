@@ -48,6 +48,7 @@ MANIFEST = "sweep.json"
 HUNT = "hunt"  # the kind of sweep that has no explorations, which older releases would misread
 SCOPES = "closure"  # a sweep of scopes, which they would take for a damaged one
 DEVIATIONS = "deviations"  # a sweep of the executions of one model; see `answers.py`
+MODELS = "models"  # in a manifest, the titles of several Python models; see `several.py`
 CURRENT_FORMATS = (
     formats.SWEEP,
     formats.SWEEP_5,
@@ -201,6 +202,8 @@ def make_manifest(kind: str, asked: Mapping[str, Any], questions: int) -> dict[s
         marker = formats.SWEEP_5
     # They would clear a property that was never judged, or look for a scope's scenarios.
     if kind in (HUNT, SCOPES) and "nodes" in asked:
+        marker = formats.SWEEP
+    if MODELS in asked:  # they would take all rows for the first model's
         marker = formats.SWEEP
     return {"format": marker, "kind": kind, "asked": inputs, "questions": questions}
 

@@ -39,6 +39,9 @@ from roamcheck.checker.sweeps.jobs import Job, JobList, signature
 from roamcheck.checker.sweeps.schema import JobRow, Row
 from roamcheck.checker.sweeps.seeds import Seeds
 from roamcheck.checker.sweeps.store import HUNT
+from roamcheck.checker.sweeps.several import joint_inputs, naming_errors, rubric_column, titled, titles_of
+from roamcheck.checker.hunts.networks.costs import calls_of, measure_costs
+from roamcheck.model.rubric import Rubric, rubric_of
 
 from .plan import HuntPlan, hunt_limits
 from .worker import SeedWorker, seed_columns
@@ -48,16 +51,18 @@ SECONDS_PER_SEED = 0.03  # an estimate, until some jobs have been timed
 
 @dataclass(kw_only=True)
 class GraphWorker(SeedWorker[GraphRun, GraphFinding]):
-    target: ShippedTarget
-    settings: Sequence[tuple[Point, str | None]]  # the parameters and world of each configuration
+    targets: Sequence[ShippedTarget]  # the configurations take them in turn
+    settings: Sequence[tuple[Point, str | None]]  # the parameters and world of each such turn
     bounds: Mapping[str, Any]  # further keywords of `load_network_hunt`
+    first_seed: int = 0
     libraries: dict[str, str] = field(default_factory=dict)
     hunters: dict[int, GraphHunter] = field(default_factory=dict)  # only the latest
 
     def load(self, number: int) -> GraphSystem:
-        point, world = self.settings[number]
+        turn, index = divmod(number, len(self.targets))
+        point, world = self.settings[turn]
         require_libraries(self.libraries)
-        target, context = self.target.unpack()
+        target, context = self.targets[index].unpack()
         return load_network_hunt(
             target, params=as_params(point), world=world, import_context=context, **self.bounds
         )
@@ -73,6 +78,12 @@ class GraphWorker(SeedWorker[GraphRun, GraphFinding]):
             run = hunter.run(seed)
         row = seed_columns(run) | {"nodes": len(run.graph), "warnings": hunter.warnings()}
         row["unjudged"] = hunter.unjudged(run)
+        if len(self.targets) > 1:
+            row["unjudged"] = sorted({*row["unjudged"], *vacuous(hunter, run)})
+            if seed == self.first_seed:
+                has_rubric = isinstance(hunter.system.network, Rubric)
+                cost = measure_costs(hunter.hunt) if has_rubric else None
+                row["rubric"] = rubric_column(hunter.system, cost)
         row["convergence"] = run.convergence
         if run.unchecked and run.is_out_of_steps:
             row["warnings"].append(unfinished_warning(hunter.system, "some runs", run.unchecked))
@@ -98,32 +109,54 @@ class GraphWorker(SeedWorker[GraphRun, GraphFinding]):
         }
 
 
+def vacuous(hunter: GraphHunter, run: GraphRun) -> set[str]:
+    """Return the criteria of a table that this run could not have violated."""
+    rubric = rubric_of(hunter.system.network)
+    names = {*rubric.untested([] if isinstance(run, SearchedRun) else calls_of(run))}
+    for name, criterion in rubric.criteria().items():
+        if name not in hunter.property_names or criterion.goal not in (None, *run.reached):
+            names.add(name)
+    return names - {failure.property for failure in run.failures}
+
+
 def plan_network_hunts(
-    target: Target,
+    targets: Sequence[Target],
     points: Sequence[Point],
     worlds: Sequence[str],
     seeds: Seeds | None,
     bounds: Mapping[str, Any],
 ) -> HuntPlan:
-    """Return the plan for a snapshot of the model. Raises UsageError and ModelError.
+    """Return the plan for a snapshot of the models. Raises UsageError and ModelError.
 
     `bounds` are keywords of `load_network_hunt`, such as `nodes` and `properties`.
     """
-    require_python_model(target)
-    shipped = ship(target, points)
+    titles = titles_of(targets)
+    shipped = []
+    for target in targets:
+        require_python_model(target)
+        with naming_errors(target, targets):
+            shipped.append(ship(target, points))
     settings = distinct_settings(points, worlds)
-    worker = GraphWorker(names=(), target=shipped, settings=settings, bounds=bounds)
-    systems = [worker.load(number) for number in range(len(settings))]
+    worker = GraphWorker(names=(), targets=shipped, settings=settings, bounds=bounds)
+    systems = []
+    names = []
+    for number, (_, index) in enumerate(product(settings, range(len(targets)))):
+        with naming_errors(targets[index], targets):
+            systems.append(worker.load(number))
+        title = titles[index] if len(targets) > 1 else None
+        names.append(name_columns(systems[-1], names_world=len(worlds) > 1, title=title))
     first = systems[0]
     limits = hunt_limits(first.hunt.strategy, seeds)
-    names = [name_columns(system, names_world=len(worlds) > 1) for system in systems]
     libraries = {name: digest for system in systems for name, digest in system.libraries.items()}
+    sources = [source_inputs(systems[k], each, libraries) for k, each in enumerate(shipped)]
     inputs = {
-        **source_inputs(first, shipped, libraries),
+        **joint_inputs(titles, sources),
         **first.hunt_settings(),
         "properties": sorted(first.selected),
     }
     keys = [signature(inputs, *each, __version__) for each in settings]
+    if len(targets) > 1:
+        keys = [signature(key, title) for key, title in product(keys, titles)]
     asked = {
         "seed": limits.seeds[0],
         **inputs,
@@ -138,7 +171,7 @@ def plan_network_hunts(
             Job(key, n, payload=None, cost=SECONDS_PER_SEED) for n, key in enumerate(keys)
         ),
         limits=limits,
-        execute=replace(worker, names=names, libraries=libraries),
+        execute=replace(worker, names=names, libraries=libraries, first_seed=limits.seeds[0]),
         shrunk_per_kind=SHRUNK_PER_KIND,
     )
 
@@ -158,16 +191,20 @@ def source_inputs(system: GraphSystem, shipped: ShippedTarget, libraries: dict[s
     }
 
 
-def name_columns(system: GraphSystem, names_world: bool) -> JobRow:
-    label = system.heading()[0]
-    return {
+def name_columns(system: GraphSystem, names_world: bool, title: str | None = None) -> JobRow:
+    names: JobRow = {
         "place": system.file or system.name,
         "network": system.name,
         "params": dict(system.params),
-        "label": f"{label} world={system.world}" if names_world else label,
+        "label": system.heading()[0],
         "world": system.world,
         "engine": system.hunt.strategy,
     }
+    if title is not None:
+        names = titled(names, title)
+    if names_world:
+        names["label"] += f" world={system.world}"
+    return names
 
 
 def manifest_entry(key: str, system: GraphSystem, names: JobRow) -> Row:

@@ -11,13 +11,14 @@ from roamcheck.checker.pubsub.variants.variant import is_variant_file
 from roamcheck.checker.sweeps.schema import Row
 from roamcheck.checker.sweeps.seed_record import planned_seeds
 from roamcheck.checker.sweeps.storage import LocalStore, Store
-from roamcheck.checker.sweeps.store import SCOPES
+from roamcheck.checker.sweeps.store import MODELS, SCOPES
 from roamcheck.checker.sweeps.sweep import HUNT, NETWORK, PROBABILITY, SCENARIOS
 
 from . import changes, probabilities, queries
 from .batches import JobBatches
 from .comparison import compare_protocols
 from .hunts import summarize_hunt
+from .matrix import headline, summarize_matrix
 from .migration import sweep_manifest
 from .on_arrow import ArrowReader
 from .on_spark import SparkReader
@@ -105,7 +106,20 @@ def summarize(
         "comparison": comparison,
     }
     summary["result"] = result_sentences(summary)
+    summary = with_table(summary, store)
     return with_missing_seeds(summary, missing_searches(store, planned_seeds(manifest)))
+
+
+def with_table(summary: Row, store: Store) -> Row:
+    """With several models, the table takes the place of a sentence for each configuration."""
+    if MODELS not in summary["asked"]:
+        return summary
+    table = summarize_matrix(store, summary["asked"])
+    result = [headline(table)]
+    if missing := summary.get("questions", 0) - summary.get("explored", 0):
+        cells = plural(missing, "cell")
+        result.insert(0, f"Not finished: {cells} missing; repeat the sweep with --resume.")
+    return {**summary, "table": table, "result": result}
 
 
 def missing_searches(store: Store, planned: int | None) -> int | None:
@@ -133,7 +147,7 @@ def hunt_summary(store: Store, on_progress: Callable[[str], None], is_brief: boo
     summary = summarize_hunt(reader, manifest["asked"], on_progress, is_brief)
     planned = planned_seeds(manifest)
     missing = planned and sum(max(0, planned - hunt["seeds"]) for hunt in summary["hunts"])
-    return with_missing_seeds({"kind": HUNT, **summary}, missing)
+    return with_missing_seeds(with_table({"kind": HUNT, **summary}, store), missing)
 
 
 def add_traces(results: dict[str, list[Row]], reader: Reader, variant: str | None) -> None:

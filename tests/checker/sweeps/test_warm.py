@@ -69,7 +69,7 @@ def _shrink_briefly(monkeypatch):
 
 def network_plan(folder, *troubles):
     (folder / "model.py").write_text(MODEL)
-    return plan_network(str(folder / "model.py"), [{"trouble": t} for t in troubles], LIMITS)
+    return plan_network([str(folder / "model.py")], [{"trouble": t} for t in troubles], LIMITS)
 
 
 def scenario_plan(protocol):

@@ -1,0 +1,265 @@
+"""The table of a sweep of several models: a row for each, and a column for each set of assumptions.
+
+A reader takes an empty cell for a promise. So a cell clears a property only on evidence, says how
+strong that is, and names the properties for which it has none.
+"""
+
+from __future__ import annotations
+
+import json
+from collections import Counter, defaultdict
+from collections.abc import Iterable, Iterator
+from dataclasses import dataclass, field
+from typing import NamedTuple
+
+import pyarrow as pa
+
+from roamcheck.checker.core.support.text import plural
+from roamcheck.checker.sweeps.parquet import table_rows
+from roamcheck.checker.sweeps.schema import JobRow, ViolationEntry
+from roamcheck.checker.sweeps.store import MODELS
+from roamcheck.checker.sweeps.store import Store
+
+from .overview import FAILING, Row
+
+COLUMNS = (
+    *("number", "network", "place", "params", "world", "seed", "shrunk_seed", "nodes", "error"),
+    *("complete", "bounded", "runs", "verdicts", "traces", "unjudged", "rubric", "warnings"),
+)
+LEGEND = (
+    "Checked: every execution within the column's sizes was explored. Sampled: random runs, which"
+    " prove nothing about what they did not find. Not judged: nothing has put the property to the"
+    " test."
+)
+COST_NOTE = (
+    "Means over random graphs, the same for all models. Each move waits until the network is at"
+    " rest, and background timers do not fire. A message counts once for each link that it crosses."
+)
+
+
+@dataclass
+class Evidence:
+    """What the jobs of one configuration show, whatever their order."""
+
+    names: JobRow = field(default_factory=lambda: JobRow())
+    rubric: Row | None = None
+    verdicts: set[tuple[str, str]] = field(default_factory=set)  # (property, verdict)
+    proof: str | None = None  # how the exploration has ended, if it is complete
+    has_error: bool = False
+    runs: int = 0
+    whole_runs: int = 0  # of a hunt: those that no failure has cut short
+    unjudged: Counter[str] = field(default_factory=Counter)  # among those
+    traces: dict[str, tuple[tuple[int, ...], ViolationEntry]] = field(default_factory=dict)
+    warnings: set[str] = field(default_factory=set)
+
+    def add(self, row: JobRow) -> None:
+        self.names = row
+        if row["error"] is not None:
+            self.has_error = True
+            return
+        if row["rubric"]:
+            self.rubric = json.loads(row["rubric"])
+        self.warnings.update(row["warnings"])
+        self.runs += row["runs"] or 0
+        is_hunt = row["nodes"] is not None
+        for entry in row["verdicts"]:
+            verdict = entry["verdict"]
+            if verdict == "unknown" and (is_hunt or entry["length"] is not None):
+                verdict = "suspected"
+            if verdict == "holds-within" and row["runs"]:
+                verdict = "sampled"
+            self.verdicts.add((entry["property"], verdict))
+        if is_hunt and row["seed"] is not None and not row["verdicts"]:
+            self.whole_runs += 1
+            self.unjudged.update(row["unjudged"])
+        if not is_hunt and row["seed"] is None and row["complete"]:
+            self.proof = "checked within the model's bounds" if row["bounded"] else "checked"
+        seed = row["shrunk_seed"] if is_hunt else row["seed"]
+        for trace in row["traces"]:
+            self.keep((row["nodes"] or 0, trace["length"], -1 if seed is None else seed), trace)
+
+    def keep(self, rank: tuple[int, ...], trace: ViolationEntry) -> None:
+        known = self.traces.get(trace["property"], (rank, trace))
+        self.traces[trace["property"]] = min(
+            known, (rank, trace), key=lambda each: (each[0], each[1]["trace"])
+        )
+
+    def merge(self, other: Evidence) -> None:
+        self.names = other.names
+        self.rubric = self.rubric or other.rubric
+        self.verdicts |= other.verdicts
+        self.proof = self.proof or other.proof
+        self.has_error |= other.has_error
+        self.runs += other.runs
+        self.whole_runs += other.whole_runs
+        self.unjudged.update(other.unjudged)
+        self.warnings |= other.warnings
+        for rank, trace in other.traces.values():
+            self.keep(rank, trace)
+
+    def failure(self, name: str) -> str | None:
+        return next((v for v in (*FAILING, "suspected") if (name, v) in self.verdicts), None)
+
+    def status(self, name: str) -> str:
+        if failure := self.failure(name):
+            return failure
+        rubric = self.rubric
+        if self.has_error or rubric is None or name in rubric["untested"]:
+            return "not judged"
+        if any(map(self.failure, rubric["premises"])):
+            return "not judged"
+        if self.whole_runs > self.unjudged[name]:
+            return "sampled"
+        goal = rubric["criteria"][name]["goal"]
+        if goal is not None and (goal, "comes-about") not in self.verdicts:
+            return "not judged"
+        return next((v for v in ("holds", "sampled") if (name, v) in self.verdicts), "not judged")
+
+
+def gather(tables: Iterable[pa.Table]) -> dict[int, Evidence]:
+    found: dict[int, Evidence] = defaultdict(Evidence)
+    for table in tables:
+        for row in table_rows(table):
+            found[row["number"]].add(row)
+    return found
+
+
+def summarize_matrix(store: Store, asked: Row) -> Row:
+    """Return the table. Each of its "traces" has what a cause needs to be saved and drawn."""
+    found: dict[int, Evidence] = defaultdict(Evidence)
+    for part in store.summarize(gather, COLUMNS):
+        for number, evidence in part.items():
+            found[number].merge(evidence)
+    settings = {number: settings_of(found[number].names, asked) for number in sorted(found)}
+    counts = Counter(text for own in settings.values() for text in own)
+    shared = [text for text, count in counts.items() if count == len(found)]
+    cells = []
+    traces = []
+    for number, own in settings.items():
+        evidence = found[number]
+        varied = [text for text in own if text not in shared]
+        column = " ".join(varied or own) or "the default parameters"
+        where = {"number": number, "network": evidence.names["network"], "column": column}
+        where["place"] = evidence.names["place"]
+        cells.append(where | cell_of(evidence))
+        origin = {**where, "cause": f"cell-{number}"}
+        traces += [{**trace, **origin} for _, (_, trace) in sorted(evidence.traces.items())]
+    columns = [*dict.fromkeys(cell["column"] for cell in cells)]
+    return {
+        "models": asked[MODELS],
+        "columns": columns,
+        "shared": shared if len(columns) > 1 else [],
+        "cells": cells,
+        "traces": traces,
+    }
+
+
+def settings_of(names: JobRow, asked: Row) -> list[str]:
+    params = sorted(names["params"].items())  # Spark does not keep the order of a map
+    world = [f"world={names['world']}"] if asked["--world"] else []
+    return [*(f"{name}={value}" for name, value in params), *world]
+
+
+def cell_of(evidence: Evidence) -> dict[str, object]:
+    rubric = evidence.rubric or {"criteria": {}, "cost": None}
+    words = {name: each["word"] for name, each in rubric["criteria"].items()}
+    failed = sorted(name for name, _ in evidence.verdicts if evidence.failure(name))
+    properties = {
+        name: {"word": words.get(name), "status": evidence.status(name)}
+        for name in (*words, *failed)
+    }
+    method = evidence.proof or ("sampled" if evidence.runs else "checked in part")
+    sampled = [name for name, each in properties.items() if each["status"] == "sampled"]
+    judging = [evidence.whole_runs - evidence.unjudged[name] for name in sampled]
+    return {
+        "properties": properties,
+        "method": "error" if evidence.has_error else method,
+        "runs": evidence.runs,
+        "judging_runs": min(judging) if judging and evidence.whole_runs else None,
+        "cost": rubric["cost"],
+        "warnings": sorted(evidence.warnings),
+    }
+
+
+# ---- words, for the terminal and the page --------------------------------------------------------
+
+
+def rows_of(matrix: Row) -> Iterator[tuple[str, list[Row | None]]]:
+    """Yield each model with its cells. An interrupted sweep lacks some."""
+    cells = {(cell["network"], cell["column"]): cell for cell in matrix["cells"]}
+    for model in matrix["models"]:
+        yield model, [cells.get((model, column)) for column in matrix["columns"]]
+
+
+def failures(cell: Row) -> dict[str, str]:
+    """Return the words for what goes wrong, by property."""
+    words = {}
+    for name, each in cell["properties"].items():
+        word = each["word"] or f"fails {name}"
+        texts = {"violated": word, "suspected": f"{word} (suspected)", "never": f"never {name}"}
+        if each["status"] in texts:
+            words[name] = texts[each["status"]]
+    return words
+
+
+def remarks(cell: Row) -> Iterator[str]:
+    """Yield what a cell clears, what it leaves open, and its method."""
+    properties = cell["properties"].items()
+    cleared = [
+        f"not {each['word']}" if each["word"] else f"passes {name}"
+        for name, each in properties
+        if each["status"] in ("holds", "sampled")
+    ]
+    if cleared:
+        yield ", ".join(cleared)
+    if unjudged := [name for name, each in properties if each["status"] == "not judged"]:
+        yield f"not judged: {', '.join(unjudged)}"
+    if cell["method"] != "sampled":
+        yield cell["method"]
+    elif cell["judging_runs"] in (None, cell["runs"]):
+        yield f"sampled, {plural(cell['runs'], 'run')}"
+    else:
+        yield f"sampled, judged in {cell['judging_runs']:,} of {cell['runs']:,} runs"
+
+
+def trace_title(row: Row) -> str:
+    steps = plural(row["length"], "step")
+    return f"{row['network']} with {row['column']} violates {row['property']} in {steps}"
+
+
+def headline(matrix: Row) -> str:
+    failing = sum(bool(failures(cell)) for cell in matrix["cells"])
+    return (
+        f"{len(matrix['models'])} models under {plural(len(matrix['columns']), 'set')} of"
+        f" assumptions: a failure in {failing:,} of {plural(len(matrix['cells']), 'cell')}."
+    )
+
+
+def notes(matrix: Row) -> Iterator[str]:
+    if matrix["shared"]:
+        yield f"In every column: {' '.join(matrix['shared'])}."
+    yield LEGEND
+    for cell in matrix["cells"]:
+        if cell["cost"] and "error" in cell["cost"]:
+            where = f"{cell['network']} with {cell['column']}"
+            yield f"The messages of {where} were not counted: {cell['cost']['error']}"
+
+
+class CostPlot(NamedTuple):
+    title: str
+    unit: str  # of the sizes
+    columns: list[str]
+    curves: dict[str, dict[int, float]]  # by model, then by size
+
+
+def cost_plots(matrix: Row) -> list[CostPlot]:
+    """Return a plot for each column that has costs. Columns with equal ones share it."""
+    plots: dict[str, CostPlot] = {}
+    for column in matrix["columns"]:
+        cells = (cell for cell in matrix["cells"] if cell["column"] == column and cell["cost"])
+        costs = {cell["network"]: cell["cost"] for cell in cells if "messages" in cell["cost"]}
+        if first := next(iter(costs.values()), None):
+            curves = {model: dict(cost["messages"]) for model, cost in costs.items()}
+            plot = CostPlot(f"messages per {first['operation']}", first["nodes"], [], curves)
+            plots.setdefault(json.dumps(costs, sort_keys=True), plot).columns.append(column)
+    return [*plots.values()]

@@ -40,7 +40,7 @@ from roamcheck.checker.sweeps.schema import JobRow, Row
 from roamcheck.checker.sweeps.seeds import Seeds
 from roamcheck.checker.sweeps.store import HUNT
 from roamcheck.checker.sweeps.several import joint_inputs, naming_errors, rubric_column, titled, titles_of
-from roamcheck.checker.hunts.networks.costs import calls_of, measure_costs
+from roamcheck.checker.hunts.networks.costs import measure_costs
 from roamcheck.model.rubric import Rubric, rubric_of
 
 from .plan import HuntPlan, hunt_limits
@@ -112,7 +112,8 @@ class GraphWorker(SeedWorker[GraphRun, GraphFinding]):
 def vacuous(hunter: GraphHunter, run: GraphRun) -> set[str]:
     """Return the criteria of a table that this run could not have violated."""
     rubric = rubric_of(hunter.system.network)
-    names = {*rubric.untested([] if isinstance(run, SearchedRun) else calls_of(run))}
+    moves = [] if isinstance(run, SearchedRun) else run.moves
+    names = {*rubric.untested([(m.detail, *m.nodes) for m in moves if m.action == "call"])}
     for name, criterion in rubric.criteria().items():
         if name not in hunter.property_names or criterion.goal not in (None, *run.reached):
             names.add(name)

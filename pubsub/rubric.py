@@ -1,0 +1,69 @@
+"""What the table of a sweep says about a protocol, and the hand-overs whose messages it counts."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Collection, Mapping, Sequence
+from dataclasses import replace
+from functools import partial
+from random import Random
+
+from roamcheck.model.network import Network
+from roamcheck.model.rubric import Call, Criterion, Rubric, Workload
+
+from . import environment as env
+from .nodes import line_of
+
+HAND_OVERS = 8  # on each graph
+WORDS = {"no_loss": "lost", "no_duplicate": "doubled", "in_order": "reordered"}
+
+
+class ComparableNetwork(Network, Rubric):
+    def initial_world(self) -> env.World:
+        assert isinstance(self.environment, env.World)
+        return self.environment
+
+    def criteria(self) -> Mapping[str, Criterion]:
+        return {name: Criterion(word, "something_is_owed") for name, word in WORDS.items()}
+
+    def untested(self, calls: Sequence[Call] | None) -> Collection[str]:
+        """Only two events of one publisher can be reordered, and only if somebody wants both."""
+        world = self.initial_world()
+        if calls is None:
+            return ["in_order"] if world.events < 2 else []
+        wanted = {c.name: {name for name, _ in c.filters} for c in world.clients}
+        events = Counter[tuple[str, str]]()
+        for call in calls:
+            match call:
+                case "subscribe", subscriber, topic:
+                    wanted[subscriber].add(topic)
+                case "unsubscribe", subscriber, topic:
+                    wanted[subscriber].discard(topic)
+                case "publish", broker, topic:
+                    events.update((broker, s) for s in wanted if wanted[s].intersection(topic))
+        return ["in_order"] if max(events.values(), default=0) < 2 else []
+
+    def workload(self, rng: Random) -> Workload | None:
+        """Nothing is published, so every message is one of control."""
+        world = self.initial_world()
+        brokers = [name for name, _ in world.parents]
+        functions = {move.func for move in self.may if isinstance(move, partial)}
+        if len(brokers) < 2 or not functions & {env.announce, env.detach}:
+            return None
+        places = {client.name: rng.choice(brokers) for client in world.clients}
+        preparation = [("attach", *place) for place in places.items()]
+        leaving = ("announce", "depart") if env.announce in functions else ("detach",)
+        operations: list[list[Call]] = []
+        for _ in range(HAND_OVERS):
+            who = rng.choice([*places])
+            places[who] = rng.choice([name for name in brokers if name != places[who]])
+            operations.append([*((move, who) for move in leaving), ("attach", who, places[who])])
+        steps = len(preparation) + sum(map(len, operations))
+        return Workload(
+            network=replace(self, environment=replace(world, moves=HAND_OVERS), at_most=steps),
+            preparation=preparation,
+            operations=operations,
+            operation="hand-over",
+            nodes="brokers",
+            relays={*map(line_of, brokers)},
+        )

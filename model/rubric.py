@@ -44,6 +44,10 @@ class Rubric:
         """Return the properties that cannot fail in a run with these moves, or in any if None."""
         return ()
 
+    def graph_parameters(self) -> Collection[str]:
+        """Return the parameters of the model's function that a workload's graph replaces."""
+        return ["graph"]
+
     def workload(self, rng: Random) -> Workload | None:
         return None
 

@@ -7,12 +7,13 @@ from os.path import dirname
 from typing import Any
 
 from roamcheck.checker.core.hooks import NetworkHooks
-from roamcheck.model.network import Network
 from roamcheck.nodes.learned import Learned
 from roamcheck.nodes.overriding import override
 
+from .rubric import ComparableNetwork
 
-class PubSubNetwork(Network, NetworkHooks):
+
+class PubSubNetwork(ComparableNetwork, NetworkHooks):
     """It has the semantics of any `Network`. The wording loads on first use."""
 
     @override

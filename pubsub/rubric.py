@@ -43,6 +43,9 @@ class ComparableNetwork(Network, Rubric):
                     events.update((broker, s) for s in wanted if wanted[s].intersection(topic))
         return ["in_order"] if max(events.values(), default=0) < 2 else []
 
+    def graph_parameters(self) -> Collection[str]:
+        return ["graph", "brokers"]
+
     def workload(self, rng: Random) -> Workload | None:
         """Nothing is published, so every message is one of control."""
         world = self.initial_world()

@@ -18,7 +18,14 @@ from roamcheck.checker.core.support.text import (
 )
 from roamcheck.checker.pubsub.coverage.line_tags import describe, parse_citations
 from roamcheck.checker.sweeps.assumptions import in_words
-from roamcheck.checker.sweeps.report import changes, hunt_overview, matrix, overview, probabilities, scopes
+from roamcheck.checker.sweeps.report import (
+    changes,
+    hunt_overview,
+    matrix,
+    overview,
+    probabilities,
+    scopes,
+)
 from roamcheck.checker.sweeps.report.overview import Counts, Row
 
 from .papers.paired_costs import print_costs
@@ -309,7 +316,9 @@ def print_matrix(table: Row) -> None:
     models = [*matrix.rows_of(table)]
     for index, column in enumerate(table["columns"]):
         print_title(column)
-        print_table(["model", "result"], [[name, cell_text(cells[index])] for name, cells in models])
+        print_table(
+            ["model", "result"], [[name, cell_text(cells[index])] for name, cells in models]
+        )
     for plot in matrix.cost_plots(table):
         sizes = next(iter(plot.curves.values()))
         rows = [[name, *(f"{c[n]:.1f}" for n in sizes)] for name, c in plot.curves.items()]

@@ -24,7 +24,9 @@ def render_matrix(location: str, summary: Row, traces: Traces) -> str:
     table = summary["table"]
     plots = "".join(cost_plot(plot, table["models"]) for plot in matrix.cost_plots(table))
     bounds = hunt_overview.bounds(summary) if "hunts" in summary else ()
-    warnings = {(cell["network"], text): None for cell in table["cells"] for text in cell["warnings"]}
+    warnings = {
+        (cell["network"], text): None for cell in table["cells"] for text in cell["warnings"]
+    }
     sections = {
         "Table": cell_grid(table) + "".join(map(note, matrix.notes(table))),
         "Errors": errors(summary),

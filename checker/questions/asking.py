@@ -186,7 +186,9 @@ def sweep_kind(targets: Sequence[Any], given: Mapping[str, Any]) -> str:
         return "DeviationSweep"
     if is_python_model:
         if len(targets) > 1 and not all(map(loader.takes_params, targets)):
-            raise UsageError("a Python model can be swept only with other Python files or functions")
+            raise UsageError(
+                "a Python model can be swept only with other Python files or functions"
+            )
         if len(targets) > 1 and ("loss" in given or given.keys() >= GRAPH_SCOPE):
             option = "--loss" if "loss" in given else "--concurrent-moves"
             raise UsageError(f"{option} takes one Python model; sweep each by itself")

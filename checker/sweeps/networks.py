@@ -30,7 +30,7 @@ from roamcheck.nodes.errors import ModelError, RoamcheckError
 from .grid import Point
 from .jobs import Job, JobList, signature
 from .kept_models import KeepingBuilder
-from .rows import JobChecker, JobLimits
+from .rows import JobChecker, JobLimits, exception_columns
 from .schema import JobRow, Row
 from .several import joint_inputs, naming_errors, rubric_column, titled, titles_of
 from .sweep import NETWORK, Plan
@@ -88,20 +88,23 @@ class NetworkChecker(JobChecker):
             return row
         for trace in row["traces"]:  # the models' functions may have one name
             trace["cause"] = signature(row["network"], trace["cause"])
-        if job.seed is None:
+        if job.seed is not None:
+            return row
+        try:
             system = self.load(job)
             assert isinstance(system, NetworkSystem)
-            cost = self.cost(job) if isinstance(system.network, Rubric) else None
-            row["rubric"] = rubric_column(system, cost)
-        return row
+            cost = self.cost(job, system.network) if isinstance(system.network, Rubric) else None
+            return row | {"rubric": rubric_column(system, cost)}
+        except Exception as error:
+            return row | exception_columns(error)
 
-    def cost(self, job: Job) -> Row | None:
+    def cost(self, job: Job, rubric: Rubric) -> Row | None:
         from roamcheck.checker.hunts.networks.costs import measure_costs  # slow to import
         from roamcheck.checker.hunts.networks.system import hunt_of
 
         point, world, index = job.payload
         target, context = self.models[index].target.unpack()
-        params = as_params({name: text for name, text in point.items() if name != "graph"})
+        params = as_params({k: v for k, v in point.items() if k not in rubric.graph_parameters()})
         try:
             hunt = hunt_of(
                 target, COST_SIZES, (), "that", import_context=context, params=params, world=world
@@ -254,7 +257,9 @@ def load_sample(target: ShippedTarget, points: Sequence[Point], world: str | Non
     raise ModelError(f"the process that built the model {deaths[0]}; check it alone to see why")
 
 
-def grid_jobs(digest: str, points: Sequence[Point], worlds: Sequence[str | None], models: int) -> Iterator[Job]:
+def grid_jobs(
+    digest: str, points: Sequence[Point], worlds: Sequence[str | None], models: int
+) -> Iterator[Job]:
     """Yield a job for each distinct point, world and model. `digest` covers all else.
 
     A point is one combination of parameter values. A world of None is the model's own. `digest` is

@@ -52,7 +52,7 @@ def measure_costs(hunt: NetworkHunt) -> dict[str, Any] | None:
 
 
 def mean_messages(launcher: Launcher, workload: Workload, graph: Graph, rng: Random) -> float:
-    untimed = replace(workload.network, latency=None, tick=None, converges_within=None)
+    untimed = replace(workload.network, latency=None, converges_within=None)
     running = launcher.start(untimed, graph, rng)
     assert isinstance(running, UntimedNetwork)
     with running.guarding():

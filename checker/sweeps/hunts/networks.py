@@ -12,6 +12,7 @@ from roamcheck import __version__
 from roamcheck.checker.core.loading.factories import as_params
 from roamcheck.checker.core.loading.libraries import require_libraries
 from roamcheck.checker.core.storage.resume import SOURCES
+from roamcheck.checker.hunts.networks.costs import measure_costs
 from roamcheck.checker.hunts.networks.findings import (
     SHRUNK_PER_KIND,
     GraphFinding,
@@ -38,9 +39,14 @@ from roamcheck.checker.sweeps.grid import Point
 from roamcheck.checker.sweeps.jobs import Job, JobList, signature
 from roamcheck.checker.sweeps.schema import JobRow, Row
 from roamcheck.checker.sweeps.seeds import Seeds
+from roamcheck.checker.sweeps.several import (
+    joint_inputs,
+    naming_errors,
+    rubric_column,
+    titled,
+    titles_of,
+)
 from roamcheck.checker.sweeps.store import HUNT
-from roamcheck.checker.sweeps.several import joint_inputs, naming_errors, rubric_column, titled, titles_of
-from roamcheck.checker.hunts.networks.costs import measure_costs
 from roamcheck.model.rubric import Rubric, rubric_of
 
 from .plan import HuntPlan, hunt_limits

@@ -17,8 +17,7 @@ import pyarrow as pa
 from roamcheck.checker.core.support.text import plural
 from roamcheck.checker.sweeps.parquet import table_rows
 from roamcheck.checker.sweeps.schema import JobRow, ViolationEntry
-from roamcheck.checker.sweeps.store import MODELS
-from roamcheck.checker.sweeps.store import Store
+from roamcheck.checker.sweeps.store import MODELS, Store
 
 from .overview import FAILING, Row
 

@@ -43,6 +43,7 @@ nav:
   - Start:
       - Installation: docs/install.md
       - Design a protocol: docs/guides/variants.md
+      - Write a publish/subscribe protocol: docs/guides/pubsub.md
       - Hunts: docs/guides/hunts.md
       - "Tutorial: an asyncio service": docs/tutorial-asyncio.md
       - "Tutorial: a protocol": docs/tutorial.md

@@ -11,13 +11,15 @@ from collections.abc import Iterator
 from itertools import zip_longest
 from typing import Any, NamedTuple
 
+from roamcheck.checker.core.support.output import HandlerOutput
 from roamcheck.checker.core.support.text import text_width
 from roamcheck.checker.core.traces import fates
+from roamcheck.checker.core.traces.call_tables import notes
+from roamcheck.checker.core.traces.elapsed import is_tick
 from roamcheck.checker.core.traces.trace import Trace, TraceStep, live_node
 from roamcheck.checker.core.wording.changes import display_value
 from roamcheck.model.compiler.moves import MOVE_SUFFIX
 from roamcheck.model.interface import State
-from roamcheck.nodes.snapshot import unpack
 
 from . import judge as oracle
 from .environment import World
@@ -66,8 +68,11 @@ def newly_owed(step: TraceStep) -> list[tuple[str, str]]:
 
 def deliveries(step: TraceStep) -> list[tuple[str, Any]]:
     """Return the subscriber and the event of each call of `deliver`."""
-    notes = (args[0] for node, call, args in step.events if (node, call) == (JUDGE, "noted"))
-    return [(s, event) for s, event in map(unpack, notes) if event != READY]
+    slot = [spec.name for spec in step.model.layout.slots].index(JUDGE)
+    if is_tick(step.step):
+        return []
+    with HandlerOutput().diverted(runs_own_handlers=True):  # the step runs again
+        return [(s, event) for s, event in notes(step, slot) if event != READY]
 
 
 def move_text(step: TraceStep) -> str | None:

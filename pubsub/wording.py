@@ -8,27 +8,35 @@ keep every slot.
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from functools import partial
 from dataclasses import replace
+from functools import partial
 from typing import Any
 
 from roamcheck.checker.core.hooks import NetworkHooks
 from roamcheck.checker.core.networks.assumptions import assumed
 from roamcheck.checker.core.presenter.presenter import NodePresenter
-from roamcheck.checker.core.support.text import escape_controls, plural, wrap_lines
+from roamcheck.checker.core.support.text import plural, wrap_lines
 from roamcheck.checker.core.traces import fates
 from roamcheck.checker.core.traces.trace import Trace, TraceStep
 from roamcheck.checker.core.traces.tracking import TrackedMessage
 from roamcheck.checker.core.wording.changes import SlotChange, SourceLine
-from roamcheck.model.network import ALL, Network
 from roamcheck.model.interface import Value
+from roamcheck.model.network import ALL, Network
 from roamcheck.nodes.interface import NodeState
 from roamcheck.nodes.learned import Learned
 from roamcheck.nodes.overriding import override
 from roamcheck.nodes.snapshot import unpack
 
 from .nodes import JUDGE, Direct, line_of
-from .story import CRASH, ENVIRONMENT, deliveries, move_text, newly_owed, story, tree_lines, world_of
+from .story import (
+    CRASH,
+    ENVIRONMENT,
+    deliveries,
+    move_text,
+    newly_owed,
+    story,
+    tree_lines,
+)
 
 RELAY = line_of("")  # ends the name of a relay
 # The base classes keep these, and the headlines of the moves say the same.

@@ -45,4 +45,4 @@ class Subscriber(pubsub.Subscriber):
         self.deliver(event)
 
 
-protocol = pubsub.model(Broker, Subscriber)
+protocol = pubsub.model(Broker, Subscriber, moves=1, topics="a")  # `--set` overrides these

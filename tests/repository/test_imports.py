@@ -28,8 +28,9 @@ LAYERS: dict[str, set[str]] = {
     "simulator": {"model", "spec", "nodes"},
     "server": {"model", "spec", "nodes"},
     "app": {
-*("programs", "pubsub", "checker", "simulator", "server"),
-*("model", "spec", "nodes", "native"),},
+        *("programs", "pubsub", "checker", "simulator", "server"),
+        *("model", "spec", "nodes", "native"),
+    },
 }
 
 IO_MODULES = {"os", "pathlib", "io", "random", "time", "datetime", "subprocess", "socket"}

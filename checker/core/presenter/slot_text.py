@@ -6,10 +6,10 @@ from collections.abc import Callable
 from typing import Any
 
 from roamcheck.checker.core.traces.elapsed import Microseconds
-from roamcheck.model.compiler import channels
-from roamcheck.model.compiler.channels import Ended, Opening, Timed
 from roamcheck.checker.core.wording.readable import fold, node_attributes, readable
+from roamcheck.model.compiler import channels
 from roamcheck.model.compiler.budget import FaultBudget, NetworkBudget, RenewableBudget, key_label
+from roamcheck.model.compiler.channels import Ended, Opening, Timed
 from roamcheck.model.compiler.validation import BUDGETS
 from roamcheck.model.network import Network
 from roamcheck.nodes.interface import NodeState
@@ -32,11 +32,7 @@ def node_lines(node: Any) -> list[str]:
 def node_state_lines(value: NodeState) -> list[str]:
     links = f"links: {', '.join(sorted(value.links))}"
     # In timed mode, a clock is (timer, earliest, latest), in ticks until it fires.
-    timers = [
-        f"timer {name}: {format_ticks(*due)}"
-        for name, *due in value.clocks
-        if due
-    ]
+    timers = [f"timer {name}: {format_ticks(*due)}" for name, *due in value.clocks if due]
     return [*node_lines(value.node), links, *timers, *([] if value.up else ["crashed"])]
 
 

@@ -2,12 +2,9 @@
 
 from __future__ import annotations
 
-from dataclasses import replace
-
 from roamcheck.model.compiler.network_layout import is_history
 from roamcheck.model.interface import Model
 from roamcheck.nodes.interface import NodeState
-from roamcheck.nodes.violation import Violation
 
 
 def history_slots(model: Model) -> dict[str, int]:
@@ -21,9 +18,3 @@ def history_slots(model: Model) -> dict[str, int]:
 
 def holds_history(value: object) -> bool:
     return isinstance(value, NodeState) and is_history(value.node)
-
-
-def without_histories(violation: Violation, model: Model) -> Violation:
-    """Return the violation for display, without the values that a table of calls replaces."""
-    names = history_slots(model)
-    return replace(violation, values=tuple(v for v in violation.values if v[0] not in names))

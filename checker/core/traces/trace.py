@@ -48,7 +48,7 @@ from roamcheck.nodes.values.identity import is_same
 from roamcheck.nodes.violation import Violation
 
 from .elapsed import format_seconds, is_tick, seconds_taken
-from .histories import history_slots, without_histories
+from .histories import history_slots
 from .links import LinkSlots
 
 if TYPE_CHECKING:
@@ -503,9 +503,11 @@ class Trace:
         """
         if self.violation is None:
             return None
-        shown = without_histories(display_violation(self.violation), self.model)
         is_hidden = self.system.presenter.is_hidden
-        shown = replace(shown, values=tuple(v for v in shown.values if not is_hidden(v[0])))
+        histories = history_slots(self.model)  # a table of calls replaces their values
+        shown = display_violation(self.violation)
+        kept = ((k, v) for k, v in shown.values if k not in histories and not is_hidden(k))
+        shown = replace(shown, values=tuple(kept))
         text = shown.conjunct
         nodes = self.system.presenter.nodes(self.model, self.vectors[-1])
         names = [name for name, _ in shown.values if name in nodes]

@@ -18,7 +18,7 @@ from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
 from roamcheck.checker.core.verdicts.unreached import Caveat
 from roamcheck.checker.hunts.interface import Cause, Failure, Finding, FindingFiles, SeedHunter
 from roamcheck.model.compiler.budget import AT_REST, RENEW
-from roamcheck.model.interface import Step, StepKind
+from roamcheck.model.interface import StepKind
 from roamcheck.nodes.errors import ModelError, RoamcheckError
 from roamcheck.nodes.guards.purity import Guards
 

@@ -143,7 +143,7 @@ class Broker(Participant):
     ) -> T:
         """A restart repeats the arguments of `__init__`, but the crash has cut those links."""
         result = run_init()
-        if "_links" not in vars(self):
+        if not hasattr(self, "_links"):  # `vars` would put every hunt under the guards
             effects.refuse("must call super().__init__(*args); or set up attributes in start()")
         if crashed:
             self.parent = None

@@ -58,7 +58,7 @@ def test_the_digests_of_earlier_releases_keep_that_order(retrying, tmp_path, mon
     retrying.ERRORS.reverse()
     current = stored_trace(tmp_path).read_text()
     digest = network_format.portable_digest
-    monkeypatch.setattr(network_format, "portable_digest", lambda state: digest(state, False))
+    monkeypatch.setattr(network_format, "portable_digest", lambda state, **_: digest(state, False))
     path = stored_trace(tmp_path)
     assert path.read_text() != current
     assert replay(path, network()).violation

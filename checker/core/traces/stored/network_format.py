@@ -98,11 +98,7 @@ def exact_format(trace: Trace, inputs: Mapping[str, Any]) -> str:
     """Return the oldest version that can express a trace of plain nodes."""
     has_fine_waits = trace.system.learned.runtime_settings.get(SHORT_WAITS, 0) > 1
     has_deadline = any(prop.deadline is not None for prop in trace.model.properties)
-    loop = trace.loop_start
-    rises = loop is not None and state_digest(trace.vectors[loop]) != state_digest(
-        trace.vectors[-1]
-    )
-    if has_fine_waits or has_deadline or rises or "unbounded_moves" in inputs:
+    if has_fine_waits or has_deadline or trace.has_rising_numbers or "unbounded_moves" in inputs:
         return NETWORK_TRACE
     return NETWORK_TRACE_1 if VERSION_2_KEYS.isdisjoint(inputs) else NETWORK_TRACE_2
 

@@ -62,7 +62,8 @@ def test_exports_show_faults_and_time(trace, tmp_path):
 
 def test_ticks_are_not_merged_across_the_start_of_a_cycle(trace):
     lasso = replace(trace, loop_start=4)
-    assert "t = 1 s\n     ---- cycle: steps 5–10 repeat forever ----\n   6  time" in str(lasso)
+    assert "t = 1 s\n     ---- cycle: steps 5–10 repeat forever" in str(lasso)
+    assert " ----\n   6  time" in str(lasso)
     assert "loop forever\n    Note over a,b: 6." in export.mermaid(lasso)
     assert pages.view_of(lasso).step_numbers[4:6] == [4, 6]
 

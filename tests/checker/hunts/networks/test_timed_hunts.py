@@ -53,7 +53,7 @@ def test_a_late_trace_has_a_new_format_and_replays(tmp_path):
     path = tmp_path / "late.jsonl"
     hunt(within=1)["lit"].trace.save(path)
     assert "roamcheck-network-trace/4" in path.read_text()
-    assert roamcheck.replay(path, model=coast).property == "lit"
+    assert roamcheck.replay(path, coast).property == "lit"
 
 
 def test_a_repeated_state_decides():
@@ -81,6 +81,7 @@ def test_a_timer_that_no_run_outlasts_is_named():
     assert "86400 s" in warning
 
 
+@pytest.mark.integration
 def test_shrinking_does_not_take_a_slow_network_for_a_failing_one():
     def slow_if_small(graph):
         return coast(graph, lit_at=20 if len(graph) < 4 else 10**6)

@@ -38,6 +38,9 @@ class World:
     published: int = 0
     unfinished: int = 0  # the moves that have begun since a moment of rest, or were open then
     is_calm: bool = True
+    recovers_at: int = (
+        -1
+    )  # with so few moves left, the judge is told of one rest; see `rests_again`
 
     def client(self, name: str) -> Client:
         return next(c for c in self.clients if c.name == name)
@@ -85,13 +88,17 @@ def moved(world: World, tells: Iterable[tuple[str, Any]] = (), **links: Any) -> 
 
 def rest(environment: World) -> Change | str:
     world = environment
-    if world.is_calm:
+    unfinished = world.splits() + sum(c.phase in ("leaving", "away") for c in world.clients)
+    tells = []
+    if world.moves <= world.recovers_at and world.published and not unfinished:
+        world = replace(world, recovers_at=-1)
+        tells.append((JUDGE, ("recovered",)))
+    elif world.is_calm:
         return "something has moved"
     for c in world.clients:
         filters = ((f, tuple(b for b in far if not world.joins(c.at, b))) for f, far in c.filters)
         world = world.with_client(c._replace(filters=tuple(filters)))
-    unfinished = world.splits() + sum(c.phase in ("leaving", "away") for c in world.clients)
-    return Change(environment=replace(world, unfinished=unfinished, is_calm=True))
+    return Change(environment=replace(world, unfinished=unfinished, is_calm=True), tells=tells)
 
 
 def publish(broker: str, topic: str, environment: World) -> Change | str:

@@ -20,6 +20,7 @@ class Judge(Node):
         self.due: list[tuple[str, str]] = []  # (subscriber, event); any move cancels these
         self.served: tuple[str, ...] = ()  # the attached subscribers, if the brokers form one tree
         self.leaving: list[str] = []  # those that have not called `ready` yet
+        self.has_recovered = False
         self.twice: str | None = None
         self.phantom: str | None = None
         self.late: str | None = None
@@ -39,6 +40,8 @@ class Judge(Node):
                 self.leaving = sorted([*self.leaving, s])
             case "left", s if s in self.leaving:
                 return LATER
+            case ("recovered",):
+                self.has_recovered = True
             case "dropped", s:
                 self.noted((s, READY))
         return None
@@ -98,6 +101,11 @@ def service_resumes(judge: Judge) -> bool | str:
     if judge.leaving:
         return f"{judge.leaving[0]} is never ready to leave"
     return f"{judge.due[0][0]} does not get {judge.due[0][1]}" if judge.due else True
+
+
+def rests_again(judge: Judge) -> bool:
+    """The network comes to rest after a move and an event, but for its periodic timers."""
+    return judge.has_recovered
 
 
 def something_is_owed(judge: Judge) -> bool:

@@ -4,9 +4,11 @@ from __future__ import annotations
 
 import sys
 from collections.abc import Callable, Iterable, Mapping, Sequence
+from dataclasses import replace
 from functools import partial
 from inspect import signature
 from itertools import permutations, product
+from math import inf
 from typing import Any
 
 from roamcheck.model.network import Network, links_of
@@ -23,6 +25,7 @@ KINDS = (
     *("client-move", "announced-move", "join", "subscribe", "unsubscribe"),
     *("migrate", "link-down", *CRASHES),
 )
+LEAST_BROKERS = {"link-down": 2, "migrate": 3, "join": inf}  # for a move of that kind to count
 FILTERS = "a", "b"  # a subscriber starts with the first
 TOPICS = *FILTERS, "ab"
 
@@ -41,7 +44,8 @@ def model(
         broker: The class of the brokers.
         subscriber: The class of the subscribers.
         direct: Give each pair of brokers a line outside the tree, for `Broker.direct`.
-        periodic: The names of the timers that may be running while the network rests.
+        periodic: The names of the timers that may be running while the network rests. A `*`
+            stands for the name of any broker or subscriber.
         keywords: Defaults for the function's parameters, such as `kinds`, and keywords of
             `Network`, such as `latency`. Properties are added to those of the judge.
     """
@@ -80,10 +84,13 @@ def model(
             events=events,
             has_racing_joins="join" in allowed,
         )
+        if timers:
+            can_move = moves and any(len(parents) >= LEAST_BROKERS.get(k, 1) for k in allowed)
+            world = replace(world, recovers_at=moves - 1 if can_move else moves)
         parts = {
             **nodes_and_links(broker, subscriber, world, direct),
             **moves_of(world, allowed, chosen("topics", topics, TOPICS)),
-            **properties(timers),
+            **properties(timer_names(timers, [*parents, *clients])),
         }
         if radio_losses:
             if "losses" in keywords:
@@ -200,6 +207,11 @@ def moves_of(world: env.World, kinds: Sequence[str], topics: Sequence[str]) -> d
     }
 
 
+def timer_names(patterns: Iterable[str], nodes: Sequence[str]) -> tuple[str, ...]:
+    """A hunt names the brokers, so a timer for each peer cannot be listed without a `*`."""
+    return tuple(sorted({pattern.replace("*", node) for pattern in patterns for node in nodes}))
+
+
 def properties(periodic: tuple[str, ...]) -> dict[str, Any]:
     # Periodic timers may leave no state quiescent.
     at_end = "eventually_always" if periodic else "when_quiescent"
@@ -207,6 +219,6 @@ def properties(periodic: tuple[str, ...]) -> dict[str, Any]:
         "background": periodic,
         "always": [judge.no_duplicate, judge.no_phantom, judge.in_order],
         at_end: [judge.no_loss, judge.service_resumes],
-        "sometimes": [judge.something_is_owed],
+        "sometimes": [judge.something_is_owed, *([judge.rests_again] if periodic else [])],
         "terminates": not periodic,
     }

@@ -118,7 +118,7 @@ class Leasing(pubsub.Broker):
     def on_message(self, sender, message):
         if message == "refresh":
             self.leased = True
-            self.set_timer("expire", self.lease)
+            self.set_timer(f"expire {sender}", self.lease)
         else:
             near = self.neighbours + (self.clients if self.leased else [])
             self.broadcast([n for n in near if n != sender], message)
@@ -176,7 +176,7 @@ class Escalating(Echoing):
     increment = 1
 
 
-SOFT = {"periodic": ["refresh", "expire"], "latency": 1, "kinds": "subscribe"}
+SOFT = {"periodic": ["refresh", "expire *"], "latency": 1, "kinds": "subscribe"}
 
 archive = pubsub.model(Archive, Reader)
 on_disk = pubsub.model(OnDisk, Reader)
@@ -188,6 +188,5 @@ short_lease = pubsub.model(ShortLease, Refreshing, **SOFT)
 mute = pubsub.model(Archive, pubsub.Subscriber)
 ticking = pubsub.model(Archive, Ticking)
 counting = pubsub.model(Archive, Counting)
-echoing = pubsub.model(Echoing, Reader)
 escalating = pubsub.model(Escalating, Reader)
 periodic_echoing = pubsub.model(Echoing, Ticking, periodic=["tick"])

@@ -9,15 +9,15 @@ from roamcheck.spec.protocols import PROTOCOLS
 
 # For each kind, the move that a protocol must support, and the scenario's budgets.
 KINDS = {
-    "client-move": ("detach", "client_moves = 1"),
-    "announced-move": ("detach", "client_moves = 1"),
+    "client-move": ("detach", "client-moves = 1"),
+    "announced-move": ("detach", "client-moves = 1"),
     "join": ("attach", "join = 1"),
     "subscribe": ("subscribe", "subscribe = 1"),
     "unsubscribe": ("unsubscribe", "unsubscribe = 1"),
-    "migrate": ("migrate", "broker_moves = 1"),
-    "link-down": ("link-down", "link_failures = 1\nmerges = 1"),
+    "migrate": ("migrate", "broker-moves = 1"),
+    "link-down": ("link-down", "link-failures = 1\nmerges = 1"),
     "crash-durable": ("crash", "crashes = 1\nmerges = 1"),
-    "crash-volatile": ("crash", "volatile_crashes = 1\nmerges = 1"),
+    "crash-volatile": ("crash", "volatile-crashes = 1\nmerges = 1"),
 }
 NAMES = {"no_loss": "delivered", "no_duplicate": "no-duplicate", "no_phantom": "no-phantom"}
 ROWS = [

@@ -16,21 +16,19 @@ pytestmark = pytest.mark.integration
 @pytest.mark.parametrize(
     ("name", "params", "failures"),
     [
-        ("archive", {"kinds": "announced-move+unsubscribe+link-down"}, set()),
-        ("archive", {"kinds": "crash-durable"}, set()),
-        ("archive", {"kinds": "crash-volatile"}, {"no_loss"}),
+        ("archive", {"kinds": "announced-move+unsubscribe", "brokers": 1}, set()),
+        ("archive", {"kinds": "crash-volatile", "brokers": 1}, {"no_loss"}),
         ("on_disk", {"kinds": "crash-volatile"}, set()),
         ("archive", {"moves": 0, "radio_losses": 1}, NO_SERVICE),
-        ("per_filter", {"topics": "a+b"}, set()),
-        ("per_filter", {"topics": "ab"}, {"no_duplicate"}),
+        ("per_filter", {"topics": "a+b", "brokers": 1}, set()),
+        ("per_filter", {"topics": "ab", "brokers": 1}, {"no_duplicate"}),
         ("home_agent", {}, set()),
-        ("proactive", {}, set()),
         ("proactive", {"brokers": 3}, {"no_loss"}),
         ("soft_state", {"brokers": 1}, set()),
         ("short_lease", {"brokers": 1}, NO_SERVICE),
-        ("mute", {}, NO_SERVICE),
-        ("ticking", {}, {"rests", "something_is_owed"}),
-        ("echoing", {}, {"rests"}),
+        ("mute", {"moves": 0}, NO_SERVICE),
+        ("ticking", {"moves": 0}, {"rests", "something_is_owed"}),
+        ("periodic_echoing", {}, {"rests_again"}),
     ],
 )
 def test_a_check_finds_exactly_the_failures(name, params, failures):

@@ -4,7 +4,9 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from roamcheck.nodes.interface import unmarked
 from roamcheck.nodes.runtime import Hooks
+from roamcheck.nodes.values.identity import is_same
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -22,6 +24,10 @@ class ModelHooks(Hooks):
         from .classes.lowering import ClassNodes
 
         return ClassNodes(network, merges_dicts)
+
+    def has_risen(self, first: State, last: State) -> bool:
+        """Return whether a cycle that `can_repeat` ends with higher numbers than it began."""
+        return not all(map(is_same, map(unmarked, first), map(unmarked, last)))
 
     def can_repeat(self, model: Model, steps: Sequence[Step], first: State, last: State) -> bool:
         """Return whether steps between two unequal states can be taken for ever; see `Model`."""

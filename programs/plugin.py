@@ -201,6 +201,10 @@ class ProgramRuntime(Runtime, FreezerHooks, ModelHooks, CheckerHooks, ExplorerHo
             references.hashes = ConstantHashes(references)
 
     @override
+    def has_risen(self, first: State, last: State) -> bool:
+        return False  # the states differ only in their time
+
+    @override
     def can_repeat(self, model: Model, steps: Sequence[Step], first: State, last: State) -> bool:
         """On the common clock, the states of a cycle differ in their time."""
         from .live.confirmation.lassos import differ_only_in_time

@@ -35,16 +35,15 @@ from roamcheck.checker.core.wording.readable import fold, readable
 from roamcheck.model.compiler.durations import model_tick
 from roamcheck.model.compiler.execution import Event
 from roamcheck.model.compiler.layout import state_runtime
+from roamcheck.model.hooks import ModelHooks
 from roamcheck.model.interface import Model, Property, PropertyKind, State, Step, Value
 from roamcheck.model.network import TERMINATES
 from roamcheck.model.text import stable_str
 from roamcheck.nodes.errors import HandlerError, ModelError
-from roamcheck.nodes.interface import NodeState, unmarked
+from roamcheck.nodes.interface import NodeState
 from roamcheck.nodes.learned import Learned
 from roamcheck.nodes.records import record
-from roamcheck.nodes.runtime import PLAIN_RUNTIME
 from roamcheck.nodes.snapshot import Snapshot, unpack
-from roamcheck.nodes.values.identity import is_same
 from roamcheck.nodes.violation import Violation
 
 from .elapsed import format_seconds, is_tick, seconds_taken
@@ -444,9 +443,7 @@ class Trace:
         if self.loop_start is None:
             return False
         first, last = self.vectors[self.loop_start], self.vectors[-1]
-        if not self.model.is_scenario and state_runtime(first) is not PLAIN_RUNTIME:
-            return False  # the states of programs differ only in their time
-        return not all(map(is_same, map(unmarked, first), map(unmarked, last)))
+        return ModelHooks.of(state_runtime(first)).has_risen(first, last)
 
     @builtins.property
     def displayed_vectors(self) -> list[State]:

@@ -25,10 +25,10 @@ from . import judge as oracle
 from .environment import World
 from .nodes import JUDGE, READY
 
-ENVIRONMENT = "(ground)"  # the name of its slot
 MAX_SENTENCES = 6  # on moves; a run that was not shrunk can have hundreds
 CRASH = f"crash{MOVE_SUFFIX}"
 DEPARTURES = ("detach", "depart")
+GAP = 4  # columns between two trees
 MARGIN = " " * 6  # as that of a headline
 
 
@@ -182,7 +182,7 @@ def loss(trace: Trace, subscriber: str, event: str) -> Misdelivery:
     carriers = [m for m in presenter.messages(trace) if mentions(m.payload, event)]
     # A copy that was meant for the subscriber says more than one that floods the rest of the tree.
     carriers = [m for m in carriers if m.receiver == subscriber] or carriers
-    detail = "No message names it."
+    detail = "No message carries it."
     if carriers:
         last = max(carriers, key=lambda m: (m.fate != fates.DELIVERED, m.ended_at or m.sent_at))
         when = f" (step {last.ended_at})" if last.ended_at else ""
@@ -197,16 +197,23 @@ def loss(trace: Trace, subscriber: str, event: str) -> Misdelivery:
 
 
 def tree_lines(trace: Trace) -> list[str]:
-    """Draw the tree before anybody has moved, and beside it the last one, if that differs."""
-    moves = (s for s in trace.steps if s.action in (*DEPARTURES, "migrate", "link_down", CRASH))
-    last = [*forest(world_of(trace.vectors[-1]))]
-    lines = ["at the end:", *last]
-    if (move := next(moves, None)) and (first := [*forest(world_of(move.before))]) != last:
-        first.insert(0, f"before step {move.number}:")
-        width = max(map(len, first)) + 6
-        beside = [f"{a:{width}}{b}".rstrip() for a, b in zip_longest(first, lines, fillvalue="")]
-        lines = beside if max(map(len, beside)) + len(MARGIN) <= text_width() else first + lines
-    return [MARGIN + line for line in lines]
+    """Draw the tree before the first move and after each, side by side, as far as they fit."""
+    panels: list[list[str]] = []
+    for step in filter(move_text, trace.steps):
+        old, new = ([*forest(world_of(state))] for state in (step.before, step.after))
+        # The attachments with which a run begins are part of the first picture.
+        if old != new and (panels or step.action != "attach"):
+            panels = panels or [[f"before step {step.number}:", *old]]
+            panels.append([f"after step {step.number}:", *new])
+    panels = panels or [["the tree:", *forest(world_of(trace.vectors[-1]))]]
+    width = max(len(line) for panel in panels for line in panel) + GAP
+    room = (text_width() - len(MARGIN) + GAP) // width
+    while len(panels) > max(room, 2):
+        del panels[1]
+    if room < len(panels):
+        return [MARGIN + line for panel in panels for line in panel]
+    rows = zip_longest(*panels, fillvalue="")
+    return [MARGIN + "".join(cell.ljust(width) for cell in row).rstrip() for row in rows]
 
 
 def forest(world: World) -> Iterator[str]:

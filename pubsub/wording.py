@@ -17,7 +17,7 @@ from roamcheck.checker.core.networks.assumptions import assumed
 from roamcheck.checker.core.presenter.presenter import NodePresenter
 from roamcheck.checker.core.support.text import plural, wrap_lines
 from roamcheck.checker.core.traces import fates
-from roamcheck.checker.core.traces.trace import Trace, TraceStep
+from roamcheck.checker.core.traces.trace import Trace, TraceStep, live_node
 from roamcheck.checker.core.traces.tracking import TrackedMessage
 from roamcheck.checker.core.wording.changes import SlotChange, SourceLine
 from roamcheck.model.interface import Value
@@ -30,15 +30,17 @@ from roamcheck.nodes.snapshot import unpack
 from .nodes import JUDGE, Direct, line_of
 from .story import (
     CRASH,
-    ENVIRONMENT,
     deliveries,
     move_text,
     newly_owed,
     story,
     tree_lines,
+    world_of,
 )
 
 RELAY = line_of("")  # ends the name of a relay
+# The environment's slot has two spellings. A violation's "cycle" lists steps by their inner names.
+HIDDEN = (JUDGE, "(ground)", "ground", "cycle")
 # The base classes keep these, and the headlines of the moves say the same.
 OF_BROKERS = ("parent", "former_parent", "neighbours", "clients", "_links")
 OF_SUBSCRIBERS = ("broker", "filters")
@@ -77,18 +79,41 @@ def is_relayed(step: TraceStep) -> bool:
     return step.action in fates.DELIVERIES and step.arguments["to"].endswith(RELAY)
 
 
+def in_papers_notation(step: TraceStep, change: SlotChange) -> list[SlotChange]:
+    """A bundled protocol keeps all of its state in `own`, whose changes scenarios can word."""
+    from roamcheck.checker.pubsub.presenter.changes import diff_slot
+
+    from .papers import PaperBroker, PaperSubscriber
+
+    states = (step.presenter.nodes(step.model, state) for state in (step.before, step.after))
+    old, new = (live_node(nodes[change.slot]) for nodes in states)
+    if not isinstance(new, PaperBroker | PaperSubscriber):
+        return [change]
+    return [*diff_slot(change.slot, old.own, new.own)]
+
+
 class StoryPresenter(NodePresenter):
     @override
     def is_hidden(self, name: str) -> bool:
-        return name in (JUDGE, ENVIRONMENT) or name.endswith(RELAY)
+        return name in HIDDEN or name.endswith(RELAY)
 
     @override
-    def is_bookkeeping(self, change: SlotChange) -> bool:
-        assert self.network is not None
-        is_subscriber = any(c.name == change.slot for c in self.network.environment.clients)
-        attribute = (change.path or "").removeprefix(".")
-        is_of_base = attribute in (OF_SUBSCRIBERS if is_subscriber else OF_BROKERS)
-        return is_of_base or self.is_hidden(change.slot) or change.slot == ENVIRONMENT.strip("()")
+    def reworded(self, step: TraceStep, changes: list[SlotChange]) -> list[SlotChange]:
+        subscribers = [client.name for client in world_of(step.before).clients]
+        shown: list[SlotChange] = []
+        for change in changes:
+            sender, _, receiver = change.slot.partition("→")
+            attribute = (change.path or "").removeprefix(".")
+            is_of_base = attribute in (OF_SUBSCRIBERS if sender in subscribers else OF_BROKERS)
+            if is_of_base or self.is_hidden(sender):
+                continue
+            if receiver.endswith(RELAY):
+                shown.append(replace(change, slot=f"{change.slot.removesuffix(RELAY)} (direct)"))
+            elif attribute == "own":
+                shown += in_papers_notation(step, change)
+            else:
+                shown.append(change)
+        return shown
 
     @override
     def move_kind(self, step: TraceStep) -> str | None:
@@ -135,16 +160,8 @@ class StoryPresenter(NodePresenter):
 
     @override
     def differences(self, step: TraceStep) -> list[SlotChange]:
-        if self.is_stored:
-            return super().differences(step)
-        changes = []
-        for change in super().differences(step):
-            sender, _, receiver = change.slot.partition("→")
-            if receiver.endswith(RELAY):
-                change = replace(change, slot=f"{change.slot.removesuffix(RELAY)} (direct)")
-            if not self.is_hidden(sender) and not self.is_bookkeeping(change):
-                changes.append(change)
-        return changes
+        changes = super().differences(step)
+        return changes if self.is_stored else self.reworded(step, changes)
 
     @override
     def runtime_changes(self, step: TraceStep) -> list[SlotChange]:

@@ -240,7 +240,7 @@ def change_lines(step: TraceStep, presenter: NodePresenter) -> list[str]:
             changes += note_changes(name, step, histories[name])
         elif before[name] is not after[name]:
             changes += slot_differences(name, before[name], after[name])
-    changes = [change for change in changes if not presenter.is_bookkeeping(change)]
+    changes = presenter.reworded(step, changes)
     if step.error is None:
         changes += presenter.runtime_changes(step)
     frames = user_frames(step.error) if step.error else ()

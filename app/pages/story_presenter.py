@@ -47,7 +47,7 @@ class StoryPagePresenter(NetworkPagePresenter):
         if is_relayed(step):
             return replace(row, actor=None)
         if step.action == "rest":
-            return replace(row, badge="at rest")
+            return replace(row, badge="all at rest")
         if story.move_text(step):
             actor = step.arguments.get("subscriber") or step.arguments["broker"]
             return replace(row, actor=actor, link=None)

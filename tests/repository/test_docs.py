@@ -206,6 +206,25 @@ def test_the_failures_that_the_guide_to_variants_only_mentions_exist(options, tm
     assert run_in_shell(command, tmp_path).returncode == 1
 
 
+@pytest.mark.parametrize(
+    "command",
+    [
+        pytest.param("roamcheck check", marks=pytest.mark.slow),
+        pytest.param("roamcheck hunt", marks=pytest.mark.slow),
+        pytest.param("pytest", marks=pytest.mark.integration),
+    ],
+)
+def test_the_guide_to_pubsub_quotes_its_output(command, tmp_path):
+    guide = PAGES["docs/guides/pubsub.md"]
+    blocks = [block for block in FENCED.finditer(guide) if f"$ {command} " in block[2]]
+    assert blocks
+    for block in blocks:
+        example = ROOT / "examples" / "classes" / "pubsub.py"
+        (tmp_path / example.name).write_bytes(example.read_bytes())
+        follow_guide(guide[: block.start()], tmp_path)
+        assert_prints(*SHOWN_COMMAND.findall(block[2])[-1], tmp_path)
+
+
 # ---- links ---------------------------------------------------------------------------------------
 
 

@@ -18,8 +18,8 @@ from roamcheck.nodes.snapshot import unpack
 from .fates import ExecutedStep
 
 
-def notes(step: ExecutedStep, slot: int) -> list[Call | Return]:
-    """Return what a step tells the `History` in this slot, in order."""
+def notes(step: ExecutedStep, slot: int) -> list[Any]:
+    """Return what a step tells the node in this slot, such as a `History`, in order."""
     if step.error is not None:
         return []
     context = step_input(step.step, step.before)

@@ -877,8 +877,9 @@ class Presenter(ABC):
         """Return whether a node or another slot belongs to a library; see `NetworkHooks`."""
         return False
 
-    def is_bookkeeping(self, change: SlotChange) -> bool:
-        return self.is_hidden(change.slot)
+    def reworded(self, step: TraceStep, changes: list[SlotChange]) -> list[SlotChange]:
+        """Return a step's changes without a library's bookkeeping."""
+        return changes
 
     def shown_arguments(self, step: TraceStep) -> dict[str, str]:
         """Return the step's arguments, without the names of hidden nodes."""

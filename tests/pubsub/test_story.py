@@ -1,0 +1,119 @@
+"""A trace speaks of moves and events, and of nothing that the library adds."""
+
+import re
+
+import pytest
+
+from roamcheck import check, pubsub
+from roamcheck.app.pages.export import view_of
+from roamcheck.app.pages.sweep_topology import topology_strip
+from roamcheck.checker.core.presenter.export import format_step, mermaid
+from roamcheck.checker.hunts.networks.findings import moves_of
+from support.commands import roamcheck as run
+
+INNER = re.compile(r"[Jj]udge|\bground|\d-line|Direct|_links|nodes\.py|optional move")
+SMALL = {"brokers": 2, "moves": 1, "events": 1, "topics": "a"}
+
+
+class Spraying(pubsub.Broker):
+    def on_publish(self, event):
+        for broker in ("b1", "b2"):
+            self.direct(broker, [event])
+
+    def on_message(self, sender, message):
+        self.broadcast(self.clients, message[0])
+
+
+class Local(pubsub.Broker):
+    def on_publish(self, event):
+        self.broadcast(self.clients, event)
+
+    def on_migrate(self, old, new):
+        self.filters = new
+
+
+class Reader(pubsub.Subscriber):
+    def on_message(self, event):
+        self.deliver(event)
+
+
+class Hoarder(pubsub.Subscriber):
+    def start(self):
+        self.kept = []
+
+    def on_message(self, event):
+        self.kept.append(event)
+
+    def on_attach(self):
+        while self.kept:
+            self.deliver(self.kept.pop())
+
+
+def trace_of(protocol, name, **sizes):
+    return check(protocol(**SMALL | sizes), properties=[name], first=True)[name].trace
+
+
+def words(trace):
+    return " ".join(str(trace).split())
+
+
+@pytest.mark.integration
+def test_no_view_of_a_duplicate_shows_the_judge_or_a_relay():
+    trace = trace_of(pubsub.model(Spraying, Reader, direct=True), "no_duplicate")
+    assert re.search(r"s1 gets event e1:a@b\d twice, in steps \d+ and \d+", words(trace))
+    assert "away: s1" in str(trace)
+    assert moves_of(trace) == ["client-move"]
+    view = view_of(trace)
+    assert {*view.lifelines} == {"b1", "b2", "s1"}
+    assert [arrow.is_highlighted for arrow in view.arrows] == [True] * 4
+    assert "after step" in topology_strip(view)
+    states = [format_step(trace, number) for number in range(trace.length + 1)]
+    for shown in (trace, view, mermaid(trace), trace.system.heading(), *states):
+        assert not INNER.findall(str(shown))
+
+
+def test_a_reordering_within_a_move_names_both_events():
+    trace = trace_of(pubsub.model(Local, Hoarder), "in_order", brokers=1, events=2)
+    assert "s1 gets event e1:a@b1 out of order. The later e2:a@b1 overtakes it" in words(trace)
+
+
+@pytest.mark.integration
+@pytest.mark.parametrize("latency", [None, (0.1, 0.2)])
+def test_a_loss_says_who_still_has_the_event(latency):
+    trace = trace_of(pubsub.model(Local, Hoarder, latency=latency), "no_loss", brokers=1, moves=0)
+    assert "s1 never gets event e1:a@b1. Its last copy, from b1 to s1, arrived" in words(trace)
+    assert "still in the state of s1" in words(trace)
+    assert view_of(trace).missing_event == ("s1", "e1:a@b1")
+
+
+@pytest.mark.integration
+def test_a_users_property_and_attributes_stay_in_view():
+    def stays(b1):
+        return not hasattr(b1, "filters")
+
+    trace = trace_of(pubsub.model(Local, Reader, always=[stays]), "stays", kinds="link-down")
+    assert "b1 rejoins the tree at b2" in words(trace)
+    assert "b1: + filters = 'b2' (at" in words(trace)
+
+
+@pytest.mark.integration
+def test_only_the_users_lines_are_unreached():
+    result = check(pubsub.model(Local, Reader)(**SMALL | {"brokers": 1, "moves": 0}))
+    assert re.findall(r"\S+ never ran", str(result)) == ["Local.on_migrate never ran"]
+
+
+@pytest.mark.integration
+def test_a_bundled_protocol_has_the_notation_of_the_papers():
+    trace = trace_of(pubsub.bundled("phoenix"), "no_loss", brokers=1, kinds="crash-volatile")
+    assert "b1: R + (a, s1, s1)" in words(trace)
+    assert moves_of(trace) == ["crash-volatile"]
+
+
+@pytest.mark.integration
+def test_the_example_is_short_and_has_one_bug(tmp_path):
+    run("init", "--example", "pubsub", cwd=tmp_path)
+    assert len((tmp_path / "pubsub.py").read_text(encoding="utf-8").splitlines()) < 60
+    found = run("check", "pubsub.py", "--set", "brokers=2", "--set", "events=1", cwd=tmp_path)
+    assert "FAILED (1 violated" in found.stdout
+    file = "roamcheck-traces/protocol.no_duplicate.jsonl"
+    assert "twice, in steps" in run("replay", file, "--model", "pubsub.py", cwd=tmp_path).stdout

@@ -39,4 +39,9 @@ def scoped(networks: Sequence[Network], concurrent_moves: int | None) -> ScopedN
         "concurrent_moves": concurrent_moves or networks[0].concurrent_moves,
         "symmetric": (),  # most graphs tell the nodes apart
     }
-    return ScopedNetwork(**keywords)
+    kind = type(networks[0])
+    if kind is Network or fields(kind) != fields(Network):
+        return ScopedNetwork(**keywords)
+    # The methods of a library's subclass word the result.
+    united: type[ScopedNetwork] = type(kind.__name__, (ScopedNetwork, kind), {})
+    return united(**keywords)

@@ -71,7 +71,9 @@ def assumptions(network: Network, learned: Learned) -> Iterator[str]:
         yield "no moves"
     if world.has_racing_joins:
         yield "first attachments may overlap moves"
-    yield from assumed(replace(network, at_most=ALL), learned)
+    # Beside `concurrent_moves`, no limit would read as "any number of moves".
+    at_most = ALL if network.concurrent_moves == ALL else network.at_most
+    yield from assumed(replace(network, at_most=at_most), learned)
 
 
 def is_relayed(step: TraceStep) -> bool:

@@ -189,8 +189,9 @@ def moves_of(world: env.World, kinds: Sequence[str], topics: Sequence[str]) -> d
         ("client-move" in kinds, env.detach, product(clients)),
         ("announced-move" in kinds, env.announce, product(clients)),
         ("announced-move" in kinds, env.depart, product(clients)),
-        ("subscribe" in kinds, env.subscribe, product(clients, FILTERS)),
-        ("unsubscribe" in kinds, env.unsubscribe, product(clients, FILTERS)),
+        # A hunt begins with the first arguments, and so keeps "a" until it has been published.
+        ("subscribe" in kinds, env.subscribe, product(clients, FILTERS[::-1])),
+        ("unsubscribe" in kinds, env.unsubscribe, product(clients, FILTERS[::-1])),
         ("migrate" in kinds, env.migrate, permutations(brokers, 2)),
         ("link-down" in kinds, env.link_down, product(brokers)),
         (bool(states), env.crash, product(brokers, states)),

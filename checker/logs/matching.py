@@ -156,7 +156,7 @@ class Matcher:
                 if node is None or peer is None
                 else (event, arguments[node], arguments[peer])
             )
-        return "move", actor_of(step.action, step.arguments), arguments.get("event", "")
+        return "move", logged_actor(step), arguments.get("event", "")
 
     def is_unlogged_overlay_step(self, step: Step) -> bool:
         """Return whether the step belongs to the heartbeat overlay, which logs nothing."""
@@ -304,7 +304,7 @@ class Matcher:
         is_local = is_single_node_step(step) or step.action in ("notice", "learn")
         is_cut = ("budget", "disconnects") in step.arguments
         # Only a move has an actor, whose line names the move. A disconnect fault has none.
-        actor = "" if is_local or is_cut else actor_of(step.action, step.arguments)
+        actor = "" if is_local or is_cut else logged_actor(step)
         # Each node with a log whose handler ran, once. An event begins with its node's name.
         for node in dict.fromkeys([name for name, *_ in context.events if name in self.logs]):
             slot = self.layout.slot[node]
@@ -431,6 +431,11 @@ class Matcher:
         for node, line in match.lines:
             cursor.positions[node] = line.next_offset, line.number
         cursor.matched += len(match.lines)
+
+
+def logged_actor(step: Step) -> str:
+    """A log does not name the arguments of a function move."""
+    return actor_of(*(step.former_key or (step.action, step.arguments)))
 
 
 def is_single_node_step(step: Step) -> bool:

@@ -42,9 +42,12 @@ class HuntVerdict(SeedResult[Any]):
             return "no run has finished"
         if has_failed and not prop.suspected:
             return f"a run has failed, and {name} is undecided"
+        if getattr(self.found, "restless_runs", 0):  # what depends on `on_rest` was not judged
+            return "a run never came to rest"
         if not self.is_strict:
             return None
-        if prop.undecided and not isinstance(prop.verdict, HoldsWithin):
+        is_reached = name in getattr(self.found, "reached_goals", ())
+        if prop.undecided and not is_reached and not isinstance(prop.verdict, HoldsWithin):
             return f"strict: {name} is {'suspected' if prop.suspected else 'unknown'}"
         if self.stats.time_limit is not None:
             return "strict: a run had to be stopped by force"

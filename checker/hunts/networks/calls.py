@@ -6,7 +6,8 @@ draw from all moves alike would starve the second. Most arguments are refused, s
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
+from itertools import chain
 from random import Random
 
 from .actions import Key
@@ -27,17 +28,32 @@ class FunctionMoves:
                 self.by_name.setdefault(key[2], []).append(key)
         self.weights = [rng.choice(WEIGHTS) for _ in self.by_name]
         self.plain: set[str] = set()  # the functions whose next call prefers `usual` arguments
+        self.refused: dict[str, object] = {}  # by function, the last state in which it was
 
     def draw(self, aim: str) -> Key | None:
         """Return a move that its function accepts, if possible with the node `aim`."""
         (name,) = self.rng.choices([*self.by_name], self.weights)
-        keys = self.by_name[name]
-        if name in self.plain and (key := self.aimed(self.usual(keys), aim)):
-            return key
-        return self.aimed(keys, aim)
+        if self.refused.get(name) is not self.running.state:
+            for keys in self.candidates(name):
+                if key := self.aimed(keys, aim):
+                    return key
+            self.refused[name] = self.running.state
+        return None
 
-    def usual(self, keys: list[Key]) -> list[Key]:
-        """Return the moves that differ from the first listed one only in their nodes."""
+    def candidates(self, name: str) -> Iterator[list[Key]]:
+        """Yield a function's moves, the preferred ones first.
+
+        The *usual* ones differ from the first listed only in their nodes. A `plain` function gets
+        no others until the functions listed before it have been called.
+        """
+        keys = self.by_name[name]
+        if name in self.plain:
+            yield self.usual(name)
+        if name not in self.plain or name == next(filter(self.plain.__contains__, self.by_name)):
+            yield keys
+
+    def usual(self, name: str) -> list[Key]:
+        keys = self.by_name[name]
         values = {*keys[0][1], *self.running.layout.nodes}
         return [key for key in keys if values.issuperset(key[1])]
 
@@ -48,10 +64,9 @@ class FunctionMoves:
     def last_resort(self) -> Key | None:
         """Try every function, with enough arguments to find the one node that it may accept."""
         tries = 2 * len(self.running.layout.nodes)
-        for name in self.rng.sample([*self.by_name], len(self.by_name)):
-            keys = self.by_name[name]
-            usual = self.some(self.usual(keys), tries) if name in self.plain else []
-            if key := self.accepted(usual + self.some(keys, tries)):
+        names = self.rng.sample([*self.by_name], len(self.by_name))
+        for keys in chain(*map(self.candidates, names), self.by_name.values()):
+            if key := self.accepted(self.some(keys, tries)):
                 return key
         return None
 

@@ -43,12 +43,13 @@ UNLIMITED_MOVES = 20  # what a run takes at most from a budget without a limit
 PROPOSALS = 12  # for each move; most kinds are disabled in most places
 PATIENCE = 8  # one wait takes at most this fraction of a run's steps
 # A model with `on_rest` promises little before its first rest. So most of its runs *warm up*: they
-# wait for that rest, call each function first with its usual arguments, and spend their budgets.
+# rest after their first move, begin with the usual arguments of functions, and spend their budgets.
 WARM_SHARE = 0.95
 REST_SHARES = (0, 0.2, 0.5)  # of a run's later moves, which wait for rest too
 SKIPPED_RESTS = 0.1  # of those that come by chance, since `on_rest` is optional
 EARLIEST_RESTS = 0.3  # of the awaited ones, which leave the background timers no extra turn
-REST_ROUNDS = 20  # of timeouts in one wait, and one more for each node
+REST_STEPS = 100  # for each node, in one wait for rest
+RESTLESS_STEPS = 10  # likewise, if the last wait was in vain
 
 
 @dataclass(frozen=True, slots=True)
@@ -97,17 +98,19 @@ class Driver(ABC, Generic[N]):
         return FunctionMoves(self.running, self.rng)
 
     @abstractmethod
-    def await_rest(self) -> None:
-        """Take the network's own steps until `on_rest` may happen, or for long enough."""
+    def await_rest(self, end: int) -> None:
+        """Take the network's own steps until `on_rest` may happen, or the run has `end` steps."""
 
-    def rest(self, choices: tuple[int, ...] = ()) -> None:
-        """Wait for `on_rest`, and make that move."""
+    def rest(self, choices: tuple[int, ...] = (), is_patient: bool = False) -> None:
+        """Wait for `on_rest`, and make that move. A timer may retry until the next move, though."""
         running = self.running
-        self.await_rest()
-        if self.is_over() or not running.has_finished_work():
-            self.patience = 4 * len(self.names)  # it may never rest, and the moves need steps too
-        elif running.attempt((ON_REST, (), ""), choices) and self.latest[0]:
-            self.is_warming_up = False
+        steps = (RESTLESS_STEPS if running.is_restless else REST_STEPS) * len(self.names)
+        if is_patient:
+            steps = max(steps, self.max_steps // PATIENCE)
+        self.await_rest(min(self.max_steps, len(running.steps) + steps))
+        running.is_restless = not running.has_ended and not running.has_finished_work()
+        if not running.is_restless and not self.is_over():
+            running.attempt((ON_REST, (), ""), choices)
 
     @abstractmethod
     def advance(self, pace: float) -> None:
@@ -155,35 +158,40 @@ class Driver(ABC, Generic[N]):
         elif rng.random() >= self.plan.eagerness:
             count = rng.randint(0, rng.choice((min(3, most), most)))
         for left in range(count + len(running.actions.once), 0, -1):
-            waits = self.has_rest_move and (self.is_warming_up or rng.random() < rest_share)
-            pace = self.plan.pace if rng.random() < 0.7 else rng.choice((0, 30))
-            if not waits or rng.random() >= EARLIEST_RESTS:
-                self.advance(0 if waits else pace)
-            if waits or (self.has_rest_move and self.rests_by_chance()):
-                self.rest()
+            self.pause(rest_share)
             self.await_renewal()
             if self.is_over():
+                running.is_restless |= self.has_rest_move and not running.has_ended
                 return
             due = running.due_moves()
             if due and rng.random() < max(0.4, len(due) / left) and self.move(rng.choice(due)):
                 continue
-            for action in rng.choices(actions, weights, k=PROPOSALS) if actions else ():
-                if (proposal := self.propose(action)) and self.move(proposal):
-                    break
-            else:
-                if (
-                    self.has_rest_move
-                    and not self.move_after_rest()
-                    and actions == ["call"]
-                    and not due
-                ):
-                    break
+            drawn = rng.choices(actions, weights, k=PROPOSALS) if actions else ()
+            if any(map(self.move, filter(None, map(self.propose, drawn)))):
+                continue
+            is_stuck = self.has_rest_move and not self.move_after_rest()
+            if is_stuck and actions == ["call"] and not due:
+                break
         self.advance(0)
         if self.has_rest_move:
-            self.rest()
+            self.rest(is_patient=not running.needs_rest)  # otherwise the run's end waits for it
 
-    def rests_by_chance(self) -> bool:
-        return self.running.has_finished_work() and self.rng.random() >= SKIPPED_RESTS
+    def pause(self, rest_share: float) -> None:
+        """Let the network work until the next move."""
+        rng = self.rng
+        pace = self.plan.pace if rng.random() < 0.7 else rng.choice((0, 30))
+        if not self.has_rest_move:
+            self.advance(pace)
+        elif self.is_warming_up or rng.random() < rest_share:
+            if rng.random() >= EARLIEST_RESTS:
+                self.advance(0)
+            has_moved = bool(self.latest[0])
+            self.rest(is_patient=self.is_warming_up and has_moved)
+            self.is_warming_up &= not has_moved
+        else:
+            self.advance(pace)
+            if self.running.has_finished_work() and rng.random() >= SKIPPED_RESTS:
+                self.rest()
 
     def move_after_rest(self) -> bool:
         """The functions may all be waiting for `on_rest`. Return whether any is willing then."""
@@ -332,14 +340,13 @@ class UntimedDriver(Driver[UntimedNetwork]):
             else:
                 stuck.add(slot)
 
-    def await_rest(self) -> None:
+    def await_rest(self, end: int) -> None:
         running = self.running
-        end = min(self.max_steps, len(running.steps) + self.patience)
-        for _ in range(REST_ROUNDS + len(self.names)):
-            if not running.drain(end) or len(running.steps) >= end:
-                return
-            if not [key for key in [*running.awaited_timers()] if running.attempt(key)]:
-                return
+        while not running.has_ended and len(running.steps) < end:
+            if running.drain(end):
+                fired = [key for key in [*running.awaited_timers()] if running.attempt(key)]
+                if not fired:
+                    return
 
     def pick(self, pending: list[Any], stuck: set[Any], pace: float) -> Any:
         """Return the slot to serve next, or None if a move comes first."""

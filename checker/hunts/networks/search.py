@@ -49,6 +49,8 @@ class GraphResult(SeedResult[GraphFinding]):
     slow_path: str | None = None  # why all are, if so
     unfinished_runs: int = 0  # their steps ran out
     unjudged_runs: int = 0  # they ended earlier, but not so that their end could be checked
+    restless_runs: int = 0  # `on_rest` could not happen after their last move
+    reached_goals: tuple[str, ...] = ()
     unreached_goals: tuple[str, ...] = ()
     thinned: tuple[str, ...] = ()  # the properties that were not called after every step
     endings: Mapping[Ending, int] = field(default_factory=dict)  # of the runs on the clock
@@ -60,6 +62,7 @@ class GraphResult(SeedResult[GraphFinding]):
             "searched_runs": self.searched_runs,
             "slow_path": self.slow_path,
             "unfinished_runs": self.unfinished_runs,
+            "restless_runs": self.restless_runs,
             "thinned": list(self.thinned),
             "endings": {ending.name.lower(): runs for ending, runs in self.endings.items()},
             "slowest_convergence": slowest and slowest._asdict(),
@@ -100,6 +103,13 @@ def unfinished_warning(system: GraphSystem, runs: str, unchecked: Sequence[str])
     )
 
 
+def restless_warning(runs: str) -> str:
+    return (
+        f"{runs} never came to rest after the last move; stop any endless exchange of messages,"
+        " and name each endless timer in `background` (in pubsub.model, `periodic`)"
+    )
+
+
 def never_judged_warning(system: GraphSystem, name: str) -> Caveat:
     kind, _ = dict(declared_properties(system.network))[name]
     need = NEEDS.get(kind, "takes a step")
@@ -136,6 +146,7 @@ class GraphSearch(SeedSearch[GraphRun, GraphFinding, GraphResult]):
         self.searched = self.unfinished = self.unjudged = 0
         # The smallest unfinished run that leaves a property unchecked, with its seed.
         self.restless: tuple[int, GraphRun] | None = None
+        self.restless_runs = 0
         self.thinned: set[str] = set()
         declared = declared_properties(system.network)
         self.goals = [name for name, (kind, _) in declared if kind is PropertyKind.REACHABILITY]
@@ -166,6 +177,7 @@ class GraphSearch(SeedSearch[GraphRun, GraphFinding, GraphResult]):
             self.outlasting += not run.unfired_timer
         else:
             self.thinned |= run.thinned
+            self.restless_runs += run.is_restless
             self.count_times(seed, run)
         if run.is_out_of_steps:
             self.count_unfinished(seed, run)
@@ -194,6 +206,8 @@ class GraphSearch(SeedSearch[GraphRun, GraphFinding, GraphResult]):
         """A protocol may be meant to run for ever, so warn only if a property needs an end."""
         if self.longest_hold < self.longest_timer and not self.outlasting:
             yield Caveat(brief_note("every run", self.longest_timer))
+        if self.restless_runs:
+            yield Caveat(restless_warning(plural(self.restless_runs, "run")))
         if self.restless is not None:
             seed, run = self.restless
             warning = unfinished_warning(self.system, plural(self.unfinished, "run"), run.unchecked)
@@ -241,6 +255,8 @@ class GraphSearch(SeedSearch[GraphRun, GraphFinding, GraphResult]):
             slow_path=self.obstacle,
             unfinished_runs=self.unfinished,
             unjudged_runs=self.unjudged,
+            restless_runs=self.restless_runs,
+            reached_goals=tuple(name for name in self.goals if self.reached[name]),
             unreached_goals=tuple(name for name in self.goals if not self.reached[name]),
             thinned=tuple(sorted(self.thinned)),
             endings={each: self.endings[each] for each in Ending if self.endings[each]},

@@ -23,6 +23,7 @@ from roamcheck.checker.hunts.networks.graph_use import built_links
 from roamcheck.checker.hunts.networks.runs import Ending
 from roamcheck.checker.hunts.networks.search import (
     brief_note,
+    restless_warning,
     thinned_note,
     unfinished_warning,
     unjudged_note,
@@ -102,6 +103,8 @@ class GraphWorker(SeedWorker[GraphRun, GraphFinding]):
             return row
         if (timing := run.timing) and timing.ending is Ending.BRIEF and timing.held < timing.round:
             row["warnings"].append(brief_note("some runs", timing.round))
+        if run.is_restless:
+            row["warnings"].append(restless_warning("some runs"))
         row["warnings"] += map(thinned_note, sorted(run.thinned))
         return row | {"moves": len(run.moves)}
 

@@ -6,6 +6,7 @@ import os
 import subprocess
 import sys
 from dataclasses import dataclass, replace
+from functools import partial
 from itertools import combinations
 from pathlib import Path
 from random import Random
@@ -203,6 +204,10 @@ def calm(environment):
     return Change(tells=[("n01", 0)], environment=0) if environment else "it is calm"
 
 
+def poke(node, message, environment):
+    return Change(tells=[(node, message)], environment=1)
+
+
 TCP = {"transport": "tcp"}
 # The keywords of a network, by the actions that its runs must take.
 FAULTS = {
@@ -219,6 +224,12 @@ FAULTS = {
     "up renew_moves": {"may": [LinkUp, LinkDown], "concurrent_moves": 1},
     "early": {"early_timeouts": 2},
     "settle": {"settles": [calm], "environment": 1},
+    "call on_rest": {
+        "may": [partial(poke, name, 0) for name in LINE],
+        "on_rest": calm,
+        "background": ["beat", "n01"],
+        "environment": 1,
+    },
     "deliver act": {"synchronous": [("n01", "n02")]},
     "split mend": {"partitions": 2},
     "block heal": {"may": [Partition("n00", "n01"), Partition("n01", "n02", True), Heal()]},

@@ -311,6 +311,7 @@ class Reporter:
         options = replay_options(result.system)
         names = sorted(traces, key=partial(trace_priority, result))
         if self.tell == "shortest":
+            names = [n for n in names if not (result[n].ok and traces[n].has_hidden_property)]
             names = [name for name in names if name == names[0] or result[name].failure]
         for name in () if self.tell == "none" else names:
             self.print_trace(name, result[name])

@@ -40,7 +40,7 @@ from .story import (
 
 RELAY = line_of("")  # ends the name of a relay
 # The environment's slot has two spellings. A violation's "cycle" lists steps by their inner names.
-HIDDEN = (JUDGE, "(ground)", "ground", "cycle")
+HIDDEN = (JUDGE, "(ground)", "ground", "(left)", "cycle")
 # The base classes keep these, and the headlines of the moves say the same.
 OF_BROKERS = ("parent", "former_parent", "neighbours", "clients", "_links")
 OF_SUBSCRIBERS = ("broker", "filters")
@@ -149,9 +149,8 @@ class StoryPresenter(NodePresenter):
         if is_relayed(step):
             route = f"from {arguments['from']} to {arguments['to'].removesuffix(RELAY)}"
             return f"{self.format_message(step.consumed)} is under way {route}"
-        if step.action == "deliver" and isinstance(direct := step.message, Direct):
-            message = self.format_message(direct)
-            return f"{arguments['to']} receives {message}{self.route(direct.sender)} (direct)"
+        if isinstance(step.message, Direct):
+            return f"{super().action_text(step)} (direct)"
         return move_text(step) or super().action_text(step)
 
     @override

@@ -6,13 +6,14 @@ from dataclasses import replace
 
 from roamcheck.checker.core.traces.trace import Trace, TraceStep
 from roamcheck.checker.core.traces.tracking import TrackedMessage
+from roamcheck.checker.core.wording.published import message_kind
 from roamcheck.model.interface import State
 from roamcheck.pubsub import story
 from roamcheck.pubsub.wording import INTERNAL, is_relayed
 
 from .builder import Captions, NodePlacement, half_open_ends
 from .network_presenter import NetworkPagePresenter
-from .pubsub_presenter import tree_order
+from .pubsub_presenter import build_arrow, tree_order
 from .view import Arrow, Row, Table, Topology, TraceView
 
 
@@ -28,7 +29,7 @@ class StoryPagePresenter(NetworkPagePresenter):
             notes = "".join(f" Note: {note}." for note in self.trace.notes)
             detail = self.wrong.detail + notes
             captions = captions._replace(sentence=self.wrong.sentence, detail=detail)
-        detail = f"{story.moves_paragraph(self.trace)} {captions.detail}"
+        detail = f"{captions.detail} {story.moves_paragraph(self.trace)}"
         return captions._replace(detail=detail.strip())
 
     def node_layout(self) -> NodePlacement:
@@ -54,7 +55,10 @@ class StoryPagePresenter(NetworkPagePresenter):
         return row
 
     def arrows(self, messages: list[TrackedMessage]) -> tuple[Arrow, ...]:
-        arrows = super().arrows(messages)
+        arrows = tuple(
+            build_arrow(arrow.message, "") if message_kind(arrow.message.payload) else arrow
+            for arrow in super().arrows(messages)
+        )
         if (wrong := self.wrong) is None:
             return arrows
         return tuple(

@@ -21,6 +21,7 @@ from time import thread_time
 from typing import Any
 
 from roamcheck.checker.core.engines.memoized.memo_tables import MemoTables, Row
+from roamcheck.checker.core.hooks import NetworkHooks
 from roamcheck.checker.core.presenter.presenter import NodePresenter, presenter_class
 from roamcheck.checker.core.results.replay import Execution, execute_step
 from roamcheck.checker.core.traces.elapsed import is_tick
@@ -101,7 +102,8 @@ class BriefPresenter(NodePresenter):
     def headline(self, step: TraceStep) -> str:
         if step.action == "act" and not isinstance(step.message, str):
             return f"{step.arguments['node']} performs action {self.format_message(step.consumed)}"
-        return presenter_class(state_runtime(step.before))(describe=self.describe).headline(step)
+        plain = presenter_class(state_runtime(step.before))
+        return NetworkHooks.of(self.network).presenter(plain)(describe=self.describe).headline(step)
 
 
 class CycleSearch:
@@ -362,7 +364,7 @@ class CycleSearch:
 
     def executed(self, loop: Sequence[int], state: State) -> list[TraceStep]:
         """Return the steps of a round that is known to be possible."""
-        presenter = BriefPresenter(describe=self.parts.message_kind)
+        presenter = BriefPresenter(describe=self.parts.message_kind, network=self.network)
         steps = []
         for number, index in enumerate(loop, 1):
             step = execute_step(presenter, self.model, number, index, state)

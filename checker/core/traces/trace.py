@@ -606,13 +606,17 @@ class Trace:
         values = tuple((name, excerpt(text)) for name, text in violation.values)
         return f"{first} …" if rest else str(Violation(first, values))
 
+    @builtins.property
+    def has_hidden_property(self) -> bool:
+        """Whether its property reads only the parts of a library."""
+        parts = (q for p in self.model.properties if p.name == self.property for q in p.predicates)
+        read = [self.model.layout.slots[slot].name for part in parts for slot in part.reads]
+        return bool(read) and all(map(self.system.presenter.is_hidden, read))
+
     def reason_lines(self) -> list[str]:
         """Return which element or part makes the property false, if that can be told."""
         prop = next((p for p in self.model.properties if p.name == self.property), None)
-        if prop is None or self.violation is None:
-            return []
-        read = [self.model.layout.slots[slot].name for p in prop.predicates for slot in p.reads]
-        if read and all(map(self.system.presenter.is_hidden, read)):
+        if prop is None or self.violation is None or self.has_hidden_property:
             return []
         from .reasons import reason_lines
 

@@ -51,7 +51,6 @@ def model(
     """
     validate_class(broker, Broker)
     validate_class(subscriber, Subscriber)
-    validate_keywords(keywords)
     is_one = isinstance(periodic, str) or not isinstance(periodic, Iterable)
     timers: tuple[Any, ...] = (periodic,) if is_one else tuple(periodic)
     if not all(isinstance(name, str) for name in timers):
@@ -103,6 +102,7 @@ def model(
 
     parameters = signature(protocol).parameters.values()
     defaults: dict[str, Any] = {p.name: keywords.pop(p.name, p.default) for p in parameters}
+    validate_keywords(keywords, defaults)
     protocol.__defaults__ = tuple(defaults.values())
     protocol.__module__ = calling_module()
     return protocol

@@ -6,9 +6,12 @@ import inspect
 import linecache
 import re
 from collections.abc import Collection, Iterable
+from dataclasses import fields
 from difflib import get_close_matches
 from types import FunctionType
 
+from roamcheck.model.keywords import suggestion
+from roamcheck.model.network import FORMER_KEYWORDS, Network
 from roamcheck.nodes.errors import ModelError, UsageError
 
 # The hooks that each handler of the base classes calls.
@@ -29,10 +32,15 @@ RESERVED = {
 }
 
 
-def validate_keywords(keywords: Iterable[str]) -> None:
+def validate_keywords(keywords: Iterable[str], parameters: Iterable[str]) -> None:
+    known = ["direct", "periodic", *parameters]
+    known += [f.name for f in fields(Network) if f.name not in (*RESERVED, *known)]
     for name in keywords:
         if name in RESERVED:
             raise ModelError(f"pubsub.model takes no `{name}`; set {RESERVED[name]} instead")
+        if name not in known:
+            advice = suggestion(name, known, FORMER_KEYWORDS)
+            raise ModelError(f"pubsub.model takes no `{name}`; {advice}")
 
 
 def validate_class(kind: object, base: type) -> None:
@@ -69,7 +77,7 @@ def validate_signature(where: str, method: FunctionType, original: FunctionType)
     ]
     advice = f"write def {original.__name__}({', '.join(names)})"
     if original.__name__ == "__init__":
-        advice = "set up your attributes in def start(self)"
+        advice = "set up attributes in def start(self), or take *args and pass them on"
     if inspect.iscoroutinefunction(method) or inspect.isgeneratorfunction(method):
         raise ModelError(f"{where} is a generator or `async def`; {advice}")
     try:

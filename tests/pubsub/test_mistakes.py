@@ -66,6 +66,7 @@ class WithHelper(pubsub.Broker):
         (Dialling, {}, "direct=True"),
         (Climbing, {}, "a root has no parent"),
         (pubsub.Broker, {"crashes": 1}, "crash-volatile"),
+        (pubsub.Broker, {"periodc": []}, "use periodic="),
         (pubsub.Broker, {"kinds": "walk"}, "unknown 'walk'"),
         (pubsub.Broker, {"events": 0}, "at least 1"),
         (pubsub.Broker, {"topics": "b"}, "no subscriber could want"),

@@ -7,7 +7,7 @@ so a reader can follow each node's state through the whole trace.
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from itertools import groupby
 
 from roamcheck.checker.core.support.text import plural
@@ -15,7 +15,15 @@ from roamcheck.checker.core.traces.elapsed import format_seconds, is_tick
 from roamcheck.checker.core.traces.links import LinkSlots
 from roamcheck.checker.core.traces.news import ROUTINE_ACTIONS, News, Place, find_news, grouped
 from roamcheck.checker.core.traces.reasons import packed
-from roamcheck.checker.core.traces.trace import Fold, Trace, TraceStep, numbers_of
+from roamcheck.checker.core.traces.trace import (
+    UNFOLDING,
+    Fold,
+    Presenter,
+    Trace,
+    TraceStep,
+    note_lines,
+    numbers_of,
+)
 from roamcheck.checker.core.verdicts.failures import INDENT
 from roamcheck.checker.core.wording.changes import SlotChange, slot_differences
 from roamcheck.checker.core.wording.paths import diff_paths
@@ -87,6 +95,13 @@ def net_changes(run: Sequence[TraceStep], recurring: Sequence[Place]) -> Iterato
             yield f"{spec.name}: {', '.join(texts)}"
         if paths := dict.fromkeys(place.path for place in recurring if place.owner == spec.name):
             yield f"{spec.name}: changes again in {', '.join(paths)}"
+
+
+def folded_text(
+    presenter: Presenter, trace: Trace, folds: Sequence[Fold], start: Iterable[str]
+) -> str:
+    text = presenter.join(trace, [*folded_lines(trace, folds)])
+    return "\n".join([*note_lines(UNFOLDING), *start, text])
 
 
 def folded_lines(trace: Trace, folds: Sequence[Fold]) -> Iterator[list[str]]:

@@ -3,19 +3,91 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import Any
+from contextlib import AbstractContextManager
+from typing import Any, Protocol
 
 from roamcheck.checker.core.traces.elapsed import Microseconds
+from roamcheck.checker.core.traces.trace import Trace
+from roamcheck.checker.core.verdicts.failures import INDENT
 from roamcheck.checker.core.wording.readable import fold, node_attributes, readable
 from roamcheck.model.compiler import channels
 from roamcheck.model.compiler.budget import FaultBudget, NetworkBudget, RenewableBudget, key_label
-from roamcheck.model.compiler.channels import Ended, Opening, Timed
+from roamcheck.model.compiler.channels import Ended, Opening, Timed, payload
 from roamcheck.model.compiler.validation import BUDGETS
+from roamcheck.model.interface import Value
 from roamcheck.model.network import Network
 from roamcheck.nodes.interface import NodeState
 from roamcheck.nodes.snapshot import Snapshot
 
 from .fault_text import format_due
+
+
+class Wording(Protocol):
+    """The part of a `NodePresenter` that a state in full needs."""
+
+    @property
+    def network(self) -> Network | None: ...
+
+    def show(self, value: Any) -> str: ...
+
+    def format_message(self, message: Any) -> str: ...
+
+    def slot_lines(self, value: Value) -> list[str]: ...
+
+    def rerunning(self) -> AbstractContextManager[None]: ...
+
+
+def value_lines(presenter: Wording, value: Value) -> list[str]:
+    if isinstance(value, NodeState):
+        return node_state_lines(value)
+    if isinstance(value, NetworkBudget):
+        return budget_lines(presenter.network, value)
+    if type(value) is tuple:
+        return [format_queued(item, presenter.format_message) for item in value]
+    return [presenter.show(value)]
+
+
+def labelled_lines(
+    presenter: Wording, label: str, value: Value, connection_text: Callable[[int], str]
+) -> list[str]:
+    if label in ("(crashes)", "(disconnects)") and not isinstance(value, NodeState):
+        return [f"remaining: {budget_text(presenter.network, label.strip('()'), value)}"]
+    if isinstance(value, NodeState):
+        return presenter.slot_lines(value)
+    if (
+        type(value) is tuple
+        and value
+        and isinstance(payload(value[0]), Ended | channels.End | Opening)
+    ):
+        show = presenter.format_message
+        return [
+            f"{connection_text(item.number)}: {format_connection(item, show)}"
+            for item in map(payload, value)
+        ]
+    text = format_fault_slot(label, value, connection_text)
+    return presenter.slot_lines(value) if text is None else [text]
+
+
+def initial_lines(presenter: Wording, trace: Trace, has_choices: bool) -> list[str]:
+    count = len(trace.model.initial_states)
+    initial = trace.vectors[0]
+    names = [spec.name for spec in trace.model.layout.slots]
+    # A hand-written transition system has no nodes, so all its slots are shown.
+    values = trace.system.presenter.nodes(trace.model, initial) or dict(
+        zip(names, initial, strict=True)
+    )
+    lines = [f"   0  initial state {trace.initial_index + 1} of {count}"]
+    shown = (name for name in values if not trace.system.presenter.is_hidden(name))
+    lines += [f"{INDENT}{name} = {presenter.show(values[name])}" for name in shown]
+    for name, value in zip(names, initial, strict=True):
+        if isinstance(value, NodeState) and not value.up:
+            lines.append(f"{INDENT}{name} crashes in start")
+    if has_choices:
+        from .choices import initial_choices
+
+        with presenter.rerunning():
+            lines += [f"{INDENT}{choice}" for choice in initial_choices(trace)]
+    return lines
 
 
 def node_lines(node: Any) -> list[str]:

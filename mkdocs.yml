@@ -55,11 +55,13 @@ nav:
       - Hunts of the papers' protocols: docs/reference/protocol-hunts.md
       - Scopes: docs/reference/scopes.md
       - Comparing a variant: docs/reference/comparisons.md
+      - A table of several models: docs/reference/tables.md
       - A variant in each tool: docs/reference/variant-tools.md
       - Declaring a variant: docs/reference/variant.md
       - Scenario semantics: docs/semantics.md
       - The published bugs: docs/findings/protocols.md
       - The repair and its proof: docs/findings/repair.md
+      - Rival protocols: docs/findings/rivals.md
       - Radio: docs/findings/radio.md
       - The broker: docs/guides/brokers.md
   - Guides:

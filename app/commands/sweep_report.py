@@ -224,7 +224,7 @@ def write_page(
         render, model = render_matrix, None
         targets = targets_by_place({cell["place"] for cell in summary["table"]["cells"]}, models)
     elif len(models) > 1:
-        report.warn("warning: only the last --model has an effect on this sweep")
+        report.warn(f"warning: --model {models[0]} has no effect: only the last one applies here")
     with report.status() as set_status, report.redirect_model_output():
         write_text(path, render(folder, summary, Traces(texts, model, set_status, targets)))
 

@@ -6,12 +6,10 @@ or which moves make a hand-over. A subclass of `Network` says so by inheriting f
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from typing import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
-    from random import Random
-
     from .network import Network
 
 Call = tuple[str, ...]  # a function move: its name, and then its arguments
@@ -48,7 +46,8 @@ class Rubric:
         """Return the parameters of the model's function that a workload's graph replaces."""
         return ["graph"]
 
-    def workload(self, rng: Random) -> Workload | None:
+    def workload(self, pick: Callable[[Sequence[str]], str]) -> Workload | None:
+        """`pick` chooses at random, and alike for all models."""
         return None
 
 

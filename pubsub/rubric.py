@@ -3,10 +3,9 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import replace
 from functools import partial
-from random import Random
 
 from roamcheck.model.network import Network
 from roamcheck.model.rubric import Call, Criterion, Rubric, Workload
@@ -46,20 +45,20 @@ class ComparableNetwork(Network, Rubric):
     def graph_parameters(self) -> Collection[str]:
         return ["graph", "brokers"]
 
-    def workload(self, rng: Random) -> Workload | None:
+    def workload(self, pick: Callable[[Sequence[str]], str]) -> Workload | None:
         """Nothing is published, so every message is one of control."""
         world = self.initial_world()
         brokers = [name for name, _ in world.parents]
         functions = {move.func for move in self.may if isinstance(move, partial)}
         if len(brokers) < 2 or not functions & {env.announce, env.detach}:
             return None
-        places = {client.name: rng.choice(brokers) for client in world.clients}
+        places = {client.name: pick(brokers) for client in world.clients}
         preparation = [("attach", *place) for place in places.items()]
         leaving = ("announce", "depart") if env.announce in functions else ("detach",)
         operations: list[list[Call]] = []
         for _ in range(HAND_OVERS):
-            who = rng.choice([*places])
-            places[who] = rng.choice([name for name in brokers if name != places[who]])
+            who = pick([*places])
+            places[who] = pick([name for name in brokers if name != places[who]])
             operations.append([*((move, who) for move in leaving), ("attach", who, places[who])])
         steps = len(preparation) + sum(map(len, operations))
         return Workload(

@@ -1,4 +1,4 @@
-"""The page of a sweep of several models: their table, their costs, and the trace of each failure."""
+"""The page of a sweep of several models: their table and costs, and the trace of each failure."""
 
 from __future__ import annotations
 

@@ -41,7 +41,7 @@ def measure_costs(hunt: NetworkHunt) -> dict[str, Any] | None:
                 graph = hunt.draw(range(size, size + 1), rng)
                 with launcher.guarding():
                     network = hunt.network(graph)
-                if (workload := rubric_of(network).workload(rng)) is None:
+                if (workload := rubric_of(network).workload(rng.choice)) is None:
                     return None
                 cost |= {"operation": workload.operation, "nodes": workload.nodes}
                 means.append(mean_messages(launcher, workload, graph, rng))

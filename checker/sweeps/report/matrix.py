@@ -25,6 +25,7 @@ COLUMNS = (
     *("number", "network", "place", "params", "world", "seed", "shrunk_seed", "nodes", "error"),
     *("complete", "bounded", "runs", "verdicts", "traces", "unjudged", "rubric", "warnings"),
 )
+DENIALS = {"holds": "not", "sampled": "not seen"}  # as in "not seen lost"
 LEGEND = (
     "Checked: every execution within the column's sizes was explored. Sampled: random runs, which"
     " prove nothing about what they did not find. Not judged: nothing has put the property to the"
@@ -205,9 +206,9 @@ def remarks(cell: Row) -> Iterator[str]:
     """Yield what a cell clears, what it leaves open, and its method."""
     properties = cell["properties"].items()
     cleared = [
-        f"not {each['word']}" if each["word"] else f"passes {name}"
+        f"{DENIALS[each['status']]} {each['word']}" if each["word"] else f"passes {name}"
         for name, each in properties
-        if each["status"] in ("holds", "sampled")
+        if each["status"] in DENIALS
     ]
     if cleared:
         yield ", ".join(cleared)

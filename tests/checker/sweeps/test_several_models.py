@@ -5,7 +5,6 @@ import re
 from pathlib import Path
 
 import pytest
-from support.commands import roamcheck
 
 from roamcheck import pubsub
 from roamcheck.checker.hunts.networks.costs import measure_costs
@@ -13,6 +12,7 @@ from roamcheck.checker.hunts.networks.system import hunt_of
 from roamcheck.checker.sweeps import networks
 from roamcheck.checker.sweeps.report.matrix import Evidence
 from roamcheck.checker.sweeps.several import titles_of
+from support.commands import roamcheck
 
 RIVALS = Path(__file__).parents[3] / "examples" / "rivals"
 MODEL = """

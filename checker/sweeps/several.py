@@ -81,13 +81,15 @@ def rubric_column(system: NetworkSystem, cost: Row | None) -> str:
         for name in system.selected or kinds
         if kinds.get(name) not in (PropertyKind.REACHABILITY, None)
     }
-    endings = [name for name, kind in kinds.items() if kind is PropertyKind.TERMINATION]
+    # An execution that raises or never ends hides what would have followed.
+    needed = {PropertyKind.TERMINATION}
+    if rubric.criteria():  # its goals show that the model does its work at all
+        needed.add(PropertyKind.REACHABILITY)
     return json.dumps(
         {
             "criteria": {name: each._asdict() for name, each in criteria.items()},
             "untested": sorted(rubric.untested(None)),
-            # An execution that raises or never ends hides what would have followed.
-            "premises": [NO_EXCEPTION, *endings],
+            "premises": [NO_EXCEPTION, *(name for name, kind in kinds.items() if kind in needed)],
             "cost": cost,
         }
     )

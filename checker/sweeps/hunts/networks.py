@@ -123,6 +123,8 @@ def vacuous(hunter: GraphHunter, run: GraphRun) -> set[str]:
     rubric = rubric_of(hunter.system.network)
     moves = [] if isinstance(run, SearchedRun) else run.moves
     names = {*rubric.untested([(m.detail, *m.nodes) for m in moves if m.action == "call"])}
+    if run.is_out_of_steps or (not isinstance(run, SearchedRun) and run.is_restless):
+        names.update(rubric.criteria())
     for name, criterion in rubric.criteria().items():
         if name not in hunter.property_names or criterion.goal not in (None, *run.reached):
             names.add(name)

@@ -469,6 +469,18 @@ def test_a_trigger_that_is_answered_again_and_again_passes(latency):
         assert (run.failures, run.judged) == ((), {"is_one leads to is_zero"})
 
 
+def test_a_timeout_that_changes_only_a_duration_is_not_idle():
+    class Slowing(Echo):
+        def start(self):
+            self.set_timer("retry", 1)
+
+        def timeout(self, name):
+            self.set_timer("retry", 5)
+
+    run = confirmed_failure(network(Slowing, eventually_always=[never]))
+    assert {step.nodes[0] for step in run.steps if step.action == "timeout"} == {*LINE}
+
+
 def test_each_initial_state_is_drawn():
     net = network(Frozen, always=[is_new])
     net = replace(net, nodes=[{name: Frozen((), total) for name in LINE} for total in (0, 1)])

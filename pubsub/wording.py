@@ -67,6 +67,10 @@ def assumptions(network: Network, learned: Learned) -> Iterator[str]:
     if kinds and world.moves:
         moves = f"{plural(world.moves, 'move')} ({', '.join(kinds)})"
         yield f"at most {moves}, {world.overlap} at a time"
+        if world.overlap == 1 < world.moves:
+            yield "the network rests between moves (overlap=1)"
+    if world.events == 1:
+        yield "one event cannot test in_order"
     else:
         yield "no moves"
     if world.has_racing_joins:

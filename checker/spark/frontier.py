@@ -467,8 +467,8 @@ class DistributedSearch:
                 if predicate >= AFTER_EXPANSION:
                     steps = steps[:-1]
                 path = initial, steps
-                last = state_after(self.model, *path)
-                result[prop.name] = finite_counterexample(path, last, prop.predicates)
+                state = state_after(self.model, *path)
+                result[prop.name] = finite_counterexample(path, state, prop.predicates)
         return result
 
     def failure(self) -> StepFailed:

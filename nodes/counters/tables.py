@@ -97,7 +97,7 @@ def compare_tables(first: Any, second: Any, seen: set[tuple[int, int]]) -> None:
             pairs = [(first.get(key), second.get(key)) for key in members(first) or ()]
     elif is_a(first, SEQUENCES) and is_a(second, SEQUENCES):
         pairs = [*zip(members(first) or (), members(second) or (), strict=False)]
-    elif kind is type(second) and kind.__eq__ is not object.__eq__:
+    elif kind is type(second) and kind.__eq__ is not object.__eq__:  # type: ignore[comparison-overlap]
         others = attributes(second)
         pairs = [(part, others.get(name)) for name, part in attributes(first).items()]
     for pair in pairs:

@@ -31,7 +31,6 @@ from roamcheck.model.compiler.layout import state_runtime
 from roamcheck.model.interface import Disabled, Model, Slot, State, Step, fire
 from roamcheck.model.network import ALL, Network, network_runtime
 from roamcheck.nodes.errors import RebuildModel
-from roamcheck.nodes.runtime import PLAIN_RUNTIME
 from roamcheck.nodes.values.identity import identity, is_same
 
 from .deadline import Deadline, OutOfTime
@@ -348,7 +347,7 @@ class CycleSearch:
         """Name the lines to mark, if only numbers grow and a check could renumber them."""
         network = self.network
         has_overlap = network.concurrent_moves != ALL
-        if network_runtime(network) is not PLAIN_RUNTIME or not (has_overlap or network.may):
+        if network_runtime(network).why_not_handlers_alone() or not (has_overlap or network.may):
             return found
         rising = dict.fromkeys(self.parts.rising_numbers(states[len(states) // 2], states[-1]))
         if not any(found.part.startswith(f"attribute {name} ") for _, name in rising):

@@ -307,9 +307,9 @@ class StepConstraintTables:
                     applies_here = codes == CONSTRAINT_PRUNES  # the code of a test that is true
                     # Prune where the constraint applies and fails, and pass on either test's
                     # exception.
-                    codes = (codes & CONSTRAINT_RAISES) | fails(left, applies_here)
-                    decided = np.flatnonzero(codes)
-                    outcome[indices[decided]] = codes[decided]
+                    failed = (codes & CONSTRAINT_RAISES) | fails(left, applies_here)
+                    decided = np.flatnonzero(failed)
+                    outcome[indices[decided]] = failed[decided]
                     passes[decided] = False
                     if 2 * np.count_nonzero(passes) < len(passes):  # then a copy pays
                         left, indices, passes = left[passes], indices[passes], passes[passes]

@@ -109,7 +109,7 @@ class RenumberingSearch(NormalSearch):
         if choices.any():
             copies = np.ones(len(indices), np.int64)
             copies[edges] = counts
-            indices = self.repeat_candidates(len(batch), origin, indices, copies)
+            indices = self.repeat_candidates(len(batch), origin, indices, copies).astype(np.int64)
             has_effect = np.repeat(has_effect, copies)
         self.candidates.has_effect = has_effect
         replaced = np.repeat(indices[edges], counts) + choices

@@ -149,7 +149,7 @@ def plot_costs(plot: CostPlot) -> Figure:
 
     figure = Figure(figsize=(5, 3))
     axes = figure.add_subplot(yscale="log", xlabel=plot.unit, ylabel=plot.title)
-    axes.set_title(plot_text("\n".join(plot.columns)))
+    axes.set_title("\n".join(map(plot_text, plot.columns)))
     for (model, curve), marker in zip(plot.curves.items(), cycle("os^Dx+")):
         label = plot_text(model)
         axes.plot([*curve], [*curve.values()], marker=marker, fillstyle="none", label=label)

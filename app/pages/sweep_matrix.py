@@ -10,7 +10,7 @@ from roamcheck.checker.core.support.text import plural
 from roamcheck.checker.sweeps.report import hunt_overview, matrix
 from roamcheck.checker.sweeps.report.overview import Row
 
-from .hunt_page import BOTTOM, HEIGHT, LEFT, MAX_COUNT_TICKS, RIGHT, TOP, WIDTH, grid, round_ticks
+from .hunt_page import BOTTOM, HEIGHT, LEFT, RIGHT, TOP, WIDTH, grid
 from .probability_plot import coordinates
 from .sweep_causes import MAX_DRAWN_CAUSES, Traces, replay_hint
 from .sweep_page import combinations, document, errors, note, text_table
@@ -64,6 +64,8 @@ def cell_item(cell: Row | None, anchors: dict[tuple[int, str], int]) -> str:
         statuses = {each["status"] for each in cell["properties"].values()}
         style = "holds" if statuses == {"holds"} else "undecided"
     remarks = "".join(f"<small>{escape(text)}</small>" for text in matrix.remarks(cell))
+    # A line that began with "lost" would say the opposite.
+    remarks = remarks.replace("not seen ", "not seen&nbsp;").replace("not ", "not&nbsp;")
     return f'<td class="{style}">{", ".join(words)}{remarks}</td>'
 
 
@@ -84,12 +86,11 @@ def cost_plot(plot: matrix.CostPlot, models: list[str]) -> str:
     """The messages are on a log scale, or one protocol that floods would flatten all others."""
     points = [point for curve in plot.curves.values() for point in curve.items()]
     measured = sorted({size for size, _ in points})
-    widest = round_ticks(max(measured[-1], MAX_COUNT_TICKS))[-1]
     powers = [log2(mean) for _, mean in points if mean] or [0.0]
     low, high = ceil(min(powers)) - 1, floor(max(powers)) + 1
 
     def x(size: int) -> float:
-        return LEFT + (RIGHT - LEFT) * size / widest
+        return LEFT + (RIGHT - LEFT) * size / measured[-1]
 
     def y(mean: float) -> float:
         return BOTTOM - (BOTTOM - TOP) * (log2(mean) - low) / (high - low)

@@ -13,8 +13,8 @@ CASES = {
     "announced": {"kinds": "announced-move", "moves": 1},
     "silent": {"kinds": "client-move", "moves": 1},
     "overlapping": {"kinds": "announced-move", "moves": 2, "overlap": 2, "events": 1},
-    "migration": {"kinds": "migrate", "moves": 1, "events": 1},
-    "partition": {"kinds": "link-down", "moves": 1, "events": 1},
+    "migration": {"kinds": "migrate", "moves": 1},
+    "partition": {"kinds": "link-down", "moves": 1},
 }
 
 

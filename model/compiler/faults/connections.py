@@ -223,7 +223,9 @@ class ConnectionExecution(StepExecution):
 
     def crash(self, name: str) -> Iterator[StepExecution]:
         """End all of a node's connections, then stop it. Its peers notice that later."""
-        peers = [other for other in self.layout.nodes if ("live", name, other) in self.layout.slot]
+        # A hunt leaves out the empty slots, and a real node has slots that its layout lacks.
+        slots = (("live", name, other) for other in self.layout.nodes)
+        peers = [slot[-1] for slot in slots if slot in self.values or slot in self.layout.slot]
         closing = [(other, number) for other in peers for number in self.numbers(name, other)]
         for branch in self.leave(name, closing, is_graceful=False):
             branch.values |= {("opening", other, name): () for other in peers}

@@ -149,6 +149,7 @@ def test_an_exception_is_found(kind, error):
 
 
 @pytest.mark.parametrize("kind", [Greeter, Beacon])
+@pytest.mark.integration
 def test_correct_programs_are_judged_whether_or_not_they_end(kind):
     keywords = {
         "eventually_always": [has_heard],

@@ -103,6 +103,7 @@ def later_receipts(trace):
         pytest.param(lambda n: max(n, 8), [9], id="count to infinity"),
     ],
 )
+@pytest.mark.integration
 def test_only_counting_is_folded(keep, shown):
     assert later_receipts(run(network(keep))) == shown
 
@@ -126,6 +127,7 @@ def test_a_fold_says_what_has_counted_and_what_has_recurred():
     assert "b: changes again in value" in text
 
 
+@pytest.mark.integration
 def test_the_page_has_the_same_folds_and_every_step_can_be_shown():
     trace = run(network())
     titles = [fold.text.partition(" · ")[0] for fold in view_of(trace).folds]

@@ -193,6 +193,7 @@ def test_moving_forever_is_no_counterexample(engine):
     assert not check(replace(network, concurrent_moves=ALL, constraint=one_at_once)).ok
 
 
+@pytest.mark.integration
 def test_sampling_and_probability_let_the_moves_stop_too():
     network = asking(eventually_always=[is_served])
     assert "violated" not in statuses(search(network, examples=30, seed=0))

@@ -84,6 +84,9 @@ def no_loop(net):
     return not packets
 
 
-def babel(graph):
+PAIR = {"n00": ["n01"], "n01": ["n00"]}
+
+
+def babel(graph=PAIR):
     nodes = {name: Router(sorted(graph)) for name in graph}
     return Network(nodes, graph, may=[LinkUp, LinkDown], transport="link", always=[no_loop])

@@ -15,7 +15,7 @@ MODELS = sorted(
     str(path.relative_to(ROOT))
     for pattern in ("examples/*.*", "examples/classes/*.py", "benchmarks/models/*.py")
     for path in ROOT.glob(pattern)
-    if not path.name.startswith(("test_", "__"))
+    if not path.name.startswith(("test_", "__", "routing_with"))  # that only wraps an example
 )
 SERVICES = ("benchmarks/models/job_queue.py", "benchmarks/models/outbox.py")  # states are slow
 GENERATORS = {

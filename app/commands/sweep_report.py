@@ -221,7 +221,8 @@ def write_page(
     render = render_hunt if is_hunt else render_scopes if "scopes" in summary else render_sweep
     targets = {}
     if "table" in summary:
-        render, model = render_matrix, None
+        render = render_matrix
+        model = None
         targets = targets_by_place({cell["place"] for cell in summary["table"]["cells"]}, models)
     elif len(models) > 1:
         report.warn(f"warning: --model {models[0]} has no effect: only the last one applies here")

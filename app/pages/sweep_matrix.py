@@ -72,7 +72,8 @@ def cell_item(cell: Row | None, anchors: dict[tuple[int, str], int]) -> str:
 def trace_items(table: Row, traces: Traces) -> Iterator[str]:
     """A link's target is inside the fold, which makes a browser open it."""
     for anchor, row in enumerate(table["traces"]):
-        sentence, body = row["conjunct"], replay_hint(row)
+        sentence = row["conjunct"]
+        body = replay_hint(row)
         if traces.drawn < MAX_DRAWN_CAUSES:
             sentence, body = traces.draw(row)
         yield (

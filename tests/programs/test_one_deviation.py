@@ -12,6 +12,7 @@ import pytest
 from roamcheck import Network, Program, check
 from roamcheck.programs.live.planned.lookout import Lookout
 from support import one_deviation
+from support.endless_services import draw_endless_service
 from support.small_services import KINDS, STORE, await_future, draw_service, race, retry
 
 SEEN = set()
@@ -55,7 +56,9 @@ def reached(service, level):
         transport="tcp",
         crashes={STORE: 1} if service.fault == "crash" else 0,
         disconnects=int(service.fault == "cut"),
-        when_quiescent=[record],
+        # An endless service need not become calm. It logs one entry, which is thus its outcome.
+        always=[record] if service.horizon else [],
+        when_quiescent=[] if service.horizon else [record],
         harmless=[f"{__name__}.SEEN"],
     )
     SEEN.clear()
@@ -109,6 +112,13 @@ def test_a_crash_ends_a_read_in_both_ways_and_outlasts_any_number_of_retries():
 @pytest.mark.parametrize("seed", range(15))
 def test_level_1_reaches_every_outcome_of_the_oracle(seed):
     compare(draw_service(seed))
+
+
+@pytest.mark.integration
+@pytest.mark.sample(4)
+@pytest.mark.parametrize("seed", range(100))
+def test_level_1_reaches_every_outcome_near_the_limit_of_an_endless_loop(seed):
+    compare(draw_endless_service(seed))
 
 
 @pytest.mark.integration

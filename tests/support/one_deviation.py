@@ -5,6 +5,7 @@ ordinary `SelectorEventLoop`, with asyncio's own transports and timers. Only the
 and the sockets are imitated. Times are in microseconds.
 
 A run asks `choose` wherever it could go on in several ways, and `outcomes` tries all the answers.
+A service that never stops gets every deviation in every round, up to its horizon.
 """
 
 import asyncio
@@ -243,6 +244,8 @@ class World:
             if packet.to is not blocked:
                 return packet
         alarms = [Alarm(node, each.due) for node, each in self.processes.items() if each.due]
+        if self.service.horizon:
+            alarms = [alarm for alarm in alarms if alarm.due <= self.service.horizon * SECOND]
         return min(alarms, key=lambda alarm: alarm.due, default=None)
 
     def arrive(self, event):

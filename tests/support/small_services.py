@@ -18,11 +18,12 @@ PORT = 7000
 class Service(NamedTuple):
     programs: dict  # by node, a coroutine function that takes the log
     fault: str | None  # "crash" of the store, or "cut" of a connection
+    horizon: float | None = None  # if it never stops: a time after which its logs stay as they are
 
     @property
     def overlapping(self):
         """The nodes whose busy loop an input may reach. More would only make the test slow."""
-        return () if self.fault else ("client",)
+        return () if self.fault or self.horizon else ("client",)
 
 
 async def store(log, work, ready_after):

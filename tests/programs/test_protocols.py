@@ -4,6 +4,7 @@ import asyncio
 import json
 import re
 import sys
+import zlib
 from random import Random
 from types import SimpleNamespace
 
@@ -220,6 +221,79 @@ def test_bytes_follow_the_last_valid_unit():
 def test_frames_of_an_unknown_extension_stay_bytes():
     switch = Reply(SWITCH % b"Sec-WebSocket-Extensions: x-own\r\n")
     assert texts(UPGRADE, switch, Reply(b"\x81\2hi"))[-1] == r"b'\x81\x02hi'"
+
+
+@pytest.mark.parametrize("control", [b"\x89\1!", b"\x8a\1!"])
+def test_a_control_frame_leaves_the_compressed_message_around_it_intact(control):
+    deflate = zlib.compressobj(wbits=-15)
+    first, last, again = (
+        deflate.compress(text) + deflate.flush(zlib.Z_SYNC_FLUSH)
+        for text in (b"hello", b"world", b"helloworld")
+    )
+    switch = SWITCH % b"Sec-WebSocket-Extensions: permessage-deflate\r\n"
+    frames = packet(0x41, first), control, packet(0x80, last[:-4]), packet(0xC1, again[:-4])
+    shown = texts(UPGRADE, Reply(switch), *map(Reply, frames))[2:]
+    assert [text.split()[-1] for text in shown] == ["'hello'", "'!'", "'world'", "'helloworld'"]
+
+
+def test_a_stray_fragment_stays_bytes():
+    assert texts(UPGRADE, Reply(SWITCH % b""), Reply(b"\x80\2hi"))[-1] == r"b'\x80\x02hi'"
+
+
+CONNECTS = {
+    3: packet(0x10, b"\0\6MQIsdp\3\2\0\0\0\1c"),
+    4: packet(0x10, b"\0\4MQTT\4\2\0\0\0\1c"),
+    5: packet(0x10, b"\0\4MQTT\5\2\0\0\0\0\1c"),
+}
+# The protocol's level, the sender, a valid packet and its invalid twin, both without their lengths.
+MQTT_FAULTS = {
+    "qos 3": (4, bytes, b"\x34\0\1t\0\1", b"\x36\0\1t\0\1"),
+    "dup at qos 0": (4, bytes, b"\x31\0\1t", b"\x38\0\1t"),
+    "reserved flags": (4, bytes, b"\xc0", b"\xc1"),
+    "fixed flags": (4, bytes, b"\x62\0\1", b"\x6a\0\1"),
+    "flags of 3.1": (3, bytes, b"\x6a\0\1", b"\x60\0\1"),
+    "id 0": (4, bytes, b"\x40\0\1", b"\x40\0\0"),
+    "wrong sender": (4, Reply, b"\xd0", b"\xc0"),
+    "auth before 5": (4, bytes, b"\xe0", b"\xf0"),
+    "reason before 5": (4, bytes, b"\xe0", b"\xe0\0"),
+    "wildcard in a topic": (4, bytes, b"\x30\0\1/", b"\x30\0\1#"),
+    "not utf-8": (4, bytes, b"\x30\0\2\xc3\xa9", b"\x30\0\1\xc3"),
+    "null": (4, bytes, b"\x30\0\1t\0", b"\x30\0\2t\0"),
+    "no topic": (5, bytes, b"\x30\0\0\3\x23\0\1", b"\x30\0\0\0"),
+    "no filter": (4, bytes, b"\xa2\0\1\0\1#", b"\xa2\0\1"),
+    "misplaced wildcard": (4, bytes, b"\xa2\0\1\0\3+/#", b"\xa2\0\1\0\3#/+"),
+    "shared filter": (5, bytes, b"\xa2\0\1\0\0\x0a$share/g/#", b"\xa2\0\1\0\0\x09$share/g/"),
+    "options": (5, bytes, b"\x82\0\1\0\0\1t\x2e", b"\x82\0\1\0\0\1t\x30"),
+    "no code": (4, Reply, b"\xb0\0\1", b"\x90\0\1"),
+    "return code": (4, Reply, b"\x20\0\5", b"\x20\0\6"),
+    "reason code": (5, Reply, b"\x70\0\1\x92", b"\x40\0\1\x92"),
+    "refused with a session": (4, Reply, b"\x20\1\0", b"\x20\1\1"),
+    "misplaced property": (5, Reply, b"\x20\0\0\2\x24\1", b"\x20\0\0\2\1\1"),
+    "repeated property": (5, Reply, b"\x30\0\1t\4\x0b\1\x0b\2", b"\x30\0\1t\4\1\1\1\1"),
+    "property of 0": (5, Reply, b"\x20\0\0\3\x22\0\0", b"\x20\0\0\3\x21\0\0"),
+    "padded length": (5, Reply, b"\x20\0\0\0", b"\x20\0\0\x80\0"),
+    "payload format": (5, bytes, b"\x30\0\1t\2\1\0\xff", b"\x30\0\1t\2\1\1\xff"),
+    "no method": (5, bytes, b"\xf0\x18\x08\x15\0\1m\x16\0\1\xff", b"\xf0\x18\0"),
+}
+
+
+@pytest.mark.parametrize("fault", MQTT_FAULTS)
+def test_invalid_mqtt_stays_bytes(fault):
+    level, sender, *twins = MQTT_FAULTS[fault]
+    valid, invalid = (packet(data[0], data[1:]) for data in twins)
+    shown = texts(CONNECTS[level], sender(valid), sender(invalid))
+    assert shown[1].split()[0].isupper()
+    assert shown[2] == repr(invalid)
+
+
+@pytest.mark.parametrize(
+    "rest",
+    [b"\3\0\0\0\0", b"\x0a\0\0\0\0", b"\x1e\0\0\0\0\0\1w\0\0", b"\x42\0\0\0\0\0\0", b"\0\0\0\0\0"],
+    ids=["reserved", "qos of no will", "will qos 3", "password of no user", "session of no id"],
+)
+def test_an_invalid_connect_is_not_mqtt(rest):
+    writes = packet(0x10, b"\0\4MQTT\4" + rest), Reply(packet(0x20, b"\0\0"))
+    assert all(text.startswith("b'") for text in texts(*writes))
 
 
 def test_a_missing_parser_leaves_bytes(monkeypatch):

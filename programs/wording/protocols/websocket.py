@@ -10,16 +10,25 @@ from .units import Stream, Unit, literal
 def frames(stream: Stream, start: int, extensions: bytes, is_from_client: bool) -> Iterator[Unit]:
     """Yield the frames after the handshake. `extensions` are those that both ends use."""
     from wsproto.extensions import PerMessageDeflate
-    from wsproto.frame_protocol import FrameDecoder, Opcode
+    from wsproto.frame_protocol import FrameDecoder, MessageDecoder, Opcode
 
     deflate = PerMessageDeflate()
     if extensions.startswith(deflate.name.encode()):
         deflate.finalize(extensions.decode())
     elif extensions:  # it may have changed the payloads in any way
         return
-    decoder = FrameDecoder(client=not is_from_client, extensions=[deflate] if extensions else [])
+    decoder = FrameDecoder(client=not is_from_client)
     decoder.receive_bytes(stream.data[start:])
-    while (frame := decoder.process_buffer()) and frame.frame_finished:
+    messages = MessageDecoder()
+    while left := len(decoder.buffer):
+        # wsproto's extension would take a control frame for the end of the message around it.
+        is_control = stream.data[-left] & 0x08
+        decoder.extensions = [deflate] if extensions and not is_control else []
+        frame = decoder.process_buffer()
+        if frame is None or not frame.frame_finished:
+            return
+        if not is_control:
+            messages.process_frame(frame)  # raises at a stray fragment, or text that is not UTF-8
         assert isinstance(frame.payload, bytes | bytearray)
         payload = bytes(frame.payload)
         subject = "" if frame.message_finished else "(to be continued)"

@@ -42,6 +42,7 @@ from roamcheck.nodes.handlers import (
     never_called,
 )
 from roamcheck.nodes.outcomes import CONNECTION_EVENTS
+from roamcheck.nodes.runtime import runtime_of
 from roamcheck.nodes.values.identity import attributes
 
 from .reachability import Scan
@@ -131,6 +132,8 @@ def misspelled_handlers(kind: type) -> Iterator[str]:
 
 def similar_names(kind: type, mentions: Mentions) -> Iterator[Finding]:
     """Report each method, also inherited, that may be a handler under the wrong name."""
+    if runtime_of(kind).entry_points:  # a program's author writes no handlers
+        return
     owners = {name: base for base in own_bases(kind) for name in vars(base)}
     for name, owner in owners.items():
         is_reserved = name in METHODS or (issubclass(kind, Node) and name in vars(Node))

@@ -10,12 +10,13 @@ cannot invent one: whatever it suspects is evaluated properly, by the executor's
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from functools import partial
 from typing import Any
 
 from roamcheck.checker.core.live.observer import Group, Instance, Observer
 from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
+from roamcheck.model.classes.calls import place_of
 from roamcheck.model.interface import Property
 from roamcheck.nodes.overriding import override
 from roamcheck.nodes.snapshot import is_snapshot
@@ -120,13 +121,21 @@ class ProgramObserver(Observer):
         suspects: list[str] = with_observed_clocks(seen.run, call)
         return [each.name for each in plain] if seen.refusal else suspects
 
+    def dead_tasks(self, state: Any) -> Iterator[str]:
+        """Describe each program's first unretrieved error. Crashed and frozen nodes have none."""
+        for name in self.executor.names:
+            own = state[self.executor.layout.slot[name]]
+            if own.up and is_snapshot(own.node):
+                error = own.node.restore()._unretrieved_error()
+                if error is not None:
+                    yield f"a task of {name} raised {place_of(error)}"
+
     @override
     def suspects_at_rest(self, state: Any) -> list[str]:
         """Return what fails if the run rests here, such as a task whose error nobody retrieved.
 
         The base class evaluates `when_quiescent`. A task's error counts only now, since another
-        task might still have awaited it. Crashed nodes and frozen ones have no tasks.
+        task might still have awaited it.
         """
-        nodes = (state[slot].node for slot in self.slots if state[slot].up)
-        has_error = any(is_snapshot(n) and n.restore()._unretrieved_error() for n in nodes)
+        has_error = any(self.dead_tasks(state))
         return super().suspects_at_rest(state) + [NO_EXCEPTION] * (has_error and self.seeks_errors)

@@ -14,8 +14,11 @@ from itertools import combinations
 from typing import Any, NamedTuple
 
 from roamcheck.checker.core.live.networks import TIMEOUTS
+from roamcheck.checker.core.traces.elapsed import is_tick
 from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION, summarize
 from roamcheck.checker.explorer.sampling.known_steps import Taken
+from roamcheck.model.compiler.durations import MICROSECONDS
+from roamcheck.model.compiler.faults.common_clock import longest_wait, next_wait, time_passed
 from roamcheck.model.interface import State
 from roamcheck.nodes.errors import HandlerError
 
@@ -118,6 +121,17 @@ class LiveRun:
     @property
     def state(self) -> State:
         return self.taken[-1][1] if self.taken else self.start
+
+    def seconds_since(self, length: int) -> float:
+        """Return the time that the common clock has advanced after the first `length` steps."""
+        steps = self.observer.executor.model.steps
+        states = [self.start, *(state for _, state in self.taken)]
+        waits = (
+            time_passed(next_wait(states[number]), longest_wait(steps[index]))
+            for number, (index, _) in enumerate(self.taken[length:], length)
+            if is_tick(steps[index])
+        )
+        return sum(waits) / MICROSECONDS
 
     def node(self, name: str) -> Any:
         """Return the `NodeState` that a node has now."""

@@ -14,11 +14,12 @@ import asyncio
 import sys
 import threading
 from collections import Counter
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager
 from math import inf
 from typing import Any, NamedTuple
 
+from roamcheck.model.classes.calls import place_of
 from roamcheck.programs.segments import GroupDatagram, Segment
 
 from .discarded import COPIES
@@ -29,6 +30,8 @@ from .time.timeline import SECOND
 from .time.timers import Timer as Pending
 from .waits import Wait, Waits
 
+SLEEP = asyncio.sleep.__code__
+NEW_TASK = "a new task"  # one that ends in its first step gets no name
 MAX_BYTES = 48  # characters of one payload
 TAIL = 12  # of those, from its end
 SEGMENT_TEXTS = {
@@ -48,6 +51,12 @@ class Timer(NamedTuple):
     seconds: float
     place: Place | None  # that set it; None if only asyncio's code was running
     wakes: str | None = None  # the task that was waiting for it when it fired
+    is_sleep: bool = False  # unlike a timeout, it is meant to fire
+
+
+def timer_name(timer: Timer) -> str:
+    place = f" from {timer.place.line}" if timer.place else ""
+    return f"{timer.seconds:g} s timer{place}"
 
 
 class Scene(NamedTuple):
@@ -67,6 +76,8 @@ class Scene(NamedTuple):
     files: tuple[tuple[str, bytes | None], ...] = ()  # the changed ones; None if deleted
     next_timer: Timer | None = None  # the one that is due first
     ports: frozenset[int] = frozenset()  # on which it listens
+    started: tuple[Timer, ...] = ()  # the timers that were set in the step
+    fates: tuple[tuple[str, str], ...] = ()  # each task that was cancelled or raised in the step
 
 
 class Current(threading.local):
@@ -82,8 +93,12 @@ def note_timer(handle: asyncio.TimerHandle) -> None:
         clock = witness.program._loop.clock
         # Only a timer that waits can fire in a later step.
         if clock.timers.pending and (timer := clock.timers.pending[-1]).handle is handle:
-            place = place_in(running_frames(sys._getframe()))
-            witness.timers.append((timer, Timer(timer.duration / SECOND, place)))
+            frames = running_frames(sys._getframe())
+            place = place_in(frames)
+            is_sleep = any(frame.f_code is SLEEP for frame in frames)
+            text = Timer(timer.duration / SECOND, place, is_sleep=is_sleep)
+            witness.started.append(text)
+            witness.timers.append((timer, text))
 
 
 class Witness:
@@ -97,6 +112,8 @@ class Witness:
         self.namesakes: Counter[str] = Counter()  # how many tasks have run each function
         self.fired: tuple[Timer, ...] = ()  # in the last call
         self.seconds = 0.0  # by which that call advanced the clock
+        self.started: list[Timer] = []  # in that call
+        self.raised: dict[str, str] = {}  # by task, how it failed in that call
 
     def now(self) -> int:
         return int(self.program._loop.clock.time.now)
@@ -111,6 +128,9 @@ class Witness:
             self.timers.clear()
             self.namesakes.clear()
         began = None if is_new else self.now()
+        self.started = []
+        running = [task for task in self.tasks if not task.done()]
+        failed = [] if is_new else [*self.program._loop.failed]
         # Find each timer's task now: once it has fired, that task no longer waits for it.
         pending = [
             (timer, text._replace(wakes=self.task_woken_by(timer.handle)))
@@ -130,6 +150,12 @@ class Witness:
                 ended = (pair for pair in pending if id(pair[0]) not in waiting)
                 self.fired = tuple(text for timer, text in ended if timer.deadline <= now)
                 self.timers = [pair for pair in self.timers if id(pair[0]) in waiting]
+                running += (task for task in self.program._loop.failed if task not in failed)
+            self.raised = {
+                self.names.get(id(task), NEW_TASK): f"raises {place_of(task._exception)}"
+                for task in running
+                if task._exception is not None
+            }
             self.name_tasks()
 
     def unfinished_tasks(self) -> list[asyncio.Task[Any]]:
@@ -167,7 +193,7 @@ class Witness:
                 self.names[id(task)] = name if count == 1 else f"{name}#{count}"
                 self.tasks.append(task)
 
-    def scene(self) -> Scene:
+    def scene(self, cancelled: Iterable[tuple[str, str]] = ()) -> Scene:
         """Return what a trace shows of the program after the call that was last watched."""
         waits = map(Waits(self.program, self.names).of, self.unfinished_tasks())
         timers = (pair for pair in self.timers if not pair[0].handle.cancelled())
@@ -186,6 +212,8 @@ class Witness:
             files=tuple(disk.written()) if (disk := self.program._loop.disk) else (),
             next_timer=None if first is None else first[1],
             ports=frozenset(sock.port for sock in sockets if sock.state == "listening"),
+            started=tuple(self.started),
+            fates=tuple((dict(cancelled) | self.raised).items()),
         )
 
 

@@ -70,7 +70,7 @@ def note_report(program: Any, given: object, reporter: FrameType) -> None:
         reporter = reporter.f_back
     catcher = reporter if error is given else error.__traceback__.tb_frame
     if origin_of(catcher.f_globals) is Origin.LIBRARY:
-        crashes = [*leaves(error)]
+        crashes = [] if is_librarys_own(error) else [*leaves(error)]
     elif is_users(catcher) and "Exception" in catcher.f_code.co_names:  # it catches them all
         crashes = [each for each in leaves(error) if isinstance(each, MISTAKES)]
     else:
@@ -110,6 +110,19 @@ def leaves(error: BaseException) -> Iterator[Exception]:
             yield from leaves(member)
     elif isinstance(error, Exception):
         yield error
+
+
+def is_librarys_own(error: BaseException) -> bool:
+    """Return whether one function of a library has both raised and caught this, and its cause.
+
+    That is how aiomqtt notices a late SUBACK. But a handler with the wrong parameters or result
+    also raises in the function that calls it, and a group holds the errors of other tasks.
+    """
+    if isinstance(error, TypeError | AttributeError | BaseExceptionGroup):
+        return False
+    chain = [each for each in (error, error.__cause__, error.__context__) if each is not None]
+    frames = {frame for each in chain for frame, _ in traceback.walk_tb(each.__traceback__)}
+    return len(frames) == 1 and origin_of(frames.pop().f_globals) is Origin.LIBRARY
 
 
 def is_expected(error: Exception, expected: Any) -> bool:

@@ -24,13 +24,18 @@ from roamcheck.checker.core.wording.line_watch import LineWatch, address, is_con
 from roamcheck.nodes.analysis.origins import Origin, origin_of
 from roamcheck.nodes.inspection import is_a
 from roamcheck.nodes.overriding import override
+from roamcheck.programs.runtime.describe import Witness
+from roamcheck.programs.runtime.ending import cancel_tasks
 from roamcheck.programs.runtime.lasting import lasting
 from roamcheck.programs.runtime.sockets.kernel import Kernel
+
+from .cancellations import Agent, Cancellations
 
 SCHEDULE = asyncio.Handle.__init__.__code__
 RUN = asyncio.Handle._run.__code__
 EMIT = Kernel.emit.__code__
 POST = Kernel._post_to_node.__code__
+SHUTDOWN = cancel_tasks.__code__
 LASTING = lasting.__code__
 # These end an `await` or a loop, and are no errors.
 SIGNALS = (StopIteration, StopAsyncIteration)
@@ -53,6 +58,7 @@ class Causes:
 
     changes: list[tuple[str, SourceLine]] = field(default_factory=list)
     effects: list[Effect] = field(default_factory=list)
+    lines: set[SourceLine] = field(default_factory=set)  # of the user's, that have run
     last_error: Cause | None = None  # that has passed through the user's code
 
     def of_send(self, receiver: str, data: bytes) -> list[SourceLine]:
@@ -72,9 +78,10 @@ class Causes:
 
 
 class ProgramWatch(LineWatch):
-    def __init__(self, program: Any) -> None:
-        super().__init__(program)
-        self.program = program
+    def __init__(self, witness: Witness) -> None:
+        super().__init__(witness.program)
+        self.program = witness.program
+        self.cancellations = Cancellations(witness)
         self.causes = Causes(self.changes)
         self.cause: SourceLine | None = None  # of the running callback
         self.inherited: dict[int, SourceLine | None] = {}  # by the address of a callback's handle
@@ -88,9 +95,13 @@ class ProgramWatch(LineWatch):
         code = frame.f_code
         if code is SCHEDULE:
             self.inherited[address(frame.f_locals["self"])] = self.cause
+            self.cancellations.note_schedule(frame.f_locals["self"], frame)
         elif code is RUN:
             self.cause = self.inherited.get(address(frame.f_locals["self"]))
             self.has_run_callback = True
+            self.cancellations.note_run(frame.f_locals["self"])
+        elif code is SHUTDOWN:
+            self.cancellations.switch(Agent("the end of its process"))
         elif code is EMIT:
             self.note_send(frame.f_locals["connection"][0], frame.f_locals["segment"].data)
         elif code is POST:
@@ -119,6 +130,8 @@ class ProgramWatch(LineWatch):
             self.of_job.clear()
         if event == "exception":
             self.note_error(argument[1], frame)
+        self.cancellations.follow(frame, event, argument)
+        self.causes.lines.add(line_of(frame))
         tracer = super().follow(frame, event, argument)
         self.cause = self.running or line_of(frame)
         return tracer

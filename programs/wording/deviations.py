@@ -19,8 +19,10 @@ from roamcheck.checker.core.verdicts.deviation import (
     DeviationText,
     Postponed,
 )
+from roamcheck.programs.runtime.describe import timer_name
 from roamcheck.programs.timing import JOB, RESUMING
 
+from .decisive_timers import INSTANT, decisive_timers
 from .folding import served_request
 from .pending import job_name, message_name, pending_before, request_name
 from .steps import (
@@ -29,7 +31,6 @@ from .steps import (
     is_loop_timeout,
     job_run_by,
     paused_programs,
-    timer_name,
 )
 
 
@@ -52,7 +53,7 @@ def deviation_texts(trace: Trace) -> Iterator[DeviationText]:
 def delay(
     trace: Trace, deviation: Deviation, postponed: Postponed, steps: Sequence[TraceStep]
 ) -> DeviationText:
-    """Say "X is delayed by 1 s, so Y first". Y is the last timer that it outlasts, if any."""
+    """Say "X is delayed by 1 s, so Y first". Y is the timer that matters, or a rival input."""
     first = trace.steps[deviation.step - 1]
     arrival = next((step for step in steps if step.number == postponed.step), None)
     subject = postponed_name(first, postponed) if arrival is None else input_name(arrival)
@@ -60,21 +61,34 @@ def delay(
     if deviation.seconds:
         sentence += f" by {format_seconds(deviation.seconds)}"
     numbers = [] if arrival is None else [arrival.number]
-    meanwhile = [step for step in steps if arrival is None or step.number < arrival.number]
+    arguments = dict(postponed.arguments)
+    is_long = deviation.seconds > 0
+    end = (first.time or 0) - first.seconds + deviation.seconds
+    if arrival is None:  # its connection has closed, perhaps long before the trace ends
+        meanwhile = [step for step in steps if (step.time or 0) < end + INSTANT]
+    else:
+        meanwhile = [step for step in steps if step.number < arrival.number]
     paused = paused_programs(trace.model, meanwhile[-1].after) if meanwhile else ()
     if arrival is not None and receiver_of(arrival) in paused:
         work = meanwhile[-1]
         sentence += f", and arrives while {receiver_of(work)} is still busy with {input_name(work)}"
         numbers.insert(0, work.number)
-    elif meanwhile:
-        winner = meanwhile[0]
-        if deviation.kind is DeviationKind.DELAY:
-            timeouts = [step for step in meanwhile if fired_timer(step)]
-            receiver = acting_node(dict(postponed.arguments))
-            rivals = (step for step in meanwhile if receiver_of(step) == receiver)
-            winner = timeouts[-1] if timeouts and deviation.seconds else next(rivals, winner)
-        sentence += f", so {event_text(winner)} first"
-        numbers.insert(0, winner.number)
+    elif is_long and (timers := decisive_timers(trace, steps, end, arguments.values())):
+        names = " and ".join(f"{each.node}'s {timer_name(each.timer)}" for each in timers)
+        if timers[-1].time < end + INSTANT:
+            sentence += f", so {names} {'fire' if timers[1:] else 'fires'} first"
+        else:
+            sentence += f", so what follows is too late for {names}"
+        numbers = sorted({*numbers, *(each.step.number for each in timers)})
+    else:
+        rivals = [step for step in meanwhile if receiver_of(step) == acting_node(arguments)]
+        if is_long:
+            rivals = [step for step in rivals if not fired_timer(step)]
+        elif deviation.kind is not DeviationKind.DELAY or not rivals:
+            rivals = meanwhile
+        if rivals:
+            sentence += f", so {event_text(rivals[0])} first"
+            numbers.insert(0, rivals[0].number)
     return DeviationText(deviation.kind, sentence, tuple(numbers) or (first.number,))
 
 

@@ -130,7 +130,7 @@ class Life:
         definition = self.state.definition
         # Time alone changes a scene only by what the bounds of a clock cut off.
         if self.before_waits is not None and not definition.precision.cuts:
-            return self.before_waits.scene, Causes()
+            return self.before_waits.scene._replace(fates=(), started=()), Causes()
         with COPIES.uncollected():
             if self.reruns and self.reruns[0].can_continue(self.history):
                 program, witness, done, _ = self.reruns.pop()
@@ -139,9 +139,11 @@ class Life:
                 program = allocate(definition.kind)
                 witness = Witness(program)
                 done = ()
-            watch = ProgramWatch(program)
+            watch = ProgramWatch(witness)
             for number, (previous, call, script) in enumerate(self.history[len(done) :], len(done)):
                 is_last = number == len(self.history) - 1
+                if is_last:
+                    watch = ProgramWatch(witness)  # which starts from the present tasks and timers
                 timers = () if previous is None else previous.timers
                 # A trace may end in a call that raises. `is_new` marks `__init__` or a restart, at
                 # which the witness forgets the earlier timers.
@@ -154,4 +156,4 @@ class Life:
             # Keep the program for the next scene, once starting afresh has become costly.
             if len(self.history) > MANY_INPUTS:
                 self.reruns[:] = [Rerun(program, witness, self.history, count_collections())]
-            return witness.scene(), watch.causes
+            return witness.scene(watch.cancellations.texts()), watch.causes

@@ -14,7 +14,7 @@ from typing import NamedTuple
 
 from roamcheck.checker.core.traces.links import LinkSlots
 from roamcheck.checker.core.traces.trace import Trace, TraceStep
-from roamcheck.programs.runtime.describe import Timer
+from roamcheck.programs.runtime.describe import Timer, timer_name
 from roamcheck.programs.segments import Post
 from roamcheck.programs.timing import CLOCK, LONG_DELAYS, PATIENT_CLOCK
 
@@ -26,7 +26,6 @@ from .steps import (
     lives_around,
     programs_in,
     timeout_scene,
-    timer_name,
 )
 
 # Shorter timeouts do expire in practice, so code that fails on one needs no excuse.

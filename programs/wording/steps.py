@@ -30,7 +30,7 @@ from roamcheck.nodes.interface import NodeState
 from roamcheck.nodes.outcomes import HandlerCall
 from roamcheck.nodes.runtime import PLAIN_RUNTIME
 from roamcheck.programs.kinds import is_program_class
-from roamcheck.programs.runtime.describe import Scene, Timer, bytes_text
+from roamcheck.programs.runtime.describe import NEW_TASK, Scene, Timer, bytes_text, timer_name
 from roamcheck.programs.runtime.jobs import job_position
 from roamcheck.programs.timing import JOB, PAUSED, RESUMING
 
@@ -106,11 +106,6 @@ def scenes_at(trace: Trace, position: int) -> dict[str, Scene]:
     else:
         lives = {name: Life.of(node) for name, node in programs_in(trace.model, state).items()}
     return {name: lives[name].scene for name in programs_in(trace.model, state, only_up=True)}
-
-
-def timer_name(timer: Timer) -> str:
-    place = f" from {timer.place.line}" if timer.place else ""
-    return f"{timer.seconds:g} s timer{place}"
 
 
 def firing_text(timer: Timer, early: str = "") -> str:
@@ -204,12 +199,17 @@ def timeout_badge(step: TraceStep) -> str:
 
 
 def task_moves(before: Scene, after: Scene) -> Iterator[str]:
-    """Yield the tasks that have ended, and those that wait for something else.
+    """Yield the tasks that are cancelled or have ended, and those that wait for something else.
 
     New tasks are among the latter. A wait's text is like "waits for the lock self.lock at a.py:7".
     """
     old, new = ({wait.task: str(wait) for wait in scene.waits} for scene in (before, after))
-    yield from (f"{task} ends" for task in old if task not in new)
+    fates = dict(after.fates)
+    for task in old:
+        if task in fates:
+            yield f"{task} {fates[task]}{'' if task in new else ', and ends'}"
+        elif task not in new:
+            yield f"{task} ends"
     yield from (f"{task} {text}" for task, text in new.items() if old.get(task) != text)
 
 
@@ -269,6 +269,7 @@ def task_changes(step: TraceStep) -> Iterator[SlotChange]:
         yield from writes
         # After a restart, compare with an empty scene: all tasks are new.
         texts = [*task_moves(before[name].scene if name in were_up else Scene(), scene)]
+        texts += (f"{task} {fate}" for task, fate in scene.fates if task == NEW_TASK)
         if scene.has_exited and not (name in were_up and before[name].scene.has_exited):
             texts.append("exits")
         # The timer PAUSED marks a pause for an overlap. Without it, the loop just never gets idle.

@@ -2,7 +2,9 @@
 
 import asyncio
 import logging
+import sys
 import traceback
+from types import ModuleType
 
 import pytest
 
@@ -175,3 +177,34 @@ def test_what_is_exempt_or_expected_is_an_assumption(work, expected):
 def test_a_class_without_a_tuple_is_refused():
     with pytest.raises(ModelError, match="expected_exceptions must be a tuple"):
         check(served(Api(raise_own, KeyError)))
+
+
+LIBRARY = """
+import logging
+
+def dispatch(handlers):
+    try:
+        handlers["key"]()
+    except Exception:
+        logging.getLogger("dispatcher").exception("unexpected")
+"""
+
+
+@pytest.mark.parametrize(
+    ("handlers", "passes"),
+    [({}, True), ({"key": raise_key_error}, False), ({"key": lambda missing: None}, False)],
+)
+def test_a_library_may_log_what_it_raises_itself(handlers, passes, tmp_path, monkeypatch):
+    library = ModuleType(tmp_path.name)
+    path = tmp_path / "site-packages" / f"{tmp_path.name}.py"
+    path.parent.mkdir()
+    path.write_text(LIBRARY)
+    library.__file__ = str(path)
+    monkeypatch.setitem(sys.modules, library.__name__, library)
+    exec(compile(LIBRARY, path, "exec"), vars(library))
+
+    class Caller(Program):
+        async def main(self):
+            library.dispatch(handlers)
+
+    assert check(Network({"caller": Caller()}), deviations=0).passes_strict == passes

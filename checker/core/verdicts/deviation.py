@@ -47,6 +47,7 @@ class DeviationText(NamedTuple):
 
     def __str__(self) -> str:
         numbers = " and ".join(map(str, self.steps))
+        numbers = numbers.replace(" and ", ", ", len(self.steps) - 2)
         return f"{self.text} ({'step' if len(self.steps) == 1 else 'steps'} {numbers})"
 
     def to_json(self) -> dict[str, object]:

@@ -308,7 +308,8 @@ class RunLedger:
         if not remaining or (self.max_runs is not None and self.run_count >= self.max_runs):
             raise StopSampling
         # A hang that needs no deviation would recur, at great length, in most later runs.
-        hangs = (name for name, suspicion in self.suspicions.items() if suspicion.deviations == ())
+        hangs = {name for name, suspicion in self.suspicions.items() if suspicion.deviations == ()}
+        hangs.discard(NO_EXCEPTION)  # a dead task prolongs no run
         if not self.stop_at.isdisjoint([*self.counterexamples, *hangs]):
             raise StopSampling
 

@@ -171,7 +171,7 @@ class Confirmer:
 
         `obstacle` says why there is no trace.
         """
-        finding = "fails" if lead.calm is None else "does not settle"
+        finding = "fails" if lead.calm is None or lead.name == NO_EXCEPTION else "does not settle"
         if self.is_goal(lead.name):
             finding = "reaches it"
         steps = plural(len(lead.turns), "step")
@@ -207,6 +207,8 @@ class Confirmer:
         indices = self.ledger.indices(name)
         if not indices:
             return None
+        if name == NO_EXCEPTION and lead.calm is not None:
+            return self.confirm_dead_task(lead)
         # `length` leaves out the calm phase, which only a suspicion (`lead.calm`) has.
         live, length, loop = self.live.guarded(self.replayed, lead)
         stuck = length
@@ -258,6 +260,47 @@ class Confirmer:
             again = "in the guarded model" if fails else "a second time"
             return self.reject(name, live, f"the same steps do not fail {again}")
         return None
+
+    def confirm_dead_task(self, lead: Lead) -> str | None:
+        """Record a suspicion, since an endless loop might yet retrieve the task's exception."""
+        live, deaths = self.live.guarded(self.replayed_with_deaths, lead)
+        if not deaths:
+            is_outdated = lead.layout is not self.ledger.model.layout
+            return None if is_outdated else "no task fails a second time"
+        text, death = next(iter(deaths.items()))
+        # A later deviation may be why nothing retrieves it.
+        length = max([death, *(each.step for each in lead.deviations or ())])
+        on_step = partial(self.on_confirmed_step, length)
+        chosen = None if self.leads.needs_all_outcomes else self.chosen
+        follower = StepFollower(
+            self.lockstep, self.ledger.graph, (), on_step=on_step, chosen=chosen
+        )
+        try:
+            run = follower.follow(live, length)
+        except Diverges as diverges:
+            return self.reject(lead.name, live, str(diverges))
+        self.ledger.suspicions[lead.name] = Suspected(
+            f"{text}, and nothing has retrieved the exception; the programs never come to rest, so"
+            " something still might",
+            initial=run.initial,
+            steps=tuple(run.steps),
+            calm_start=len(run.steps),
+            calm_steps=len(live.taken) - len(run.steps),
+            calm_seconds=live.seconds_since(length),
+            deviations=lead.deviations,
+        )
+        return None
+
+    def replayed_with_deaths(self, lead: Lead) -> tuple[LiveRun, dict[str, int]]:
+        """Return a lead's run, and the step since which each task that is dead at its end is so."""
+        observer = self.live.observer
+        live = LiveRun.begin(observer, lead.origin)
+        deaths = dict.fromkeys(observer.dead_tasks(live.state), 0)
+        for turn in lead.turns:
+            live.take_when_due(turn)
+            dead = observer.dead_tasks(live.state)
+            deaths = {text: deaths.get(text, len(live.taken)) for text in dead}
+        return live, deaths
 
     def fails_at_once(self, live: LiveRun, name: str) -> bool:
         """Return whether a failure stands, whatever steps may follow.

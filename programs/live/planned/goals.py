@@ -44,6 +44,12 @@ class Goals:
     def doubtful(self) -> list[Property]:
         return self.unmet_since((self.start + len(self.schedule.run.taken)) // 2)
 
+    def suspect_at_end(self, name: str) -> None:
+        """Suspect what would fail if the run came to rest here. Its lead gets the whole run."""
+        length = len(self.schedule.run.taken)
+        self.unmet[name] = range(length, length + 1)
+        self.suspected[name] = Calm(steps=0, seconds=0, awaited_seconds=0)
+
     def settle(self, on_step: Callable[[int], None]) -> None:
         """Continue the run for as long as a property is in doubt."""
         run = self.schedule.run

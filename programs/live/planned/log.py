@@ -34,6 +34,11 @@ class DeviationLog:
         """Stop counting the delay of events that will never come, as on a closed connection."""
         self.waiting = {index: wait for index, wait in self.waiting.items() if not is_gone(wait[0])}
 
+    def is_pending(self, event: Event) -> bool:
+        return any(
+            (e.source, e.serial) == (event.source, event.serial) for e in self.schedule.events
+        )
+
     def note(self, taken: Event) -> None:
         """After a step, update how late the postponed events are."""
         for index, (event, since) in [*self.waiting.items()]:
@@ -42,5 +47,7 @@ class DeviationLog:
             if (taken.source, taken.serial) == (event.source, event.serial):
                 postponed = postponed._replace(step=len(self.schedule.run.turns))
                 del self.waiting[index]
+            elif taken.source == event.source and not self.is_pending(event):
+                del self.waiting[index]  # another has replaced it, as when a dial is cancelled
             seconds = (self.schedule.now - since) / MICROSECONDS
             self.entries[index] = self.entries[index]._replace(seconds=seconds, postponed=postponed)

@@ -6,6 +6,7 @@ from collections.abc import Callable, Collection
 from functools import partial
 
 from roamcheck.checker.core.networks.builder import NetworkBuilder
+from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
 from roamcheck.checker.explorer.sampling.sampler import RunLedger
 from roamcheck.programs.live.confirmation.confirmer import Confirmer
 from roamcheck.programs.live.confirmation.leads import Effort, Lead, Leads
@@ -75,7 +76,10 @@ class PlanRunner:
         # A plan of a lower level only yields its branches again.
         if self.epilogues is None or plan.level < level:
             return attempt(lambda _: None)
-        return self.epilogues.follow(attempt, precision_in(live.builder))
+        execution = self.epilogues.follow(attempt, precision_in(live.builder))
+        if NO_EXCEPTION in {*execution.failing_when_calm} - decided - {*execution.run.failures}:
+            execution.goals.suspect_at_end(NO_EXCEPTION)  # a dead task gets a trace
+        return execution
 
     def add_marks(self, outcome: PlanOutcome) -> PlanOutcome:
         """Learn an accepted execution's states. Return it as it ends with all that are known."""

@@ -1,0 +1,95 @@
+"""Find out what has cancelled a task, which asyncio does not record.
+
+`Task.cancel` is written in C, and is often called from there, so no trace event shows it. Instead,
+the tasks are looked at whenever the *agent* is about to change: the timer that has fired, or the
+user's line that runs. A callback inherits the agent that has scheduled it, and a task that is being
+cancelled passes its own on. So the children of a `TaskGroup` name the timeout around that group.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Iterator
+from types import FrameType
+from typing import Any, NamedTuple
+
+from roamcheck.checker.core.wording.line_watch import address
+from roamcheck.nodes.inspection import is_a
+from roamcheck.programs.runtime.describe import Witness, timer_name
+from roamcheck.programs.runtime.frames import line_of, place_in, running_frames
+
+
+class Agent(NamedTuple):
+    text: str
+    task: asyncio.Task[Any] | None = None  # that runs the line
+
+
+class Cancellations:
+    """Watches one call of a program. Its tables are by the address of a task or handle."""
+
+    def __init__(self, witness: Witness) -> None:
+        self.names = {address(task): witness.names[id(task)] for task in witness.tasks}
+        self.tasks = [task for task in witness.tasks if not task.done()]
+        self.requests = {address(task): task.cancelling() for task in self.tasks}
+        self.agent: Agent | None = None
+        self.inherited: dict[int, Agent | None] = {
+            address(timer.handle): Agent(f"the {timer_name(text)}")
+            for timer, text in witness.timers
+        }
+        self.found: dict[int, Agent | None] = {}
+        self.interrupted: asyncio.Task[Any] | None = None  # the running task, if it is cancelled
+
+    def look(self, frame: FrameType | None = None) -> None:
+        for task in self.tasks:
+            if task.cancelling() > self.requests[address(task)]:
+                self.found[address(task)] = self.culprit(frame)
+            self.requests[address(task)] = task.cancelling()
+
+    def culprit(self, frame: FrameType | None) -> Agent | None:
+        if self.agent is None:  # a library reacts to an input
+            place = place_in(running_frames(frame))
+            return Agent(f"{place.line.function} at {place.line}") if place else None
+        task = self.agent.task
+        if task is not None and task._exception is not None:
+            return Agent(f"the failure of {self.names.get(address(task), self.agent.text)}")
+        return self.agent
+
+    def switch(self, agent: Agent | None) -> None:
+        self.look()
+        self.agent = agent
+        self.interrupted = None
+
+    def note_schedule(self, handle: object, frame: FrameType) -> None:
+        self.look(frame)
+        self.inherited[address(handle)] = self.agent
+
+    def note_run(self, handle: object) -> None:
+        self.switch(self.inherited.get(address(handle)))
+
+    def follow(self, frame: FrameType, event: str, argument: Any) -> None:
+        """Take an event of the user's code."""
+        if not self.tasks:
+            return
+        task = asyncio.current_task(self.tasks[0].get_loop())
+        line = line_of(frame)
+        if event == "line" and self.interrupted is None:
+            self.switch(Agent(f"{line.function} at {line}", task))
+        elif event == "exception" and not is_a(argument[1], asyncio.CancelledError):
+            self.interrupted = None  # as when a timeout turns into a `TimeoutError`
+            if is_a(argument[1], BaseExceptionGroup):  # a `TaskGroup` may forget to withdraw it
+                self.found.pop(address(task), None)
+        elif event == "exception" and task is not None:
+            if not task.cancelling() and self.interrupted is None:  # only what it awaits is
+                if self.agent is None or self.agent.task is task:
+                    self.agent = Agent(f"awaiting a cancelled task or future at {line}")
+                self.found[address(task)] = self.agent
+            self.interrupted = task
+
+    def texts(self) -> Iterator[tuple[str, str]]:
+        """After the call, yield each cancelled task. A finished timeout leaves none."""
+        self.look()
+        for task in self.tasks:
+            if address(task) in self.found and (task.cancelled() or task.cancelling()):
+                agent = self.found[address(task)]
+                cause = f" by {agent.text}" if agent else ""
+                yield self.names[address(task)], f"is cancelled{cause}"

@@ -1,0 +1,101 @@
+"""Choose the timers on which a failure after a delay depends, among the many that fire.
+
+The search lengthens a delay step by step, and reports the first length that fails. Each length is
+*aimed* at a timer: it makes the late input, or a timer which that starts, come just after it. So
+that timer is the first suspect, with two exceptions:
+
+* It may be the pause before a retry. Then the timeout that has led to it is named too.
+* It may be a bystander, such as a poll, while the lost time makes a timeout expire later on.
+
+If no timer is left, the length itself matters, as for a token that expires.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Hashable, Iterator, Sequence
+from typing import NamedTuple
+
+from roamcheck.checker.core.traces.trace import Trace, TraceStep
+from roamcheck.model.compiler.durations import MICROSECONDS
+from roamcheck.model.compiler.faults.common_clock import MARGIN
+from roamcheck.programs.runtime.describe import Timer
+
+from .lines import causes_in
+from .steps import fired_timer, lives_around, timeout_scene
+
+GAP = MARGIN / MICROSECONDS  # the seconds by which the search misses a deadline on purpose
+INSTANT = GAP / 2  # each reading of a clock shifts deadlines a little
+
+
+class Firing(NamedTuple):
+    step: TraceStep
+    time: float
+    node: str
+    timer: Timer
+    is_round: bool  # of a loop, which sets this timer again
+    is_routine: bool  # a round that runs the same lines as an earlier one
+
+
+def firings(trace: Trace, steps: Sequence[TraceStep]) -> Iterator[Firing]:
+    seen: set[Hashable] = set()
+    for step in steps:
+        if fired_timer(step) and (scene := timeout_scene(step)):
+            node = step.arguments["node"]
+            before = {wait.place for wait in lives_around(step)[0][node].scene.waits}
+            has_moved = before != {wait.place for wait in scene.waits}
+            is_failure = step.number == trace.length and not trace.is_hang
+            # Of several timers, the one that is set again is hardly the one that has moved a task.
+            is_news = (has_moved or is_failure) and len(scene.fired) == 1
+            for timer in scene.fired:
+                is_round = not is_news and any(new.place == timer.place for new in scene.started)
+                work = node, timer.place, frozenset(causes_in(step, node).lines)
+                yield Firing(step, step.time or 0, node, timer, is_round, is_round and work in seen)
+                seen.add(work)
+
+
+def aims(steps: Sequence[TraceStep], end: float) -> Iterator[float]:
+    """Yield the times at which a delay until `end` may have been aimed; see `lengths.py`."""
+    yield end
+    for step in steps:
+        if abs((step.time or 0) - end) < INSTANT and not fired_timer(step):
+            before, after = lives_around(step)
+            scenes = (life.scene for node, life in after.items() if life is not before[node])
+            for timer in (timer for scene in scenes for timer in scene.started):
+                yield end + timer.seconds - GAP
+                yield end + GAP
+
+
+def decisive_timers(
+    trace: Trace, steps: Sequence[TraceStep], end: float, nodes: Collection[str]
+) -> list[Firing]:
+    """`steps` begin with a delay between `nodes`, which lasts until the time `end`."""
+
+    def weight(each: Firing) -> tuple[float, ...]:
+        return (
+            not each.is_round,
+            not each.is_routine,
+            not each.timer.is_sleep,
+            bool(causes_in(each.step, each.node).effects),
+            each.node in nodes,
+            each.timer.seconds,
+        )
+
+    times = {*aims(steps, end)}
+    fired = [*firings(trace, steps)]
+    aimed = [
+        each
+        for each in fired
+        if any(abs(each.time - time) < INSTANT for time in times)
+        if not (each.is_routine and each.timer.is_sleep)
+    ]
+    best = sorted(aimed, key=weight)[-1:]
+    if best and not best[0].is_round and not best[0].timer.is_sleep:
+        return best
+    timeouts = [each for each in fired if not each.timer.is_sleep and not each.is_round]
+    earlier = [each for each in timeouts if each.time < end and each.node in nodes]
+    later = [
+        each for each in timeouts if each.time - each.timer.seconds + INSTANT < end < each.time
+    ]
+    if later and (not best or best[0].is_round or best[0].node not in nodes):
+        return later[:1]
+    return [*earlier[-1:], *best]

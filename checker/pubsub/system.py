@@ -197,7 +197,7 @@ class ScenarioSystem(System):
 
     def imports(self) -> AbstractContextManager[object]:
         variant = self.config.variant
-        return nullcontext() if variant is None else watch_user_code(variant.harmless)
+        return nullcontext() if variant is None else watch_user_code(variant.harmless, variant)
 
     @contextmanager
     def guarded(self, guards: FunctionGuards | None) -> Iterator[None]:

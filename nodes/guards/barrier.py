@@ -148,15 +148,22 @@ LOWERING = ExitStack()  # undoes what the first of the blocks has installed
 
 
 @contextmanager
-def contained(harmless: Iterable[object] = ()) -> Iterator[None]:
-    """Raise ModelError if code under test tries to change the outside within the block."""
+def contained(harmless: Iterable[object] = (), model: object = None) -> Iterator[None]:
+    """Raise ModelError if code under test tries to change the outside within the block.
+
+    `model` leads to that code, and so to the C libraries whose threads may work for it.
+    """
     block = Block(harmless)
-    with LOCK:
-        if not BLOCKS:
-            raise_barrier()
-        BLOCKS.append(block)
+    tracer = sys.gettrace()
     try:
-        yield
+        with ExitStack() as undo:
+            with LOCK, unexamined():
+                if not BLOCKS:
+                    raise_barrier()
+                if native_sockets.cache_info().currsize and (sockets := native_sockets()):
+                    undo.enter_context(sockets.serving(model))
+                BLOCKS.append(block)
+            yield
     except Stopped as stopped:
         block.failure = block.failure or str(stopped)
     except ModelError:  # it says more, such as which handler was running
@@ -166,9 +173,12 @@ def contained(harmless: Iterable[object] = ()) -> Iterator[None]:
             raise
     finally:
         with LOCK:
-            BLOCKS.remove(block)
+            if block in BLOCKS:  # else the barrier was only partly raised
+                BLOCKS.remove(block)
             if not BLOCKS:
                 LOWERING.close()
+        if block.failure is not None and sys.gettrace() is None:  # see `raise_on_return`
+            sys.settrace(tracer)
     if block.failure is not None:
         raise ModelError(block.failure)
 
@@ -182,6 +192,16 @@ def uncontained() -> Iterator[None]:
         yield
     finally:
         THIS_THREAD.is_live = previous
+
+
+@contextmanager
+def unexamined() -> Iterator[None]:
+    previous = THIS_THREAD.is_deciding
+    try:
+        THIS_THREAD.is_deciding = True
+        yield
+    finally:
+        THIS_THREAD.is_deciding = previous
 
 
 def as_callback(function: Callable[[T], None] | None) -> Callable[[T], None] | None:
@@ -274,15 +294,13 @@ def native_sockets() -> NativeSockets | None:
 
 def divert_c_library() -> None:
     """Stop the sockets of all C libraries, until the barrier is lowered."""
-    was_deciding, THIS_THREAD.is_deciding = THIS_THREAD.is_deciding, True
-    try:
-        with LOCK:
-            if (sockets := native_sockets()) is not None:
-                if not sockets.diverted:
-                    LOWERING.callback(sockets.remove)
-                sockets.install()
-    finally:
-        THIS_THREAD.is_deciding = was_deciding
+    with LOCK, unexamined():
+        if (sockets := native_sockets()) is not None:
+            if not sockets.diverted:
+                LOWERING.callback(sockets.remove)
+                older_threads = BLOCKS[0].older_threads if BLOCKS else running_threads()
+                sockets.begin(older_threads, has_run=bool(BLOCKS))
+            sockets.install()
 
 
 def on_extension(module: object) -> None:
@@ -297,14 +315,14 @@ def running_threads() -> set[str]:
         return set()
 
 
-def on_c_thread(function: str, library: str) -> bool:
-    """Return whether a library's own thread may use a socket. No stack tells for whom it works."""
+def on_c_thread(function: str, library: str, is_new: bool) -> bool:
+    """Return whether a library's own thread, which may work for the model, may use a socket."""
     block = current_block()
     name = C_CALLS[function]
     if block is None or name in block.harmless:
         return True
     text = f"a thread of {library or 'a C library'} calls {function}()"
-    if str(threading.get_native_id()) in block.older_threads:
+    if not is_new:
         block.doubt = block.doubt or (
             f"{text}, which was made to fail, so a step that uses the library may see an error that"
             " no real run has; connect in a function instead of at import, and stub that"
@@ -371,6 +389,8 @@ def decide(path: str, frame: FrameType | None, arguments: tuple[Any, ...]) -> ob
     if path == FIND_SYMBOL:  # the checker itself finds only the interpreter's functions so
         if BLOCKS and getattr(arguments[0], "_name", None) is not None:
             divert_c_library()
+            if frames_under_test(frame) and (sockets := native_sockets()):
+                sockets.use_symbol(*arguments)
         return None
     if THIS_THREAD.program_rule is not None:
         THIS_THREAD.program_rule(path, frame, arguments)

@@ -132,7 +132,11 @@ class Diversions:
     def replace_code(self, method: FunctionType, notify: Callable[..., object]) -> None:
         code = method.__code__
         original = FunctionType(code, method.__globals__, None, method.__defaults__)
-        self.replaced += [(method, "__code__", code), (method, "__kwdefaults__", None)]
+        original.__kwdefaults__ = method.__kwdefaults__
+        self.replaced += [
+            (method, "__code__", code),
+            (method, "__kwdefaults__", method.__kwdefaults__),
+        ]
         method.__kwdefaults__ = {"_notify": notify, "_original": original}
         method.__code__ = forward.__code__.replace(co_qualname=code.co_qualname)
 

@@ -13,7 +13,8 @@ import ctypes
 import mmap
 import os
 import struct
-from collections.abc import Collection, Iterator
+from bisect import bisect
+from collections.abc import Collection, Iterable, Iterator
 from ctypes import CFUNCTYPE, POINTER, c_char_p, c_int, c_size_t, c_uint16, c_uint64, c_void_p
 from functools import cache
 from typing import Any, NamedTuple
@@ -22,6 +23,7 @@ from typing import Any, NamedTuple
 PT_LOAD, PT_DYNAMIC, PT_GNU_RELRO = 1, 2, 0x6474E552
 PF_X, PF_W = 1, 2
 DT_PLTRELSZ, DT_STRTAB, DT_SYMTAB, DT_RELA, DT_RELASZ, DT_JMPREL = 2, 5, 6, 7, 8, 23
+DT_NEEDED = 1
 DT_STRSZ, DT_RELACOUNT = 10, 0x6FFFFFF9
 SEGMENT = struct.Struct("IIQQQQQQ")
 RELOCATION = struct.Struct("QQq")
@@ -29,6 +31,8 @@ SYMBOL = struct.Struct("IBBHQQ")
 SYMBOL_VALUE_OFFSET = 8
 
 LIBC = ctypes.PyDLL("libc.so.6")  # these calls are short, so they keep the GIL
+LIBC.dlopen.restype = c_uint64
+LIBC.dlsym.restype = c_uint64
 
 
 class Header(ctypes.Structure):
@@ -48,6 +52,13 @@ class SharedObject(NamedTuple):
     path: str  # empty for the interpreter itself
     base: int
     segments: tuple[Segment, ...]
+
+    def has(self, address: int) -> bool:
+        return any(0 <= address - each.start < each.size for each in self.segments)
+
+    def absolute(self, address: int) -> int:
+        """The linker makes the addresses of tables absolute, unless their segment is read-only."""
+        return address if address >= self.base else address + self.base
 
     def write(self, address: int, value: int) -> None:
         """Store a pointer, even in a page that the linker has made read-only."""
@@ -108,8 +119,7 @@ def slots(shared: SharedObject, names: Collection[str]) -> list[tuple[str, int]]
     tags = dict(dynamic_entries(shared))
 
     def table(tag: int) -> int:
-        """The linker makes these addresses absolute, unless their segment is read-only."""
-        return tags[tag] if tags[tag] >= shared.base else tags[tag] + shared.base
+        return shared.absolute(tags[tag])
 
     relocations = b""
     if DT_JMPREL in tags:
@@ -119,7 +129,7 @@ def slots(shared: SharedObject, names: Collection[str]) -> list[tuple[str, int]]
         relocations += ctypes.string_at(table(DT_RELA) + unnamed, tags[DT_RELASZ] - unnamed)
     found = []
     if relocations:  # its slots are written later, so it must never be unloaded
-        LIBC.dlopen(os.fsencode(shared.path), os.RTLD_LAZY | os.RTLD_NOLOAD)
+        handle_of(shared.path)
     rows = [*RELOCATION.iter_unpack(relocations)]
     imported = {}
     for index in {info >> 32 for _, info, _ in rows}:
@@ -131,6 +141,34 @@ def slots(shared: SharedObject, names: Collection[str]) -> list[tuple[str, int]]
         if (name := imported.get(info >> 32, "")) in names and not addend:
             found.append((name, shared.base + offset))
     return found
+
+
+def handle_of(name: str | bytes) -> int:
+    """Return the linker's handle of a loaded library, which then stays loaded."""
+    return int(LIBC.dlopen(os.fsencode(name), os.RTLD_LAZY | os.RTLD_NOLOAD))
+
+
+def linked_to(addresses: set[int], candidates: Iterable[SharedObject]) -> set[str]:
+    """Return the paths of the libraries that pointers or handles refer to, and of all they need."""
+    unseen = {handle_of(shared.path): shared for shared in candidates}
+    ordered = sorted(addresses)
+    found = []
+    for handle, shared in [*unseen.items()]:
+        spans = ((start, start + size) for _, _, start, size in shared.segments)
+        if handle in addresses or any(bisect(ordered, a) < bisect(ordered, b) for a, b in spans):
+            found.append(unseen.pop(handle))
+    for shared in found:  # which grows
+        entries = [*dynamic_entries(shared)]
+        texts = shared.absolute(dict(entries)[DT_STRTAB])
+        needed = {
+            handle_of(ctypes.string_at(texts + at)) for tag, at in entries if tag == DT_NEEDED
+        }
+        found += [unseen.pop(handle) for handle in needed if handle in unseen]
+    return {shared.path for shared in found}
+
+
+def read_pointer(address: int) -> int:
+    return c_uint64.from_address(address).value
 
 
 def dynamic_entries(shared: SharedObject) -> Iterator[tuple[int, int]]:

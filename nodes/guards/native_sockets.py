@@ -6,6 +6,9 @@ meets no refusal, whatever it could do.
 
 No exception can pass through C code. So the call fails as if the network were down, and the
 exception is raised as soon as the library returns to Python.
+
+Afterwards each slot gets its former value. The exception is a library in which a thread was
+stopped: it still has the model's work in its queue, and will try again.
 """
 
 from __future__ import annotations
@@ -17,15 +20,33 @@ import errno
 import os
 import sys
 import threading
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 from ctypes import CFUNCTYPE, c_int, c_long
 from functools import cache
+from itertools import cycle
 from types import FrameType
-from typing import Any, NoReturn
+from typing import Any, NamedTuple, NoReturn
 
 from roamcheck.nodes.analysis.origins import is_user_path, library_root, short_path
 
-from .linkage import LIBC, SharedObject, address_of, exports, shared_objects, slots
+from .linkage import (
+    LIBC,
+    SharedObject,
+    address_of,
+    exports,
+    linked_to,
+    read_pointer,
+    shared_objects,
+    slots,
+)
+from .native_threads import (
+    MARKS,
+    marked,
+    own_mark,
+    python_threads,
+    reachable_addresses,
+)
 from .outside import C_CALLS, C_LIBRARY
 
 # These have threads that the checker's host may need, as Jupyter needs pyzmq's and Spark those of
@@ -35,19 +56,23 @@ LEFT_ALONE = ("zmq", "grpc", "kafka", "pyarrow")
 WRITES = ("write", "writev")
 TLS_LIBRARY = "libcrypto"
 NAMES = frozenset(C_CALLS)
-ORIGINALS = {name: ctypes.CDLL("libc.so.6", use_errno=True)[name] for name in C_CALLS}
+ORIGINALS = {name: address_of(LIBC[name]) for name in C_CALLS}
+# What the linker would put into a slot on first use. That may be a wrapper from LD_PRELOAD.
+BINDINGS: dict[str, int] = {name: LIBC.dlsym(None, name.encode()) for name in C_CALLS}
 # No diverted function has more than six parameters, and each fits a register.
-PARAMETERS = (c_long,) * 6
-SIGNATURE = CFUNCTYPE(c_long, *PARAMETERS, use_errno=True)
-for original in ORIGINALS.values():
-    original.argtypes = PARAMETERS
-    original.restype = c_long
+SIGNATURE = CFUNCTYPE(c_long, *(c_long,) * 6, use_errno=True)
+LATE_LIBRARY = ""  # stands for any that is loaded in the middle of a C call
 
 # Gets the function and the calling frame, and raises if the call must not happen.
 Listener = Callable[[str, FrameType, tuple[Any, ...]], object]
-# Gets the function and the library's file, for a thread that runs no Python. Returns whether the
-# call may happen.
-ThreadListener = Callable[[str, str], bool]
+# For a C thread that may work for the model. Gets the function, the library's file, and whether the
+# thread began during the check. Returns whether the call may happen.
+ThreadListener = Callable[[str, str, bool], bool]
+
+
+class SlotChange(NamedTuple):
+    former: int
+    written: int
 
 
 class NativeSockets:
@@ -58,11 +83,47 @@ class NativeSockets:
         self.thread_listener = thread_listener
         self.diverted: set[SharedObject] = set()
         self.exported: list[tuple[SharedObject, int, int]] = []  # with the original value
-        # A thread that has been stopped will try again, even after the check.
-        self.stopped_threads: set[int] = set()
-        self.stopped_libraries: set[str] = set()
+        self.changes: dict[int, SlotChange] = {}  # by the slot's address
         self.replacement = cache(self.make_replacement)  # C code may hold its address forever
+        self.callers: dict[int, str] = {}  # the library of each replacement, by its address
+        self.passing: set[int] = set()  # the threads that are within an allowed call
+        self.marks = cycle(MARKS)
+        self.mark: int | None = None  # of the threads that this check starts, if they have one
+        self.older_threads: set[str] = set()
+        self.models: dict[int, object] = {}  # by address
+        self.used: set[str] = set()  # the libraries that they lead to
+        # By library, the threads that might repeat a stopped call. None stands for all to come.
+        self.stopped: dict[str, set[str] | None] = {}
         atexit.register(self.disconnect_stopped)
+
+    def begin(self, older_threads: set[str], has_run: bool) -> None:
+        """If the model has run already, it may have started threads that have no mark."""
+        self.older_threads = older_threads
+        self.mark = None if has_run else next(self.marks)
+
+    @contextmanager
+    def serving(self, model: object) -> Iterator[None]:
+        """Note which C threads may work for a model that the present thread runs."""
+        if id(model) not in self.models:
+            self.models[id(model)] = model
+            # If no C thread is older than the check, the mark tells all.
+            if not self.older_threads or self.older_threads - python_threads():
+                try:
+                    self.use(reachable_addresses(model))
+                except Exception:  # it may lead anywhere
+                    self.used |= {shared.path for shared in self.diverted}
+        with marked(self.mark or own_mark()) as is_marked:
+            if not is_marked:
+                self.mark = None
+            yield
+
+    def use(self, addresses: set[int]) -> None:
+        foreign = [shared for shared in [*self.diverted] if is_foreign(shared.path)]
+        if libraries := linked_to(addresses, foreign):
+            self.used |= {*libraries, LATE_LIBRARY}
+
+    def use_symbol(self, library: ctypes.CDLL, name: str) -> None:
+        self.use({LIBC.dlsym(ctypes.c_void_p(library._handle), os.fsencode(name))})
 
     def install(self) -> None:
         """Divert the libraries that are loaded, and those that will be. It may be called again."""
@@ -73,54 +134,83 @@ class NativeSockets:
             if os.path.basename(shared.path) == "libc.so.6":
                 self.divert_exports(shared)
             else:
-                self.fill(shared, diverts=is_foreign(shared.path))
+                self.fill(shared)
 
     def divert_exports(self, libc: SharedObject) -> None:
         for name, address in exports(libc, NAMES.difference(WRITES)):
-            self.exported.append((libc, address, ctypes.c_uint64.from_address(address).value))
-            libc.write(address, address_of(self.replacement(name, "")) - libc.base)
+            self.exported.append((libc, address, read_pointer(address)))
+            libc.write(address, self.replacement(name, LATE_LIBRARY, ORIGINALS[name]) - libc.base)
 
-    def fill(self, shared: SharedObject, diverts: bool) -> None:
+    def fill(self, shared: SharedObject) -> None:
         """Even a slot that is not diverted is filled, or the linker might do so on first use."""
         for name, address in slots(shared, NAMES):
-            if name not in WRITES or TLS_LIBRARY in shared.path:
-                target = self.replacement(name, shared.path) if diverts else ORIGINALS[name]
-                shared.write(address, address_of(target))
+            if self.is_kept(shared, address) or (name in WRITES and TLS_LIBRARY not in shared.path):
+                continue
+            former = self.undiverted(name, address)
+            # Until its first use, a slot points to code in its own library that asks the linker.
+            choices = (former, BINDINGS[name], ORIGINALS[name])
+            target = next(each for each in choices if each and not shared.has(each))
+            if is_foreign(shared.path):
+                target = self.replacement(name, shared.path, target)
+            self.changes[address] = SlotChange(former, target)
+            shared.write(address, target)
+
+    def undiverted(self, name: str, address: int) -> int:
+        """Return what a slot would hold if there had been no check."""
+        value = read_pointer(address)
+        if (change := self.changes.get(address)) and change.written == value:
+            return change.former
+        return ORIGINALS[name] if value in self.callers else value
+
+    def is_kept(self, shared: SharedObject, address: int) -> bool:
+        return is_foreign(shared.path) and self.callers.get(read_pointer(address)) in self.stopped
 
     def remove(self) -> None:
-        while self.exported:
-            libc, address, value = self.exported.pop()
-            libc.write(address, value)
-        for shared in shared_objects():
-            if not (shared.path and shared.path in self.stopped_libraries):
-                self.fill(shared, diverts=False)
         self.diverted.clear()
+        while self.exported:
+            libc, address, value = self.exported[-1]
+            libc.write(address, value)
+            self.exported.pop()
+        for shared in shared_objects():
+            for name, address in slots(shared, NAMES):
+                if not self.is_kept(shared, address):
+                    shared.write(address, self.undiverted(name, address))
+        self.changes.clear()
+        self.models.clear()
+        self.used.clear()
 
     def disconnect_stopped(self) -> None:
         """Python is about to end, so give the stopped threads a function that always fails."""
-        for shared in shared_objects() if self.stopped_libraries else ():
-            if shared.path and shared.path in self.stopped_libraries:
-                for name, address in slots(shared, NAMES):
-                    if name not in WRITES:
-                        shared.write(address, address_of(LIBC.setlogin))  # ENOSYS on Linux
+        for shared in shared_objects() if self.stopped else ():
+            for name, address in slots(shared, NAMES):
+                if name not in WRITES and self.is_kept(shared, address):
+                    shared.write(address, address_of(LIBC.setlogin))  # ENOSYS on Linux
 
-    def make_replacement(self, name: str, library: str) -> Any:
-        original = ORIGINALS[name]
+    def make_replacement(self, name: str, library: str, target: int) -> int:
+        original = SIGNATURE(target)
 
         def replacement(*arguments: int) -> int:
-            if self.allows(name, library, sys._getframe().f_back, c_int(arguments[0]).value):
+            thread = threading.get_native_id()
+            if thread in self.passing:  # a wrapper hands the call on
                 return int(original(*arguments))
+            if self.allows(name, library, sys._getframe().f_back, c_int(arguments[0]).value):
+                try:
+                    self.passing.add(thread)
+                    return int(original(*arguments))
+                finally:
+                    self.passing.discard(thread)
             if name == "getaddrinfo":
                 return _socket.EAI_FAIL
             if C_CALLS[name] == "socket.send":
                 # libpq would now wait for the server's explanation. The peer sees nothing of this.
-                ORIGINALS["shutdown"](arguments[0], _socket.SHUT_RD, 0, 0, 0, 0)
+                SIGNATURE(ORIGINALS["shutdown"])(arguments[0], _socket.SHUT_RD, 0, 0, 0, 0)
             ctypes.set_errno(errno.ENETUNREACH)
             return -1
 
         function = SIGNATURE(replacement)
         ctypes.pythonapi.Py_IncRef(ctypes.py_object(function))
-        return function
+        self.callers[address_of(function)] = library
+        return address_of(function)
 
     def allows(self, name: str, library: str, frame: FrameType | None, descriptor: int) -> bool:
         if name not in ("connect", "getaddrinfo", "listen") and not leads_outside(descriptor):
@@ -132,12 +222,24 @@ class NativeSockets:
                 raise_on_return(frame, error)
                 return False
             return True
-        thread = threading.get_native_id()
-        if thread in self.stopped_threads or not self.thread_listener(name, short_path(library)):
-            self.stopped_threads.add(thread)
-            self.stopped_libraries.add(library)
+        return self.allows_thread(name, library)
+
+    def allows_thread(self, name: str, library: str) -> bool:
+        thread = str(threading.get_native_id())
+        is_new = thread not in self.older_threads
+        is_started = is_new and self.mark in (None, own_mark())
+        stopped = self.stopped.get(library, set())
+        may_serve_model = is_started or library in self.used
+        if may_serve_model and not self.thread_listener(name, short_path(library), is_new):
+            # Any thread of a pool may try again, and so may one that an older thread starts.
+            if stopped is None or (is_new and own_mark() != self.mark):
+                self.stopped[library] = None
+            else:
+                self.stopped[library] = stopped | self.older_threads
             return False
-        return True
+        if library not in self.stopped:
+            return True
+        return not (stopped is None or thread in stopped or own_mark() in MARKS)
 
 
 @cache

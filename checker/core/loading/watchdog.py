@@ -114,11 +114,11 @@ if hasattr(os, "register_at_fork"):  # `run` forks a process for each node
 
 
 @contextmanager
-def watch_user_code(harmless: object = ()) -> Iterator[None]:
+def watch_user_code(harmless: object, model: object) -> Iterator[None]:
     """Raise ModelError if user code within the block does harm, or does not return."""
     # `harmless` is validated later, when the model is compiled.
     declared = harmless if isinstance(harmless, Iterable) else ()
-    with tracer_restored(), contained(declared), timed_calls():
+    with tracer_restored(), contained(declared, model), timed_calls():
         yield
 
 

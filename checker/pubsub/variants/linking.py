@@ -213,7 +213,8 @@ class LinkedVariant(VariantModules):
         try:
             # `prove` and `simulate` call a variant without a `System`, which would contain it.
             is_pure = self.guards.shared.traits.is_predictable
-            with nullcontext() if is_pure else contained(self.guards.shared.harmless):
+            harmless = self.guards.shared.harmless
+            with nullcontext() if is_pure else contained(harmless, self.guards.kinds):
                 if not self.is_symbolic:
                     return self.call(where, function, arguments)
                 result = function(*arguments)

@@ -293,6 +293,13 @@ def test_no_query_reaches_a_database_that_was_opened_at_import(run, listener, pa
     assert b"DELETE" not in received.result()
 
 
+def test_a_thread_of_a_library_first_imported_in_a_step_is_stopped(run, listener):
+    call = "import pynng\npynng.Push0().dial(f'tcp://{ADDRESS}', block=True)"
+    code, output = run("pynng", "", call, kind="class")
+    assert code == 2, output
+    assert not is_dialled(listener)
+
+
 @pytest.mark.slow
 def test_a_thread_from_import_is_stopped_with_a_warning(run, listener):
     setup = "import pynng; S = pynng.Push0()"

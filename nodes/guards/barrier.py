@@ -93,6 +93,7 @@ REGISTRATIONS: dict[str, Callable[..., object]] = {
     "_signal.signal": lambda *_: 0,  # SIG_DFL
 }
 OPEN = "_io.open"
+OPEN_LIBRARY = "ctypes.dlopen"
 FIND_SYMBOL = "ctypes.dlsym"
 # A program must not even create a real socket, or wait for the real world.
 PROGRAM_EVENTS = (
@@ -143,6 +144,8 @@ class ThisThread(threading.local):
 
 THIS_THREAD = ThisThread()
 BLOCKS: list[Block] = []  # of all threads
+# Set once the host may have opened a library with ctypes, which the checker itself imports too.
+HOST_USES_CTYPES = threading.Event()
 LOCK = threading.RLock()
 LOWERING = ExitStack()  # undoes what the first of the blocks has installed
 
@@ -229,6 +232,7 @@ def raise_barrier() -> None:
     LOWERING.callback(DIVERSIONS.remove)
     DIVERSIONS.install()
     had_c_library = native_sockets.cache_info().currsize > 0  # Python never unloads one
+    had_c_library |= HOST_USES_CTYPES.is_set()
     if had_c_library or any(map(is_foreign_extension, [*sys.modules.values()])):
         divert_c_library()
     gc.callbacks.append(note_collection)
@@ -243,7 +247,10 @@ def raise_barrier() -> None:
 
 @cache
 def install_audit_hook() -> None:
-    listen_to_events({**EVENTS, **dict.fromkeys((*PROGRAM_EVENTS, FIND_SYMBOL))}, on_operation)
+    if "ctypes" in sys.modules:
+        HOST_USES_CTYPES.set()
+    others = dict.fromkeys((*PROGRAM_EVENTS, OPEN_LIBRARY, FIND_SYMBOL))
+    listen_to_events({**EVENTS, **others}, on_operation)
 
 
 def note_collection(phase: str, _: object) -> None:
@@ -274,7 +281,7 @@ def is_foreign_extension(module: object) -> bool:
     """Return whether a module may bring C code from beyond the standard library and the checker."""
     spec = own_dict(module).get("__spec__")
     if spec is None or not isinstance(getattr(spec, "loader", None), ExtensionFileLoader):
-        return getattr(spec, "name", None) == "ctypes"
+        return False
     package = top_level(spec.name)
     return package != "roamcheck" and package not in sys.stdlib_module_names
 
@@ -354,6 +361,8 @@ def doubts() -> Iterator[str]:
 
 def on_operation(path: str, frame: FrameType | None, arguments: tuple[Any, ...]) -> object:
     """Raise if an operation must not happen. Return a result if it is left out, or else None."""
+    if path == OPEN_LIBRARY and arguments[0] and not BLOCKS:
+        HOST_USES_CTYPES.set()
     if THIS_THREAD.is_deciding or not (BLOCKS or THIS_THREAD.program_rule):
         return None
     THIS_THREAD.is_deciding = True
@@ -386,10 +395,17 @@ DIVERSIONS = Diversions(
 
 
 def decide(path: str, frame: FrameType | None, arguments: tuple[Any, ...]) -> object:
-    if path == FIND_SYMBOL:  # the checker itself finds only the interpreter's functions so
-        if BLOCKS and getattr(arguments[0], "_name", None) is not None:
+    if path == OPEN_LIBRARY:
+        if BLOCKS and arguments[0]:  # its constructors may dial
             divert_c_library()
-            if frames_under_test(frame) and (sockets := native_sockets()):
+        return None
+    if path == FIND_SYMBOL:  # the guards themselves find only the interpreter's functions so
+        is_own = arguments[0] is getattr(sys.modules.get("ctypes"), "pythonapi", None)
+        is_library = getattr(arguments[0], "_name", None) is not None
+        is_models = not is_own and bool(frames_under_test(frame))
+        if BLOCKS and (is_library or is_models):
+            divert_c_library()
+            if is_models and (sockets := native_sockets()) is not None:
                 sockets.use_symbol(*arguments)
         return None
     if THIS_THREAD.program_rule is not None:

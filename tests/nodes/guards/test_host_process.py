@@ -88,8 +88,8 @@ def run(tmp_path_factory):
         subprocess.run(command, cwd=folder, input=source, text=True, check=True)
     shutil.copy(folder / "client.so", folder / "late.so")
 
-    def run(script, **variables):
-        (folder / "host.py").write_text(PRELUDE + textwrap.dedent(script))
+    def run(script, first="", **variables):
+        (folder / "host.py").write_text(first + PRELUDE + textwrap.dedent(script))
         command = [sys.executable, "host.py"]
         subprocess.run(command, cwd=folder, env=os.environ | variables, timeout=40, check=True)
 
@@ -166,6 +166,18 @@ def test_a_check_that_ends_early_restores_everything(run):
         assert before.items() <= slots().items()
         assert native_threads.own_mark() == mark
     """)
+
+
+def test_a_library_that_is_opened_between_checks_is_stopped(run):
+    first = "from roamcheck.nodes.guards.barrier import contained\nwith contained(): pass"
+    script = """
+        DIAL = LIB.dial
+        def step():
+            DIAL(PORT)
+        assert "would use a real socket" in outcome("DIAL")
+        assert not is_dialled()
+    """
+    run(script, first)
 
 
 @pytest.mark.skipif(find_spec("pynng") is None, reason="pynng is not installed")

@@ -42,6 +42,7 @@ from roamcheck.programs.gaps import note_state
 from roamcheck.programs.kinds import is_program_type
 from roamcheck.programs.runtime.discarded import COPIES
 from roamcheck.programs.runtime.refusals import RUNNING, Refused
+from roamcheck.programs.runtime.time.margins import watching_margins
 
 from .ownership import OwnGlobals
 
@@ -219,7 +220,7 @@ class LiveWatch:
         executed = len(self.guards.executed)
         is_hooked = self.is_watching or self.sees_all_code
         try:
-            with effects.definition.stubs:
+            with effects.definition.stubs, watching_margins(effects.name):
                 result = self.guards.run(handle, effects.refuse) if is_hooked else handle()
         except Exception as error:
             if isinstance(error, ModelError) and not effects.precision.needed:

@@ -29,6 +29,7 @@ from roamcheck.nodes.guards.shared_state import SharedState
 from roamcheck.nodes.learned import COMMON_CLOCK, OBSERVED_CLOCKS, RebuildWith
 from roamcheck.programs.entropy.serving import with_observed_clocks
 from roamcheck.programs.runtime.time.decisions import watching_decisions
+from roamcheck.programs.runtime.time.margins import watching_margins
 from roamcheck.programs.runtime.time.observation import ClockObservation
 from roamcheck.programs.runtime.time.readings import Readings
 from roamcheck.programs.runtime.time.timeline import MICROSECOND, SECOND
@@ -75,7 +76,10 @@ class PropertyClocks:
         seen = self.observation(programs)
         needed = seen.clocks[0].precision.needed if programs else None
         try:
-            with watching_decisions(seen.clocks[0].precision) if programs else nullcontext():
+            with (
+                watching_margins(" ".join(clock.name for clock in seen.clocks)),
+                watching_decisions(seen.clocks[0].precision) if programs else nullcontext(),
+            ):
                 result: bool | str = with_observed_clocks(seen.run, evaluate)
         except Exception as error:
             for clock in seen.units:

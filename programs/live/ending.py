@@ -6,7 +6,8 @@ shows that a loop is endless, and each has to stop at a *bound*:
     A stretch of a run is *long* once it has many steps, or has lasted for a long time. The run
     ends when the stretch is long and no timer is *awaited*, or else at the stretch's last step.
 
-A timer is awaited until it has had its rounds. The more depends on a stretch, the larger its bound:
+A timer is awaited until it has had its rounds. A gate also awaits a count that nears its limit
+(`planned/approaches.py`). The more depends on a stretch, the larger its bound:
 
 * QUIET: only loops that are known to be endless have run, or only time has passed. That ends most
   planned executions (`planned/routine.py`), and a run of the diagnosis.
@@ -21,12 +22,15 @@ from collections import Counter
 from dataclasses import dataclass
 from sys import maxsize
 
+from roamcheck.model.classes.live import MAX_RECORDED_INPUTS
 from roamcheck.model.compiler.durations import MICROSECONDS
 from roamcheck.model.compiler.faults.common_clock import LONGEST_SECONDS
 
 from .timers import Site, Timer
 
-HOUR = 3_600 * MICROSECONDS  # a timer that is further away is not awaited for its first round
+HOUR = 3_600 * MICROSECONDS  # a timer that is so far away is not awaited for its first round
+FURTHEST = 32 * 24 * HOUR  # to which the clock jumps for a deadline
+MOST_STEPS = MAX_RECORDED_INPUTS - 1_000  # of a whole run; beyond, no node could be restored
 ROUNDS = 2  # after which a timer has *repeated*
 MANY_ROUNDS = 32  # that a protocol may count, as in "give up after 15 missed heartbeats"
 LAST_QUARTER = 0.75  # what still happens after this share of a stretch shows no sign of ending
@@ -77,7 +81,11 @@ class Stretch:
         return self.rounds[timer.node, timer.site] >= ROUNDS
 
     def awaits(self, timer: Timer) -> bool:
-        return not self.has_repeated(timer) and timer.due <= self.began + HOUR
+        return not self.has_repeated(timer) and timer.due < self.began + HOUR
+
+    def steps_until(self, time: int, now: int) -> float:
+        """Estimate the further steps, at the pace so far."""
+        return (time - now) * self.steps / max(1, now - self.began)
 
 
 def seconds_to_outlast(timer: Timer, longest_fired: int) -> float:

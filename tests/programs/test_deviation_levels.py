@@ -20,7 +20,7 @@ def short_executions(monkeypatch):
     monkeypatch.setattr(EXECUTION, "steps", 120)
     monkeypatch.setattr(EXECUTION, "last_step", 120)
     monkeypatch.setattr(QUIET, "seconds", 8)
-    monkeypatch.setattr(epilogue, "MAX_STEPS", 400)
+    monkeypatch.setattr(epilogue, "MOST_STEPS", 400)
 
 
 class Script(Program):

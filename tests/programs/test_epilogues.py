@@ -19,7 +19,7 @@ def short_executions(monkeypatch):
     monkeypatch.setattr(EXECUTION, "steps", 100)
     monkeypatch.setattr(EXECUTION, "last_step", 100)
     monkeypatch.setattr(QUIET, "steps", 10)
-    monkeypatch.setattr(epilogue, "MAX_STEPS", 400)
+    monkeypatch.setattr(epilogue, "MOST_STEPS", 400)
 
 
 class Looping(Program):

@@ -29,7 +29,7 @@ def short_executions(monkeypatch):
     monkeypatch.setattr(EXECUTION, "last_step", 60)
     monkeypatch.setattr(QUIET, "steps", 30)
     monkeypatch.setattr(SETTLING, "seconds", 1)
-    monkeypatch.setattr(epilogue, "MAX_STEPS", 200)
+    monkeypatch.setattr(epilogue, "MOST_STEPS", 200)
 
 
 def summary(result):

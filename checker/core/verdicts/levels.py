@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
 from roamcheck.checker.core.support.text import plural
 from roamcheck.nodes.records import record
+
+SHOWN_TIMES = 8
 
 
 @record(frozen=True, slots=True)
@@ -18,6 +20,8 @@ class Levels:
     endings: Mapping[str, int]  # how many of them ended in each way
     calm_count: int  # how many of them were stopped because only endless loops were left
     calm_bound: str  # in words, where an execution ends if it does not come to rest
+    # If some runs never end: the first and last second of each stretch with first deviations.
+    times: tuple[tuple[float, float], ...] | None = None
 
     def __str__(self) -> str:
         total = sum(self.executions)
@@ -25,6 +29,8 @@ class Levels:
             return f"{plural(total, 'execution')}, and no complete level"
         covered = sum(self.executions[: self.completed + 1])
         counted = "the 1 execution" if covered == 1 else f"all {covered:,} executions"
+        if self.times is not None:  # later rounds would have more
+            counted = plural(covered, "execution")
         most = f"up to {plural(self.completed, 'deviation')}" if self.completed else "no deviation"
         further = f", and {total - covered:,} with more" if total > covered else ""
         return f"{counted} with {most}{further}"
@@ -36,6 +42,11 @@ class Levels:
                 f"{plural(self.calm_count, 'execution')} never came to rest, and ended as calm"
                 " once only repeating timers were left"
             )
+        if self.times and self.completed:
+            which = "deviations were" if self.completed == 1 else "the first deviation was"
+            yield f"the programs run for ever, and {which} tried only at {stretches(self.times)}"
+        if self.times is not None:
+            yield "limits within libraries, C code and SQL were not watched"
         yield f"executions ended: {endings or 'none'}"
 
     def to_json(self) -> dict[str, Any]:
@@ -44,4 +55,15 @@ class Levels:
             "executions": [*self.executions],
             "endings": dict(self.endings),
             "calm_bound": self.calm_bound,
+            "times": None if self.times is None else [[*each] for each in self.times],
         }
+
+
+def stretches(times: Sequence[tuple[float, float]]) -> str:
+    """Return "0-20 s, 3599-3602.5 s". Of many, the middle ones are only counted."""
+    ends = (dict.fromkeys(f"{round(second, 3):.10g}" for second in each) for each in times)
+    texts = ["-".join(each) + " s" for each in ends]
+    if len(texts) > SHOWN_TIMES:
+        middle = slice(SHOWN_TIMES // 2, 1 - SHOWN_TIMES // 2)
+        texts[middle] = [f"{len(texts[middle])} further stretches"]
+    return ", ".join(texts)

@@ -5,6 +5,7 @@
   start first.
 * `alternatives.py` lists the plans that have one more deviation.
 * `holds.py` and `lengths.py` choose how long a delay is, and `landings.py` where exactly it ends.
+* `approaches.py` sees a value near its limit, and `appointments.py` brings deviations there.
 * `cycles.py` observes what shows that a plan would only repeat another.
 * `known_states.py` lets an execution end where another has gone on. `lookout.py` looks its states
   up, by their `fingerprints.py`.

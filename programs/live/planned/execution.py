@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections import deque
 from collections.abc import Callable, Collection, Sequence
 from functools import cached_property
+from itertools import count
 
 from roamcheck.checker.core.verdicts.deviation import DeviationKind
 from roamcheck.model.classes.calls import Script
@@ -17,15 +18,17 @@ from roamcheck.model.compiler.faults.common_clock import MARGIN
 from roamcheck.model.compiler.steps import CUTTING, DELIVER_TOGETHER
 from roamcheck.model.interface import Property
 from roamcheck.programs.globals.guards import OwningGuards
-from roamcheck.programs.live.ending import EXECUTION, QUIET
+from roamcheck.programs.live.ending import EXECUTION, MOST_STEPS, QUIET, ROUNDS
 from roamcheck.programs.live.events import ENVIRONMENT, Event, EventKey, Rank
 from roamcheck.programs.live.observer import ProgramObserver
 from roamcheck.programs.live.replays import LiveRun
 from roamcheck.programs.live.schedule import Schedule
 from roamcheck.programs.live.scripts import ScriptedStart
 from roamcheck.programs.live.timers import Timer
+from roamcheck.programs.runtime.time.margins import MARGINS, MarginWatch
 
 from .alternatives import FREE, USUAL, Alternatives
+from .appointments import Agenda, jump_towards, unreached_limits
 from .cycles import Repeats
 from .goals import Goals
 from .holds import Hold
@@ -37,6 +40,7 @@ from .lookout import Lookout
 from .plans import (
     PASSING,
     START,
+    Appointment,
     Delay,
     End,
     Habits,
@@ -51,12 +55,15 @@ from .plans import (
 from .routine import Routine
 from .start_up import StartUp
 
+SERIALS_PER_POINT = 1_000_000  # more than any way to an appointment uses
+
 
 class Execution:
     """Runs when it is created. Its `branches` go up to the level `limit`.
 
     It watches whether the `liveness` properties settle, and goes on after an `ignored` failure.
-    With no deviation left, it ends in a `known` state.
+    With no deviation left, it ends in a `known` state. Only one that `is_thorough` watches limits.
+    Unless it `may_jump`, it takes every round on the way to an appointment.
     """
 
     bound = EXECUTION
@@ -71,8 +78,15 @@ class Execution:
         ignored: Collection[str] = (),
         on_step: Callable[[int], None] = lambda _: None,
         known: KnownStates | None = None,
+        is_thorough: bool = False,
+        may_jump: bool = True,
     ) -> None:
         self.plan = plan
+        self.may_jump = may_jump
+        self.has_jumped = False
+        self.greatest_jump = 0  # on the way to the latest appointment
+        self.margins = MarginWatch() if is_thorough else None
+        self.unreached: set[str] = set()  # the places of the limits and timers that are too far
         self.ignored = ignored
         self.on_step = on_step
         self.executor = observer.executor
@@ -100,6 +114,7 @@ class Execution:
         self.repeats = Repeats(plan, limit, self.schedule, self.start_up)
         self.alternatives = Alternatives(plan, limit, self.schedule, self.start_up, self.idle_state)
         self.reactions = Reactions(self.schedule)
+        self.agenda = Agenda(plan, self.schedule)
         self.holds: list[Hold] = []
         self.released: Hold | None = None  # whose first event has yet to be taken
         self.released_at: int | None = None  # the steps before the last deviation has ended
@@ -115,19 +130,38 @@ class Execution:
             self.alternatives.vary(start, choices)
         self.end = self.complete()
 
-    def complete(self) -> End:
+    def run_to_end(self) -> End:
         end = self.mishap()
         while end is None:
             self.on_step(len(self.run.taken))
             self.watch.is_retracing = self.point.number < self.first_new_point
             if self.moves or self.holds or self.alternatives.room:  # so a plan may lead here
                 self.watch.new_histories.append(self.point.history)
+            if (
+                self.margins is not None
+                and not (self.moves or self.holds)
+                and self.may_be_endless()
+            ):
+                MARGINS.set(self.margins)
             self.renew_moves()
             self.start_up.update(self.schedule.events)
             end = self.decide(self.natural_event())
             end = self.mishap() or end
             self.point = self.point._replace(number=self.point.number + 1)
         self.watch.is_retracing = False
+        return end
+
+    def may_be_endless(self) -> bool:
+        """To watch margins is slow, and of no use in a run that comes to rest by itself."""
+        if self.plan.habits.has_loops:
+            return True
+        return not self.plan.moves and max(self.routine.fired.values(), default=0) >= ROUNDS
+
+    def complete(self) -> End:
+        try:
+            end = self.run_to_end()
+        finally:
+            MARGINS.set(None)
         # The execution that proposed this plan got as far as its last deviation.
         if end is not End.FAILURE and any(move.point.history is not None for move in self.moves):
             return End.LOST
@@ -137,6 +171,8 @@ class Execution:
             return end
         if self.lookout is not None and end in PASSING:
             self.lookout.finish(end)
+        if self.margins is not None and end in PASSING and self.plan.habits.has_loops:
+            self.look_ahead(end)
         if end in (End.CALM, End.STEP_BOUND) and not self.start_up.has_waited_in_vain:
             self.starved = self.routine.starved()
             return self.judge_calm() or end
@@ -214,6 +250,8 @@ class Execution:
                 if self.mishap():
                     return None
             is_idle = self.is_idle(event)
+            if is_idle:
+                self.agenda.idle.append((self.schedule.now, self.point))
             self.repeats.note(self.point, is_idle or event is None, self.routine.is_repeating)
             if event is not None and (end := self.calm_end(event)):
                 self.alternatives.surcharge = 0
@@ -254,15 +292,15 @@ class Execution:
         return event.key not in self.refused and not any(h.covers(event) for h in self.holds)
 
     def calm_end(self, event: Event) -> End | None:
-        if self.routine.is_at_bound():
-            return End.STEP_BOUND
-        return End.CALM if not self.holds and self.routine.only_repeats(event) else None
+        return self.routine.end_before(event, is_holding=bool(self.holds))
 
     def go_on(self, event: Event | None) -> End | None:
         """Take the natural event, and offer what could happen instead."""
         alternatives = self.alternatives
         alternatives.surcharge = int(self.routine.is_repeating)
         offered = len(alternatives.plans)
+        if not self.moves and alternatives.room:
+            self.agenda.note_point(event, has_offered=alternatives.has_room)
         possible = []
         is_paused = event is not None and event.rank is Rank.RESUME
         if not self.moves and (alternatives.has_room or is_paused):
@@ -328,6 +366,12 @@ class Execution:
         self.routine.note(event)
         self.log.note(event)
         self.reactions.note(event)
+        self.agenda.note_step()
+        if self.margins is not None and self.margins.least:
+            self.routine.approaches.note(
+                self.margins.least, self.schedule.now, self.reactions.has_just_read
+            )
+            self.margins.least.clear()
         for hold in self.holds:
             hold.has_been_passed |= event.rank is not Rank.TIME
             if event.step == self.executor.tick:
@@ -339,6 +383,8 @@ class Execution:
     def make(self, move: Move, natural: Event | None) -> End | None:
         if move.point.history not in (None, self.point.history):
             return End.LOST
+        if isinstance(move, Prolong) and move.appointment is not None:
+            return self.keep(move.appointment)
         self.repeats.note_deviation()
         if isinstance(move, Delay):
             if natural is None:
@@ -432,5 +478,59 @@ class Execution:
 
     def disturb(self) -> None:
         """Begin anew to wait for calm."""
-        self.routine = Routine(self.schedule, self.plan.habits, self.bound)
+        has_leapt = any(each.longest_jump for each in self.plan.appointments)
+        self.routine = Routine(self.schedule, self.plan.habits, self.bound, has_leapt)
         self.goals.restart()
+
+    # ---- appointments ----------------------------------------------------------------------------
+
+    def look_ahead(self, end: End) -> None:
+        """Offer appointments, and note the limits that none can reach."""
+        if end is not End.REST:
+            limits = unreached_limits(self.routine, self.plan, self.schedule.now)
+            self.unreached.update(limit.place for limit in limits)
+        if self.alternatives.room:
+            for move in self.agenda.appointments(self.routine, self.unreached):
+                self.alternatives.offer(move, cost=FREE)
+
+    def keep(self, appointment: Appointment) -> End | None:
+        """Go there. The whole way is one point, so later moves mean the same without its jumps."""
+        schedule = self.schedule
+        point = self.point
+        start = len(self.run.taken)
+        most_steps = min(start + EXECUTION.steps, MOST_STEPS) if self.may_jump else MOST_STEPS
+        self.greatest_jump = 0
+        while not self.mishap() and (event := self.natural_event()) is not None:
+            self.on_step(len(self.run.taken))
+            is_idle = self.is_idle(event)
+            if event.rank is Rank.TIME and schedule.now + event.wait >= appointment.first:
+                break
+            if len(self.run.taken) > most_steps:
+                self.abandon()
+                return End.IMPOSSIBLE
+            may_jump = is_idle and self.may_jump
+            length = jump_towards(appointment, schedule, self.plan.habits) if may_jump else 0
+            if length > event.wait:
+                self.has_jumped = True
+                self.greatest_jump = max(self.greatest_jump, length)
+                schedule.jump(length)
+                self.reactions.note(event)
+            elif not self.take(event):
+                self.refused.add(event.key)
+            self.renew_moves()
+        self.point = point._replace(history=checksum(point.history, appointment.first))
+        schedule.lister.counter = count(SERIALS_PER_POINT * (point.number + 1))  # keys have those
+        self.disturb()
+        self.routine.keep(appointment, has_come_far=len(self.run.taken) - start > QUIET.steps)
+        return None
+
+    def abandon(self) -> None:
+        """Count this as no execution, since it has not reached its appointment in good order."""
+        self.end = End.IMPOSSIBLE
+        self.unreached = {*self.plan.appointments[-1].places}
+        self.run.failures = []
+        self.goals = Goals(self.schedule, self.goals.properties)
+        self.failing_when_calm = []
+        self.starved = None
+        self.alternatives.plans.clear()
+        self.agenda.tried.clear()

@@ -78,6 +78,10 @@ class Reactions:
         self.fired += [timer for timer in timers.ended if timer.due <= self.schedule.now]
         self.pending.append(self.schedule.events)
 
+    @property
+    def has_just_read(self) -> bool:
+        return self.last_reading == len(self.pending) - 1 or self.precision.is_observed
+
     def trial(self, plan: Plan, position: int) -> Trial:
         earlier = {event.serial for event in self.pending[position]}
         reaction: set[Hashable] = set()

@@ -63,10 +63,24 @@ class Delay(NamedTuple):
     is_overtaken: bool = False  # if so, only this one message is held
 
 
+class Appointment(NamedTuple):
+    """The rounds in which something is about to change; see `appointments.py`."""
+
+    first: int
+    last: int
+    places: tuple[str, ...]  # of the timers and limits
+    known: frozenset[str]  # all changes that the proposing execution has seen to
+    longest_jump: int | None  # None until the search has chosen it
+
+
 class Prolong(NamedTuple):
-    """Go on although only endless loops are left, so that some level has each round."""
+    """Go on although only endless loops are left, so that some level has each round.
+
+    To go on to an `appointment` is no deviation.
+    """
 
     point: Point
+    appointment: Appointment | None = None
 
 
 Move = Take | Delay | Prolong
@@ -81,6 +95,11 @@ class Habits(NamedTuple):
     leftovers: frozenset[str] = frozenset()  # the lines that set long timers which expire anyway
     is_busy: bool = False  # whether messages keep flowing, with no wait for a timer
     late_ports: frozenset[Port] | None = None  # that open after their first dial; None if unknown
+    last_trend: int = -1  # by this time, each value that nears a limit has been seen to do so
+
+    @property
+    def has_loops(self) -> bool:
+        return bool(self.endless) or self.is_busy
 
 
 class Trial(NamedTuple):
@@ -174,6 +193,18 @@ class Plan(NamedTuple):
         assert not isinstance(last, Prolong)
         moves = (last._replace(length=length) if move is last else move for move in self.moves)
         return self._replace(moves=(*moves,), span=span, fork=None if span else self.fork)
+
+    @property
+    def appointments(self) -> list[Appointment]:
+        return [m.appointment for m in self.moves if isinstance(m, Prolong) and m.appointment]
+
+    @property
+    def ends_in_appointment(self) -> bool:
+        return any(isinstance(move, Prolong) and move.appointment for move in self.moves[-1:])
+
+    def with_longest_jump(self, length: int) -> Plan:
+        appointment = self.appointments[-1]._replace(longest_jump=length)
+        return self._replace(moves=(*self.moves[:-1], Prolong(self.moves[-1].point, appointment)))
 
     @property
     def delays(self) -> list[int]:

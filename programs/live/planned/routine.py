@@ -17,6 +17,7 @@ from collections import Counter
 from roamcheck.programs.live.ending import (
     HOUR,
     LAST_QUARTER,
+    QUIET,
     ROUNDS,
     Bound,
     Stretch,
@@ -26,14 +27,19 @@ from roamcheck.programs.live.events import Event, Rank
 from roamcheck.programs.live.schedule import STEP_MICROSECONDS, Schedule
 from roamcheck.programs.live.timers import Site, Timer
 
-from .plans import DELAY_LIMITS, Habits
+from .approaches import Approaches
+from .plans import DELAY_LIMITS, Appointment, End, Habits
 from .traffic import Traffic
 
 
 class Routine:
     """Watches the timers of an execution from its latest deviation on."""
 
-    def __init__(self, schedule: Schedule, habits: Habits, bound: Bound) -> None:
+    def __init__(
+        self, schedule: Schedule, habits: Habits, bound: Bound, has_leapt: bool = False
+    ) -> None:
+        """A run that `has_leapt` to a far appointment leaves long timers to its epilogue."""
+        self.has_leapt = has_leapt
         self.bound = bound
         self.schedule = schedule
         self.habits = habits
@@ -47,11 +53,27 @@ class Routine:
         self.sending: set[tuple[str, Site]] = set()  # a library's beats that have sent anything
         self.last_serial = 0  # of the messages and jobs so far
         self.is_repeating = False  # whether only timers that have had their rounds are at work
+        self.approaches = Approaches(self.whole)
+        self.appointment: Appointment | None = None  # that the execution is keeping
+        self.has_come_far = False  # in steps, on its way there
+        self.calm_time: int | None = None  # when it would have ended, but for a count
+        self.awaited_until = -1  # for what a long timer has set off
+
+    @property
+    def longest_beat(self) -> int:
+        """The period of the slowest loop, among those of ordinary length."""
+        periods = (self.longest_round[site] for site in self.habits.beats)
+        return max((period for period in periods if period <= DELAY_LIMITS[-1]), default=0)
+
+    def keep(self, appointment: Appointment, has_come_far: bool) -> None:
+        self.appointment = appointment
+        self.has_come_far = has_come_far
+        self.awaited_until = appointment.last
 
     def note(self, event: Event) -> None:
         """Count the step that has just been taken."""
         now = self.schedule.now
-        if now <= self.habits.last_news:
+        if now <= self.habits.last_news or (self.appointment and now < self.appointment.last):
             self.quiet = Stretch(now)
         if event.rank is Rank.TIME:
             due = [timer for timer in self.schedule.timers if timer.due <= now]
@@ -63,6 +85,7 @@ class Routine:
             self.note_traffic()
             self.note_senders()
             self.is_repeating |= self.habits.is_busy and self.schedule.is_congested
+        self.is_repeating |= self.calm_time is not None
         for timer in self.schedule.timers.ended:
             key = timer.node, timer.site
             self.longest_round[timer.site] = max(self.longest_round[timer.site], timer.duration)
@@ -71,6 +94,9 @@ class Routine:
                 self.quiet = Stretch(now)
                 if timer.is_of_library and timer.duration > DELAY_LIMITS[-1]:
                     self.leftovers.add(timer.site[0])
+            is_long = timer.is_users and timer.duration > DELAY_LIMITS[-1]
+            if is_long and timer.due <= now and not self.whole.has_repeated(timer):
+                self.awaited_until = max(self.awaited_until, now + DELAY_LIMITS[-1])
             if self.last_round.get(key) != now:
                 self.last_round[key] = now
                 self.whole.rounds[key] += 1
@@ -78,7 +104,9 @@ class Routine:
 
     def note_traffic(self) -> None:
         """A loop may send only in every fifth round. Such rounds count by themselves."""
-        self.is_repeating &= all(times > ROUNDS for times in self.traffic.note())
+        counts = self.traffic.note()
+        if self.appointment is None:  # after one, numbered messages would all be new again
+            self.is_repeating &= all(times > ROUNDS for times in counts)
 
     def note_senders(self) -> None:
         schedule = self.schedule
@@ -93,6 +121,8 @@ class Routine:
 
     def starved(self) -> Timer | None:
         """At the end, return a timer of ordinary length that faster ones have kept from firing."""
+        if self.calm_time is not None:  # it was set beyond the usual end
+            return None
         timers = (timer for timer in self.schedule.timers if timer.duration <= DELAY_LIMITS[-1])
         return next((timer for timer in timers if timer.site not in self.habits.endless), None)
 
@@ -109,6 +139,25 @@ class Routine:
 
     def is_routine(self, timer: Timer) -> bool:
         return timer.site in self.habits.endless and self.quiet.has_repeated(timer)
+
+    def end_before(self, event: Event, is_holding: bool) -> End | None:
+        """Return how the execution ends instead of taking this event, if it does."""
+        is_calm = not is_holding and self.only_repeats(event)
+        is_at_bound = self.is_at_bound()
+        if not is_calm and not is_at_bound:
+            return None
+        if self.awaits_limit(event):
+            self.calm_time = self.calm_time or self.schedule.now
+            return None
+        return End.CALM if is_calm and (self.calm_time or not is_at_bound) else End.STEP_BOUND
+
+    def awaits_limit(self, event: Event) -> bool:
+        """Without habits, the execution only has to find them, and is then repeated."""
+        now = self.schedule.now
+        if not self.habits.has_loops or self.whole.steps >= self.bound.last_step:
+            return False
+        is_within_round = self.calm_time is not None and event.rank is not Rank.TIME
+        return is_within_round or now < self.habits.last_trend or self.approaches.is_awaiting(now)
 
     def only_repeats(self, event: Event) -> bool:
         """Return whether the execution may end instead of taking this event."""
@@ -135,7 +184,8 @@ class Routine:
         """Return whether a timer lies beyond the bound, at so many steps per microsecond."""
         steps = (timer.due - self.schedule.now - self.schedule.lag) * pace
         is_too_many = self.whole.steps + steps >= self.bound.last_step
-        return is_too_many or timer.due > self.whole.began + HOUR
+        is_left_out = self.has_leapt and timer.duration > DELAY_LIMITS[-1] and steps > QUIET.steps
+        return is_too_many or is_left_out or timer.due >= self.whole.began + HOUR
 
     def is_at_bound(self) -> bool:
         whole = self.whole
@@ -144,6 +194,7 @@ class Routine:
             return False
         timers = [*self.schedule.timers]
         is_awaiting = any(map(whole.awaits, timers)) or not any(map(whole.has_repeated, timers))
+        is_awaiting |= self.schedule.now <= self.awaited_until
         return self.bound.is_reached(whole.steps, seconds, is_awaiting)
 
     def habits_at_bound(self) -> Habits:
@@ -157,6 +208,9 @@ class Routine:
             endless=self.habits.endless | recurring,
             beats=self.habits.beats | {site for site in recurring if self.fired[site] >= ROUNDS},
             last_news=self.habits.last_news if self.habits.endless else self.traffic.last_news(),
+            last_trend=self.habits.last_trend
+            if self.habits.has_loops
+            else self.approaches.last_trend(),
             leftovers=self.habits.leftovers | self.leftovers,
             is_busy=self.habits.is_busy or self.schedule.busy_steps > self.bound.steps // 2,
         )

@@ -52,9 +52,11 @@ def frame_tracer(watch: FrameWatch, frame: FrameType, other: Tracer | None) -> T
 
 @contextmanager
 def tracing(
-    watch_of: Callable[[FrameType], FrameWatch | None], give_up: Callable[[], None]
+    watch_of: Callable[[FrameType], FrameWatch | None],
+    give_up: Callable[[], None],
+    has_begun: bool = True,
 ) -> Iterator[None]:
-    """Trace the frames for which `watch_of` has a watch, both running and new.
+    """Trace the frames that `watch_of` selects: running ones too, if the step `has_begun`.
 
     The previous trace function still gets its events. If that is the checker's recorder in C, its
     Python counterpart gets them instead. `give_up` is called if some events were missed.
@@ -74,8 +76,7 @@ def tracing(
         watch = watch_of(frame)
         return local if watch is None else frame_tracer(watch, frame, local)
 
-    # The step may have begun already.
-    frame: FrameType | None = sys._getframe()
+    frame = sys._getframe() if has_begun else None
     while frame is not None and frame.f_code.co_qualname not in ENTRIES:
         if (watch := watch_of(frame)) is not None:
             frame_tracer(watch, frame, other(frame, "call", None) if is_native else frame.f_trace)

@@ -9,5 +9,6 @@ states finite. `live/planned/` runs one plan. Read the modules here in this orde
 * `gate.py` gives the verdicts of `check --deviations`, on the evidence of `scrutiny.py`.
 * `repetitions.py` leaves out those that could only repeat others.
 * `epilogue.py` looks at the timers and deadlines that lie beyond the end of an execution.
+* `journeys.py` chooses the jumps that take deviations there.
 * `cluster.py` gets the outcomes of plans from the jobs of a sweep, in the format of `stored.py`.
 """

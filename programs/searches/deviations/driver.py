@@ -169,6 +169,7 @@ class Driver:
         search = self.search
         highest = max(+search.done, default=0)
         completed = search.completed_level
+        is_endless = search.endings[End.CALM] or search.endings[End.STEP_BOUND]
         return Levels(
             # Without a limit, the levels beyond the last that has executions are not worth naming.
             completed=None if completed < 0 else highest if completed == maxsize else completed,
@@ -176,6 +177,7 @@ class Driver:
             endings={how: count for end, how in ENDINGS.items() if (count := search.endings[end])},
             calm_count=search.endings[End.CALM],
             calm_bound=CALM_BOUND,
+            times=tuple(search.times_tried()) if is_endless else None,
         )
 
     def take_turn(

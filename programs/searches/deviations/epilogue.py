@@ -23,26 +23,28 @@ from collections.abc import Callable
 from math import inf
 
 from roamcheck.checker.core.traces.elapsed import format_seconds
-from roamcheck.model.classes.live import MAX_RECORDED_INPUTS
 from roamcheck.model.compiler.durations import MICROSECONDS
 from roamcheck.programs.live.calm import unmet
-from roamcheck.programs.live.ending import HOUR
+from roamcheck.programs.live.ending import FURTHEST, HOUR, MOST_STEPS
 from roamcheck.programs.live.events import Rank
 from roamcheck.programs.live.planned.execution import Execution
 from roamcheck.programs.live.planned.plans import End
 from roamcheck.programs.live.timers import Site, Timer
 from roamcheck.programs.runtime.precision import Precision
 
-MAX_STEPS = MAX_RECORDED_INPUTS - 1_000  # of the whole run; beyond, no node could be restored
 SLOW_ROUNDS = 8  # of a slow loop; any further ones are routine
 # For deadlines, the clock stops at these times after the calm.
-STOPS = (HOUR // 60, HOUR // 6, 2 * HOUR, 48 * HOUR, 32 * 24 * HOUR)
+STOPS = (HOUR // 60, HOUR // 6, 2 * HOUR, 48 * HOUR, FURTHEST)
 SHORTENING = 8  # of the jumps, after a failure
 FEW_JUMPS = 16  # are spent on a stop that need not be reached
 MANY_JUMPS = 100  # are spent to keep the timeouts from firing that a heartbeat renews
 BUSY_STEPS = 50  # after a jump, if the network does not become idle
 LAST_STEPS = 20
 JUMPS = "once an execution is calm, the clock jumps ahead to the later timers and deadlines of {}"
+TOO_FAR = (
+    "to get there, shorten that time in the model or slow down the faster loops; to leave it out,"
+    " set clock_limit"
+)
 
 
 class Epilogue:
@@ -74,7 +76,7 @@ class Epilogue:
 
     @property
     def is_exhausted(self) -> bool:
-        return len(self.run.taken) >= MAX_STEPS and not self.is_over
+        return len(self.run.taken) >= MOST_STEPS and not self.is_over
 
     @property
     def goes_on(self) -> bool:
@@ -87,9 +89,7 @@ class Epilogue:
 
     @property
     def has_failed(self) -> bool:
-        goals = self.execution.goals
-        is_unmet = goals.suspected or goals.unjudged or self.execution.failing_when_calm
-        return bool(self.run.failures or is_unmet) or self.has_crashed
+        return bool(faults_of(self.execution)) or self.has_crashed
 
     def complete(self) -> None:
         schedule = self.schedule
@@ -163,7 +163,7 @@ class Epilogue:
 
     def is_too_far(self, time: int, longest: float) -> bool:
         """Return whether the steps cannot last until then. A jump or a wait takes at least two."""
-        return 2 * (time - self.began) > MAX_STEPS * max(longest, self.fastest)
+        return 2 * (time - self.began) > MOST_STEPS * max(longest, self.fastest)
 
     def gentle_jump(self) -> float:
         """Return a length that lets no timeout fire which the loops have always renewed."""
@@ -224,17 +224,30 @@ class Epilogue:
         for timer in sorted(self.overdue):
             if timer.due == self.failure_time:
                 return unfired(timer)
-        goals = self.execution.goals
-        names = [*self.run.failures, *goals.suspected, *goals.unjudged]
-        names += self.execution.failing_when_calm
-        what = f"{names[0]} fails" if names else "an exception is logged"
-        time = format_seconds(round(self.failure_time / MICROSECONDS))
-        return f"{what} if the clock jumps ahead to {time}, but every execution ends before that"
+        return after_jump(self.execution, self.failure_time)
 
     def unseen(self) -> str | None:
         """Name the timer for which the steps have run out, if they have for one."""
         pending = [timer for timer in self.schedule.timers if timer in self.overdue]
         return unfired(min(pending, key=lambda timer: timer.due)) if pending else None
+
+
+def faults_of(execution: Execution) -> list[str]:
+    """Return the properties that an execution has violated, or left in doubt."""
+    goals = execution.goals
+    return [
+        *execution.run.failures,
+        *goals.suspected,
+        *goals.unjudged,
+        *execution.failing_when_calm,
+    ]
+
+
+def after_jump(execution: Execution, time: int) -> str:
+    names = faults_of(execution)
+    what = f"{names[0]} fails" if names else "an exception is logged"
+    when = format_seconds(round(time / MICROSECONDS))
+    return f"{what} if the clock jumps ahead to {when}, but every execution ends before that"
 
 
 def unfired(timer: Timer) -> str:

@@ -38,14 +38,11 @@ from roamcheck.programs.live.planned.plans import End
 from roamcheck.programs.timing import LONG_DELAYS
 
 from .driver import ENGINE, Driver, found_verdicts
+from .epilogue import TOO_FAR
 from .progress import WorkloadNotes
 from .workers import ForkedWorkers, PlanWorkers
 
 SECONDS_BEFORE_WORKERS = 3
-TOO_FAR = (
-    "to get there, shorten that time in the model or slow down the faster loops; to leave it out,"
-    " set clock_limit"
-)
 
 
 class DeviationProcedure(Procedure):

@@ -33,6 +33,7 @@ class DeviationSearch:
         self.known_at_first = 1  # of the present level, when it began
         self.endings: Counter[End] = Counter()
         self.bounds: set[str] = set()  # of the model, that have cut an execution off
+        self.tried: set[tuple[int, int]] = set()
         self.doubts: dict[str, str] = {}  # by property
         # An execution that fails is run again, to go on beyond the `ignored` failures.
         self.counted: PlanOutcome | None = None
@@ -42,6 +43,16 @@ class DeviationSearch:
     @property
     def is_finished(self) -> bool:
         return not self.stack
+
+    def times_tried(self) -> list[tuple[float, float]]:
+        """Return the stretches in which a first deviation has been offered, in seconds."""
+        merged: list[list[int]] = []
+        for first, last in sorted(self.tried):
+            if merged and first <= merged[-1][1]:
+                merged[-1][1] = max(last, merged[-1][1])
+            else:
+                merged.append([first, last])
+        return [(first / MICROSECONDS, last / MICROSECONDS) for first, last in merged]
 
     def count(self, outcome: PlanOutcome) -> bool:
         """Count the execution of the next plan. Return False if it adds nothing to the counts."""
@@ -64,6 +75,7 @@ class DeviationSearch:
         """Be done with the next plan, whose execution has no lead left."""
         self.doubts = outcome.doubts | self.doubts
         self.bounds.update(outcome.bounds)
+        self.tried.update(outcome.tried)
         is_last_level = self.level == self.limit
         self.branch(self.repetitions.sift(outcome) if is_last_level else outcome.branches)
 

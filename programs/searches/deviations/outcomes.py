@@ -36,6 +36,7 @@ class PlanOutcome(NamedTuple):
     uses_time: bool = True  # whether a program may have learned the time after a deviation
     steady_since: int | None = None  # see `programs/live/planned/cycles.py`
     news: frozenset[Hashable] = frozenset()  # what a worker has added to its `knowledge`
+    tried: tuple[tuple[int, int], ...] = ()  # the times between which it offers first deviations
 
 
 def outcome_of(execution: Execution, live: LiveModel) -> PlanOutcome:
@@ -50,6 +51,7 @@ def outcome_of(execution: Execution, live: LiveModel) -> PlanOutcome:
         doubts=doubts_of(execution, [NO_EXCEPTION, *live.properties]),
         bounds=exceeded_bounds(live) if execution.end is End.CUT_OFF else [],
         marks=execution.marks,
+        tried=() if execution.plan.cost else tuple(execution.agenda.tried),
     )
 
 

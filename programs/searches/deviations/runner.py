@@ -17,8 +17,12 @@ from roamcheck.programs.live.planned.plans import Plan
 from roamcheck.programs.model.nodes import precision_in
 
 from .epilogue import Epilogues
+from .journeys import travel
 from .outcomes import PlanOutcome
 from .scrutiny import Evidence, Scrutiny, scrutinized_model
+
+UNREACHED = "nothing fails at the limit or timer at {place}, which is too far to reach"
+UNWATCHED = "no value nears a limit while another trace function keeps the code from being watched"
 
 
 class PlanRunner:
@@ -52,6 +56,28 @@ class PlanRunner:
         on_step: Callable[[int], None] = lambda _: None,
     ) -> Execution:
         """Run a plan during the search of `level`, and go on after the `ignored` failures."""
+        run_plan = partial(self.run_plan, level=level, ignored=ignored, on_step=on_step)
+        precision = precision_in(self.live.builder)
+        if self.epilogues is not None and plan.appointments:
+            execution = travel(plan, run_plan, precision, self.epilogues.longest_jump)
+        else:
+            execution = run_plan(plan, may_jump=False)
+        assumptions = [UNREACHED.format(place=place) for place in execution.unreached]
+        if execution.margins is not None and execution.margins.has_gaps:
+            assumptions.append(UNWATCHED)
+        for text in assumptions:  # these name no node, so any program may state them
+            precision.assume(precision.surroundings.programs[0], text)
+        return execution
+
+    def run_plan(
+        self,
+        plan: Plan,
+        may_jump: bool,
+        *,
+        level: int,
+        ignored: Collection[str],
+        on_step: Callable[[int], None],
+    ) -> Execution:
         live = self.live
         decided = {*self.ledger.suspicions, *ignored}
         begin = partial(
@@ -62,6 +88,8 @@ class PlanRunner:
             ignored=ignored,
             on_step=on_step,
             known=None if ignored else self.known,
+            is_thorough=self.epilogues is not None,
+            may_jump=may_jump,
         )
 
         def attempt(go_on: Callable[[Execution], None]) -> Execution:
@@ -73,8 +101,9 @@ class PlanRunner:
                     return execution
                 plan = plan._replace(habits=execution.habits)
 
-        # A plan of a lower level only yields its branches again.
-        if self.epilogues is None or plan.level < level:
+        # A plan of a lower level only yields its branches again. An appointment only repeats what
+        # the epilogue of its proposer has seen.
+        if self.epilogues is None or plan.level < level or plan.ends_in_appointment:
             return attempt(lambda _: None)
         execution = self.epilogues.follow(attempt, precision_in(live.builder))
         if NO_EXCEPTION in {*execution.failing_when_calm} - decided - {*execution.run.failures}:

@@ -46,7 +46,7 @@ class Subtree(NamedTuple):
         """Raises ValueError."""
         try:
             data = json.loads(text)
-            if data["format"] != formats.OUTCOMES:
+            if data["format"] not in (formats.OUTCOMES, formats.OUTCOMES_1):
                 raise ValueError(f"expected the format {formats.OUTCOMES}")
             subtree = cls(frozenset(decoded(data["facts"])), dict(decoded(data["outcomes"])))
         except (LookupError, TypeError, RecursionError) as error:

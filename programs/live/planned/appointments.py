@@ -1,0 +1,184 @@
+"""Give deviations to those rounds of an endless loop in which something is about to change.
+
+The tenth poll only repeats the ninth, unless a token expires just after it. So an execution makes
+an *appointment* with each slow timer, and with the closest approach to each limit, if it has
+offered no deviations there. That is a free plan, which goes to that time and then treats the rounds
+as new. It *jumps* there if the way is long, as an epilogue does.
+
+The execution of an appointment makes further ones only for what is new to it, so they come to an
+end. Times are in microseconds.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterator
+from typing import NamedTuple
+
+from roamcheck.programs.live.ending import FURTHEST, QUIET, ROUNDS
+from roamcheck.programs.live.events import Event, Rank
+from roamcheck.programs.live.schedule import Schedule
+from roamcheck.programs.live.timers import Timer
+from roamcheck.programs.runtime.time.margins import Limit
+
+from .approaches import TREND
+from .plans import DELAY_LIMITS, TOLERANCE, Appointment, Habits, Plan, Point, Prolong
+from .routine import Routine
+
+TRAFFIC = (Rank.JOB, Rank.MESSAGE)
+REACH = DELAY_LIMITS[0] + TOLERANCE  # of one delay; a longer timer is *slow*
+ALIGNING_ROUNDS = 12  # that a jump may leave to be run, so that it keeps all loops in step
+
+
+class Change(NamedTuple):
+    """The rounds around a slow timer or a limit."""
+
+    first: int
+    last: int
+    subject: str
+    place: str
+    since: int  # the time from which it was foreseeable
+
+
+class Agenda:
+    """Records where an execution offers deviations, after its own last one."""
+
+    def __init__(self, plan: Plan, schedule: Schedule) -> None:
+        self.plan = plan
+        self.schedule = schedule
+        self.tried: list[tuple[int, int]] = []  # the first and last time of each stretch of them
+        self.is_trying = False
+        self.skipped: list[tuple[int, Rank]] = []  # the steps that got none
+        self.idle: list[tuple[int, Point]] = []
+        self.slow: dict[Timer, int] = {}  # those that have fired, with the number of their round
+        self.rounds: Counter[object] = Counter()
+
+    def note_point(self, event: Event | None, has_offered: bool) -> None:
+        now = self.schedule.now
+        if has_offered:
+            first = self.tried.pop()[0] if self.is_trying else now
+            self.tried.append((first, now))
+        elif event is not None and event.rank is not Rank.TIME:
+            self.skipped.append((now, event.rank))
+        self.is_trying = has_offered
+
+    def note_step(self) -> None:
+        for timer in filter(is_slow, self.schedule.timers.ended):
+            if timer.due <= self.schedule.now:
+                self.slow[timer] = self.rounds[loop_of(timer)]
+                self.rounds[loop_of(timer)] += 1
+
+    def appointments(self, routine: Routine, unreached: set[str]) -> list[Prolong]:
+        """At the end, return one for each group of changes. Add the places that get none."""
+        known = {subject for each in self.plan.appointments for subject in each.known}
+        changes = sorted([*self.timer_changes(routine), *self.limit_changes(routine)])
+        groups: list[list[Change]] = []
+        for change in changes:
+            if change.subject in known or not self.is_untried(change):
+                continue
+            if not self.idle or change.last > FURTHEST:
+                unreached.add(change.place)
+            elif groups and change.first <= max(each.last for each in groups[-1]):
+                groups[-1].append(change)
+            else:
+                groups.append([change])
+        subjects = frozenset(change.subject for change in changes)
+        return [self.move_to(group, subjects, routine) for group in groups]
+
+    def is_untried(self, change: Change) -> bool:
+        if change.last >= self.schedule.now and any(self.schedule.timers):
+            return True
+        return any(change.first <= time <= change.last for time, _ in self.skipped)
+
+    def timer_changes(self, routine: Routine) -> Iterator[Change]:
+        """A message that is sent shortly before a timer may arrive after it."""
+        traffic = [time for time, rank in self.skipped if rank in TRAFFIC]
+        pending = [t for t in self.schedule.timers if is_slow(t) and not routine.has_seen(t)]
+        rounds = self.slow | {timer: self.rounds[loop_of(timer)] for timer in pending}
+        for timer, number in rounds.items():
+            # After a deviation, or a long way, a second round is not worth another journey.
+            if number >= (1 if self.plan.cost or routine.has_come_far else ROUNDS):
+                continue
+            if timer in self.slow:
+                before = (time for time in traffic if timer.due - REACH <= time < timer.due)
+                first = max(before, default=timer.due)
+            else:
+                first = timer.due - min(REACH, routine.longest_beat)
+            subject = repr((loop_of(timer), number))
+            yield Change(first, timer.due, subject, timer.site[0], timer.due - timer.duration)
+
+    def limit_changes(self, routine: Routine) -> Iterator[Change]:
+        for limit, each in routine.approaches.by_limit.items():
+            if each.lows == 1 or (each.lows < TREND and each.rounds_left > 1):
+                continue
+            if each.rounds_left == 1 or not each.goes_on(self.schedule.now):
+                closest = each.latest
+                period = each.interval
+            elif each.may_be_time:
+                closest = each.due - each.period
+                period = each.period
+            else:
+                continue  # a count that is too far away
+            # A margin of zero may be the round in which the limit is reached, or the one before.
+            lead = period if each.least < each.stride / 2 else 0
+            first = closest - max(lead, min(REACH, routine.longest_beat) - period)
+            yield Change(first, closest + period, repr(limit), limit.place, each.began)
+
+    def move_to(self, group: list[Change], known: frozenset[str], routine: Routine) -> Prolong:
+        now = self.schedule.now
+        first = group[0].first
+        steps = routine.whole.steps_until(first, now)
+        is_far = steps > QUIET.steps
+        # Each branch repeats the way. So a jump does not wait for the counts that this run did.
+        start = max(routine.calm_time or now, *(each.since for each in group)) if is_far else first
+        earlier = [point for time, point in self.idle if time < start + is_far]
+        appointment = Appointment(
+            first=first,
+            last=max(each.last for each in group),
+            places=tuple(sorted({each.place for each in group})),
+            known=known,
+            longest_jump=None if is_far else 0,
+        )
+        return Prolong(earlier[-1] if earlier else self.idle[0][1], appointment)
+
+
+def is_slow(timer: Timer) -> bool:
+    return timer.is_users and timer.duration > REACH
+
+
+def loop_of(timer: Timer) -> object:
+    """One line may serve an hourly job and a daily one, but a jitter makes no other loop."""
+    return timer.node, timer.site, timer.duration.bit_length()
+
+
+def unreached_limits(routine: Routine, plan: Plan, now: int) -> Iterator[Limit]:
+    """Yield those that are still far at the end, unless a jump of the clock can reach them."""
+    visited = {place for each in plan.appointments for place in each.places}
+    for limit, each in routine.approaches.by_limit.items():
+        if each.lows >= TREND and each.goes_on(now) and each.rounds_left > 1:
+            # A count of seconds looks like a clock, until a jump fails to advance it.
+            is_left_behind = limit.place in visited and not plan.cost
+            has_no_jump = plan.cost and not plan.appointments and each.may_be_count
+            if not each.may_be_time or is_left_behind or has_no_jump:
+                yield limit
+
+
+def jump_towards(appointment: Appointment, schedule: Schedule, habits: Habits) -> int:
+    """Return how far an idle run may jump, so that it looks as if it had taken every round.
+
+    It lands where the fast loops are due anyway, and passes no other timer. A whole round is left
+    before the appointment, in which the programs get over the jump.
+    """
+    now = schedule.now
+    beats = (timer for timer in schedule.timers if timer.site in habits.beats)
+    fast = [timer for timer in beats if 0 < 4 * timer.duration < appointment.first - now]
+    if not fast or any(event.rank in TRAFFIC for event in schedule.events):
+        return 0
+    slowest = max(fast, key=lambda timer: timer.duration)
+    period = slowest.duration
+    others = [timer.due - 1 for timer in schedule.timers if timer not in fast]
+    limit = min(appointment.first - period - 1, now + (appointment.longest_jump or 0), *others)
+    latest = limit - (limit - slowest.due) % period
+    times = range(latest, slowest.due - 1, -period)[:ALIGNING_ROUNDS]
+    aligned = (time for time in times if all((time - t.due) % t.duration == 0 for t in fast))
+    return next(aligned, latest) - now if times else 0

@@ -1,0 +1,130 @@
+"""Measure how far each decision in the user's code is from going the other way.
+
+Counters and timestamps grow in every service, and most are only stored or sent. One that matters
+meets a *limit*, in a comparison, a remainder, a test for zero or a loop over a `range`. Its
+*margin* is what is left until then: 3 for `len(batch) >= 10` with seven items.
+"""
+
+from __future__ import annotations
+
+import dis
+from contextlib import AbstractContextManager, nullcontext
+from datetime import datetime, timedelta
+from functools import lru_cache, partial
+from types import CodeType, FrameType
+from typing import Any, NamedTuple
+
+from roamcheck.nodes.analysis.operands import Operands, operands_in
+from roamcheck.nodes.analysis.origins import location
+from roamcheck.nodes.per_thread import PerThread
+from roamcheck.programs.runtime.frames import is_users
+
+from .dates import is_timestamp
+from .tracing import FrameWatch, tracing
+
+RANGE_ITERATOR = type(iter(range(0)))
+LARGEST = 1e30  # leaves out infinity, and the integers that no float can hold
+TRUTH_TESTS = ("IF_TRUE", "IF_FALSE", "_OR_POP", "TO_BOOL", "UNARY_NOT")  # ends of their names
+
+
+class Limit(NamedTuple):
+    """One instruction of one node, as seen from one side."""
+
+    node: str  # for a property, the programs that it takes
+    place: str
+    offset: int
+    is_above: bool
+
+
+class Margin(NamedTuple):
+    size: float
+    may_be_count: bool  # unlike a float, a date or a timestamp
+
+
+class MarginWatch:
+    """Collects the least margin at each limit, while it is the value of `MARGINS`."""
+
+    def __init__(self) -> None:
+        self.least: dict[Limit, Margin] = {}
+        self.has_gaps = False  # as when a debugger has taken the trace function
+
+    def give_up(self) -> None:
+        self.has_gaps = True
+
+    def watch_of(self, node: str, frame: FrameType) -> FrameWatch | None:
+        code = frame.f_code
+        if not is_users(frame) or not (decisions := decisions_in(code, code.co_filename)):
+            return None
+
+        def observe(frame: FrameType, event: str, _argument: Any) -> None:
+            if event != "opcode" or (decision := decisions.get(frame.f_lasti)) is None:
+                return
+            place, operands = decision
+            if (signed := margin_of(frame, operands)) is not None:
+                limit = Limit(node, place, frame.f_lasti, is_above=signed.size > 0)
+                margin = Margin(abs(signed.size), signed.may_be_count)
+                self.least[limit] = min(margin, self.least.get(limit, margin))
+
+        return FrameWatch(observe, needs_instructions=True)
+
+
+MARGINS = PerThread[MarginWatch]()
+
+
+def watching_margins(node: str) -> AbstractContextManager[None]:
+    """Run a step or a property, and watch it if an execution has asked for that."""
+    if (watch := MARGINS.value) is None:
+        return nullcontext()
+    return tracing(partial(watch.watch_of, node), watch.give_up, has_begun=False)
+
+
+@lru_cache(maxsize=4096)
+def decisions_in(code: CodeType, _file: str) -> dict[int, tuple[str, Operands]]:
+    """Return them by offset, with their places. Code objects of two files can be equal."""
+    lines = [line for line, *_ in code.co_positions()]
+    found = operands_in(code, is_decision).items()
+    return {offset: (location(code, lines[offset // 2]), operands) for offset, operands in found}
+
+
+def is_decision(instruction: dis.Instruction) -> bool:
+    if instruction.opname == "BINARY_OP":
+        return instruction.argrepr in ("%", "%=")
+    return instruction.opname.endswith(("COMPARE_OP", "FOR_ITER", *TRUTH_TESTS))
+
+
+def margin_of(frame: FrameType, operands: Operands) -> Margin | None:
+    """Return the margin with its sign. No code of the program runs."""
+    name = operands.instruction.opname
+    if name == "COMPARE_OP":
+        return difference(*operands.read(frame, 2))
+    if name == "BINARY_OP":
+        number, modulus = operands.read(frame, 2)
+        if is_number(number) and is_number(modulus) and modulus > 0:
+            return Margin(modulus - number % modulus, may_be_count(number))
+        return None
+    # From Python 3.15, a loop keeps an index above its iterator.
+    (value,) = operands.read(frame, 1) or operands.read(frame, 2)
+    if type(value) is RANGE_ITERATOR:
+        return Margin(value.__length_hint__(), may_be_count=True)  # type: ignore[attr-defined]
+    return difference(value, 0)
+
+
+def difference(left: Any, right: Any) -> Margin | None:
+    if is_number(left) and is_number(right):
+        return Margin(left - right, may_be_count(left))
+    if type(left) is timedelta and type(right) is timedelta:
+        return Margin(left.total_seconds() - right.total_seconds(), may_be_count=False)
+    if issubclass(type(left), datetime) and issubclass(type(right), datetime):
+        # To convert between two zones might run the program's code.
+        if left.tzinfo is not right.tzinfo:
+            return None
+        return Margin(datetime.__sub__(left, right).total_seconds(), may_be_count=False)
+    return None
+
+
+def is_number(value: Any) -> bool:
+    return (type(value) is int or type(value) is float) and abs(value) < LARGEST
+
+
+def may_be_count(number: float) -> bool:
+    return type(number) is int and not is_timestamp(number)

@@ -106,6 +106,8 @@ def likeness(step: TraceStep, kept: Collection[int]) -> Hashable:
 
 def changes_data(step: TraceStep) -> bool:
     """Return whether a step changes an attribute, a global or a file."""
+    if is_tick(step.step):
+        return False
     for old, new in zip(step.before, step.after, strict=True):
         if isinstance(old, NodeState) and any(slot_differences("", old, new)):
             return True

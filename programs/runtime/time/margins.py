@@ -46,6 +46,7 @@ class MarginWatch:
 
     def __init__(self) -> None:
         self.least: dict[Limit, Margin] = {}
+        self.foreign_files: set[str] = set()  # most calls are there, and must be cheap
         self.has_gaps = False  # as when a debugger has taken the trace function
 
     def give_up(self) -> None:
@@ -53,7 +54,13 @@ class MarginWatch:
 
     def watch_of(self, node: str, frame: FrameType) -> FrameWatch | None:
         code = frame.f_code
-        if not is_users(frame) or not (decisions := decisions_in(code, code.co_filename)):
+        if code.co_filename in self.foreign_files:
+            return None
+        if not is_users(frame):
+            if not code.co_filename.startswith("<"):  # generated code of any origin shares those
+                self.foreign_files.add(code.co_filename)
+            return None
+        if not (decisions := decisions_in(code, code.co_filename)):
             return None
 
         def observe(frame: FrameType, event: str, _argument: Any) -> None:

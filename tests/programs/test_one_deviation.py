@@ -10,7 +10,9 @@ from unittest.mock import patch
 import pytest
 
 from roamcheck import Network, Program, check
+from roamcheck.programs.live.ending import EXECUTION
 from roamcheck.programs.live.planned.lookout import Lookout
+from roamcheck.programs.searches.deviations import epilogue
 from support import one_deviation
 from support.endless_services import draw_endless_service
 from support.small_services import KINDS, STORE, await_future, draw_service, race, retry
@@ -117,7 +119,11 @@ def test_level_1_reaches_every_outcome_of_the_oracle(seed):
 @pytest.mark.integration
 @pytest.mark.sample(4)
 @pytest.mark.parametrize("seed", range(100))
-def test_level_1_reaches_every_outcome_near_the_limit_of_an_endless_loop(seed):
+def test_level_1_reaches_every_outcome_near_the_limit_of_an_endless_loop(seed, monkeypatch):
+    # Shorter executions are faster, and can only reach fewer outcomes.
+    monkeypatch.setattr(EXECUTION, "seconds", 60)
+    monkeypatch.setattr(EXECUTION, "least_steps", 40)
+    monkeypatch.setattr(epilogue, "STOPS", ())
     compare(draw_endless_service(seed))
 
 

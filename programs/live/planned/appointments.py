@@ -2,7 +2,7 @@
 
 The tenth poll only repeats the ninth, unless a token expires just after it. So an execution makes
 an *appointment* with each slow timer, and with the closest approach to each limit, if it has
-offered no deviations there. That is a free plan, which goes to that time and then treats the rounds
+offered no deviations there. That is a free plan, which goes to that time and treats the nearest rounds
 as new. It *jumps* there if the way is long, as an epilogue does.
 
 The execution of an appointment makes further ones only for what is new to it, so they come to an
@@ -48,6 +48,7 @@ class Agenda:
         self.schedule = schedule
         self.tried: list[tuple[int, int]] = []  # the first and last time of each stretch of them
         self.is_trying = False
+        self.has_come_far = False  # in steps, on the way to its own appointment
         self.skipped: list[tuple[int, Rank]] = []  # the steps that got none
         self.idle: list[tuple[int, Point]] = []
         self.slow: dict[Timer, int] = {}  # those that have fired, with the number of their round
@@ -78,7 +79,7 @@ class Agenda:
                 continue
             if not self.idle or change.last > FURTHEST:
                 unreached.add(change.place)
-            elif groups and change.first <= max(each.last for each in groups[-1]):
+            elif groups and change.first <= groups[-1][-1].last + routine.longest_beat:
                 groups[-1].append(change)
             else:
                 groups.append([change])
@@ -97,13 +98,11 @@ class Agenda:
         rounds = self.slow | {timer: self.rounds[loop_of(timer)] for timer in pending}
         for timer, number in rounds.items():
             # After a deviation, or a long way, a second round is not worth another journey.
-            if number >= (1 if self.plan.cost or routine.has_come_far else ROUNDS):
+            if number >= (1 if self.plan.cost or self.has_come_far else ROUNDS):
                 continue
-            if timer in self.slow:
-                before = (time for time in traffic if timer.due - REACH <= time < timer.due)
-                first = max(before, default=timer.due)
-            else:
-                first = timer.due - min(REACH, routine.longest_beat)
+            earliest = timer.due - max(REACH, routine.longest_beat)
+            before = (time for time in traffic if earliest <= time < timer.due)
+            first = max(before, default=timer.due)
             subject = repr((loop_of(timer), number))
             yield Change(first, timer.due, subject, timer.site[0], timer.due - timer.duration)
 
@@ -121,12 +120,13 @@ class Agenda:
                 continue  # a count that is too far away
             # A margin of zero may be the round in which the limit is reached, or the one before.
             lead = period if each.least < each.stride / 2 else 0
-            first = closest - max(lead, min(REACH, routine.longest_beat) - period)
+            first = closest - lead
             yield Change(first, closest + period, repr(limit), limit.place, each.began)
 
     def move_to(self, group: list[Change], known: frozenset[str], routine: Routine) -> Prolong:
         now = self.schedule.now
-        first = group[0].first
+        # Each loop gets its last round before the change, and its first one after it.
+        first = min(group[0].first, group[0].last - routine.longest_beat) - TOLERANCE
         steps = routine.whole.steps_until(first, now)
         is_far = steps > QUIET.steps
         # Each branch repeats the way. So a jump does not wait for the counts that this run did.
@@ -134,7 +134,8 @@ class Agenda:
         earlier = [point for time, point in self.idle if time < start + is_far]
         appointment = Appointment(
             first=first,
-            last=max(each.last for each in group),
+            last=max(each.last for each in group) + routine.longest_beat,
+            moments=tuple(time for each in group for time in (each.first, each.last)),
             places=tuple(sorted({each.place for each in group})),
             known=known,
             longest_jump=None if is_far else 0,

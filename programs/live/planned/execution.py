@@ -83,6 +83,7 @@ class Execution:
     ) -> None:
         self.plan = plan
         self.may_jump = may_jump
+        self.appointment: Appointment | None = None  # the latest that it has kept
         self.has_jumped = False
         self.greatest_jump = 0  # on the way to the latest appointment
         self.margins = MarginWatch() if is_thorough else None
@@ -478,8 +479,7 @@ class Execution:
 
     def disturb(self) -> None:
         """Begin anew to wait for calm."""
-        has_leapt = any(each.longest_jump for each in self.plan.appointments)
-        self.routine = Routine(self.schedule, self.plan.habits, self.bound, has_leapt)
+        self.routine = Routine(self.schedule, self.plan.habits, self.bound, self.appointment)
         self.goals.restart()
 
     # ---- appointments ----------------------------------------------------------------------------
@@ -520,8 +520,9 @@ class Execution:
             self.renew_moves()
         self.point = point._replace(history=checksum(point.history, appointment.first))
         schedule.lister.counter = count(SERIALS_PER_POINT * (point.number + 1))  # keys have those
+        self.appointment = appointment
+        self.agenda.has_come_far = len(self.run.taken) - start > QUIET.steps
         self.disturb()
-        self.routine.keep(appointment, has_come_far=len(self.run.taken) - start > QUIET.steps)
         return None
 
     def abandon(self) -> None:

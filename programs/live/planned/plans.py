@@ -66,11 +66,15 @@ class Delay(NamedTuple):
 class Appointment(NamedTuple):
     """The rounds in which something is about to change; see `appointments.py`."""
 
-    first: int
-    last: int
+    first: int  # the time from which there are deviations again
+    last: int  # before which no execution ends
+    moments: tuple[int, ...]  # each loop's rounds next to these are no repetitions
     places: tuple[str, ...]  # of the timers and limits
     known: frozenset[str]  # all changes that the proposing execution has seen to
     longest_jump: int | None  # None until the search has chosen it
+
+    def is_near(self, time: int, period: int) -> bool:
+        return any(abs(time - moment) <= period + TOLERANCE for moment in self.moments)
 
 
 class Prolong(NamedTuple):

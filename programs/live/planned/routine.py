@@ -36,10 +36,14 @@ class Routine:
     """Watches the timers of an execution from its latest deviation on."""
 
     def __init__(
-        self, schedule: Schedule, habits: Habits, bound: Bound, has_leapt: bool = False
+        self,
+        schedule: Schedule,
+        habits: Habits,
+        bound: Bound,
+        appointment: Appointment | None = None,
     ) -> None:
-        """A run that `has_leapt` to a far appointment leaves long timers to its epilogue."""
-        self.has_leapt = has_leapt
+        """After an `appointment`, far timers and deadlines are left to the epilogue."""
+        self.appointment = appointment
         self.bound = bound
         self.schedule = schedule
         self.habits = habits
@@ -47,17 +51,15 @@ class Routine:
         self.quiet = Stretch(schedule.now)  # since any other timer has fired
         self.last_round: dict[tuple[str, Site], int] = {}
         self.fired: Counter[Site] = Counter()
-        self.traffic = Traffic(schedule)
+        self.traffic = Traffic(schedule, heeds_numbers=appointment is None)
         self.longest_round: Counter[Site] = Counter()  # the duration of a timer that has ended
         self.leftovers: set[str] = set()
         self.sending: set[tuple[str, Site]] = set()  # a library's beats that have sent anything
         self.last_serial = 0  # of the messages and jobs so far
         self.is_repeating = False  # whether only timers that have had their rounds are at work
         self.approaches = Approaches(self.whole)
-        self.appointment: Appointment | None = None  # that the execution is keeping
-        self.has_come_far = False  # in steps, on its way there
         self.calm_time: int | None = None  # when it would have ended, but for a count
-        self.awaited_until = -1  # for what a long timer has set off
+        self.awaited_until = appointment.last if appointment else -1  # even beyond the bound
 
     @property
     def longest_beat(self) -> int:
@@ -65,27 +67,22 @@ class Routine:
         periods = (self.longest_round[site] for site in self.habits.beats)
         return max((period for period in periods if period <= DELAY_LIMITS[-1]), default=0)
 
-    def keep(self, appointment: Appointment, has_come_far: bool) -> None:
-        self.appointment = appointment
-        self.has_come_far = has_come_far
-        self.awaited_until = appointment.last
-
     def note(self, event: Event) -> None:
         """Count the step that has just been taken."""
         now = self.schedule.now
-        if now <= self.habits.last_news or (self.appointment and now < self.appointment.last):
+        if now <= self.habits.last_news:
             self.quiet = Stretch(now)
         if event.rank is Rank.TIME:
             due = [timer for timer in self.schedule.timers if timer.due <= now]
             if due:
-                self.is_repeating = all(map(self.is_routine, due))
+                self.is_repeating = all(map(self.is_repetition, due))
         else:
             self.whole.steps += 1
             self.quiet.steps += 1
             self.note_traffic()
             self.note_senders()
             self.is_repeating |= self.habits.is_busy and self.schedule.is_congested
-        self.is_repeating |= self.calm_time is not None
+        self.is_repeating |= self.calm_time is not None  # appointments see to those rounds
         for timer in self.schedule.timers.ended:
             key = timer.node, timer.site
             self.longest_round[timer.site] = max(self.longest_round[timer.site], timer.duration)
@@ -104,9 +101,7 @@ class Routine:
 
     def note_traffic(self) -> None:
         """A loop may send only in every fifth round. Such rounds count by themselves."""
-        counts = self.traffic.note()
-        if self.appointment is None:  # after one, numbered messages would all be new again
-            self.is_repeating &= all(times > ROUNDS for times in counts)
+        self.is_repeating &= all(times > ROUNDS for times in self.traffic.note())
 
     def note_senders(self) -> None:
         schedule = self.schedule
@@ -140,6 +135,11 @@ class Routine:
     def is_routine(self, timer: Timer) -> bool:
         return timer.site in self.habits.endless and self.quiet.has_repeated(timer)
 
+    def is_repetition(self, timer: Timer) -> bool:
+        if self.appointment is not None and self.appointment.is_near(timer.due, timer.duration):
+            return False
+        return self.is_routine(timer)
+
     def end_before(self, event: Event, is_holding: bool) -> End | None:
         """Return how the execution ends instead of taking this event, if it does."""
         is_calm = not is_holding and self.only_repeats(event)
@@ -162,7 +162,10 @@ class Routine:
     def only_repeats(self, event: Event) -> bool:
         """Return whether the execution may end instead of taking this event."""
         schedule = self.schedule
-        bound = quiet_bound(may_poll=any(timer.may_poll for timer in schedule.timers))
+        if self.appointment is not None and schedule.now < self.appointment.last:
+            return False
+        may_poll = any(timer.may_poll for timer in schedule.timers)
+        bound = quiet_bound(may_poll and self.appointment is None)
         if not bound.is_long(self.quiet.steps, self.quiet.seconds(schedule.now)):
             return False
         if self.habits.is_busy and schedule.is_congested:
@@ -184,8 +187,9 @@ class Routine:
         """Return whether a timer lies beyond the bound, at so many steps per microsecond."""
         steps = (timer.due - self.schedule.now - self.schedule.lag) * pace
         is_too_many = self.whole.steps + steps >= self.bound.last_step
-        is_left_out = self.has_leapt and timer.duration > DELAY_LIMITS[-1] and steps > QUIET.steps
-        return is_too_many or is_left_out or timer.due >= self.whole.began + HOUR
+        if self.appointment and timer.duration > DELAY_LIMITS[-1] and steps > QUIET.steps:
+            return True
+        return is_too_many or timer.due >= self.whole.began + HOUR
 
     def is_at_bound(self) -> bool:
         whole = self.whole

@@ -22,7 +22,8 @@ NUMBERS = re.compile(TIMESTAMPS.pattern + rb"|\d+")
 class Traffic:
     """Records when each message or job has been pending, from some moment on."""
 
-    def __init__(self, schedule: Schedule) -> None:
+    def __init__(self, schedule: Schedule, heeds_numbers: bool) -> None:
+        self.ignored = TIMESTAMPS if heeds_numbers else NUMBERS
         self.schedule = schedule
         self.began = schedule.now
         self.times: defaultdict[Hashable, set[int]] = defaultdict(set)
@@ -34,7 +35,7 @@ class Traffic:
         counts = []
         for event in self.schedule.events:
             if event.rank in (Rank.JOB, Rank.MESSAGE):
-                times = self.times[timeless(event)]
+                times = self.times[timeless(event, self.ignored)]
                 if not times:
                     self.shapes.setdefault(timeless(event, NUMBERS), now)
                 times.add(now)

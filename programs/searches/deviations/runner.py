@@ -101,11 +101,13 @@ class PlanRunner:
                     return execution
                 plan = plan._replace(habits=execution.habits)
 
-        # A plan of a lower level only yields its branches again. An appointment only repeats what
-        # the epilogue of its proposer has seen.
-        if self.epilogues is None or plan.level < level or plan.ends_in_appointment:
+        # A plan of a lower level only yields its branches again.
+        if self.epilogues is None or plan.level < level:
             return attempt(lambda _: None)
-        execution = self.epilogues.follow(attempt, precision_in(live.builder))
+        if plan.ends_in_appointment:  # its epilogue would repeat that of its proposer
+            execution = attempt(lambda _: None)
+        else:
+            execution = self.epilogues.follow(attempt, precision_in(live.builder))
         if NO_EXCEPTION in {*execution.failing_when_calm} - decided - {*execution.run.failures}:
             execution.goals.suspect_at_end(NO_EXCEPTION)  # a dead task gets a trace
         return execution

@@ -28,7 +28,7 @@ from roamcheck.model.compiler.faults.common_clock import LONGEST_SECONDS
 
 from .timers import Site, Timer
 
-HOUR = 3_600 * MICROSECONDS  # a timer that is so far away is not awaited for its first round
+HOUR = 3_600 * MICROSECONDS  # a timer that is further away is not awaited for its first round
 FURTHEST = 32 * 24 * HOUR  # to which the clock jumps for a deadline
 MOST_STEPS = MAX_RECORDED_INPUTS - 1_000  # of a whole run; beyond, no node could be restored
 ROUNDS = 2  # after which a timer has *repeated*
@@ -42,6 +42,7 @@ class Bound:
     seconds: int  # that do so too, if it has the `least_steps`
     least_steps: int = 0
     last_step: int = maxsize
+    reach: int = HOUR  # within which a timer is awaited
 
     def is_long(self, steps: int, seconds: float = 0) -> bool:
         return steps >= self.steps or (steps >= self.least_steps and seconds >= self.seconds)
@@ -80,8 +81,8 @@ class Stretch:
     def has_repeated(self, timer: Timer) -> bool:
         return self.rounds[timer.node, timer.site] >= ROUNDS
 
-    def awaits(self, timer: Timer) -> bool:
-        return not self.has_repeated(timer) and timer.due < self.began + HOUR
+    def awaits(self, timer: Timer, reach: int = HOUR) -> bool:
+        return not self.has_repeated(timer) and timer.due <= self.began + reach
 
     def steps_until(self, time: int, now: int) -> float:
         """Estimate the further steps, at the pace so far."""

@@ -114,12 +114,12 @@ def gate(program, prop=is_right, **options):
     "limit", [counted, remainder, truth, ranged, deadline, whole_seconds, date, age, timer]
 )
 def test_a_deviation_at_a_limit_is_found(limit):
-    trace = gate(Poller(limit, 20))["is_right"].failure.trace
+    trace = gate(Poller(limit, 20))["is_right"].trace
     assert 190 <= trace.steps[-1].time <= 200
 
 
 def test_a_failure_after_a_jump_gets_a_trace_with_every_round():
-    trace = gate(Poller(timer, 80))["is_right"].failure.trace
+    trace = gate(Poller(timer, 80))["is_right"].trace
     assert len(trace.steps) >= 2 * 80
 
 

@@ -2,8 +2,8 @@
 
 The tenth poll only repeats the ninth, unless a token expires just after it. So an execution makes
 an *appointment* with each slow timer, and with the closest approach to each limit, if it has
-offered no deviations there. That is a free plan, which goes to that time and treats the nearest rounds
-as new. It *jumps* there if the way is long, as an epilogue does.
+offered no deviations there. That is a free plan, which goes to that time and treats the nearest
+rounds as new. It *jumps* there if the way is long, as an epilogue does.
 
 The execution of an appointment makes further ones only for what is new to it, so they come to an
 end. Times are in microseconds.

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections import deque
 from collections.abc import Callable, Collection, Sequence
+from dataclasses import replace
 from functools import cached_property
 from itertools import count
 
@@ -87,6 +88,8 @@ class Execution:
         self.has_jumped = False
         self.greatest_jump = 0  # on the way to the latest appointment
         self.margins = MarginWatch() if is_thorough else None
+        if is_thorough:  # hourly timers are common, and an appointment gets there much sooner
+            self.bound = replace(self.bound, reach=self.bound.reach - 1)
         self.unreached: set[str] = set()  # the places of the limits and timers that are too far
         self.ignored = ignored
         self.on_step = on_step

@@ -15,7 +15,6 @@ from __future__ import annotations
 from collections import Counter
 
 from roamcheck.programs.live.ending import (
-    HOUR,
     LAST_QUARTER,
     QUIET,
     ROUNDS,
@@ -189,7 +188,7 @@ class Routine:
         is_too_many = self.whole.steps + steps >= self.bound.last_step
         if self.appointment and timer.duration > DELAY_LIMITS[-1] and steps > QUIET.steps:
             return True
-        return is_too_many or timer.due >= self.whole.began + HOUR
+        return is_too_many or timer.due > self.whole.began + self.bound.reach
 
     def is_at_bound(self) -> bool:
         whole = self.whole
@@ -197,7 +196,8 @@ class Routine:
         if not self.bound.is_long(whole.steps, seconds):
             return False
         timers = [*self.schedule.timers]
-        is_awaiting = any(map(whole.awaits, timers)) or not any(map(whole.has_repeated, timers))
+        is_awaiting = any(whole.awaits(timer, self.bound.reach) for timer in timers)
+        is_awaiting |= not any(map(whole.has_repeated, timers))
         is_awaiting |= self.schedule.now <= self.awaited_until
         return self.bound.is_reached(whole.steps, seconds, is_awaiting)
 

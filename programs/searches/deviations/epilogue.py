@@ -61,10 +61,13 @@ class Epilogue:
         self.until = until
         self.began = self.schedule.now
         self.calm_length = len(self.run.taken)
-        self.overdue = {*filter(self.is_slow, self.schedule.timers)}  # these must be seen
+        self.rounds: Counter[tuple[str, Site]] = Counter()  # that have been awaited
+        if execution.appointment is not None:  # the same long way again would double the cost
+            self.rounds.update({(timer.node, timer.site) for timer in execution.agenda.slow})
+        slow = filter(self.is_slow, self.schedule.timers)
+        self.overdue = {t for t in slow if not self.rounds[t.node, t.site]}  # these must be seen
         self.gentle = self.gentle_jump()
         self.fastest = min(self.periods(), default=inf)
-        self.rounds: Counter[tuple[str, Site]] = Counter()  # that have been awaited
         self.logged = {*precision.logged}
         self.greatest_jump = 0
         self.amiss_since: int | None = None  # the stop from which an end would have failed

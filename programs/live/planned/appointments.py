@@ -47,7 +47,7 @@ class Agenda:
         self.plan = plan
         self.schedule = schedule
         self.tried: list[tuple[int, int]] = []  # the first and last time of each stretch of them
-        self.is_trying = False
+        self.first_skipped: int | None = None  # the first later time that has had none so far
         self.has_come_far = False  # in steps, on the way to its own appointment
         self.skipped: list[tuple[int, Rank]] = []  # the steps that got none
         self.idle: list[tuple[int, Point]] = []
@@ -57,11 +57,13 @@ class Agenda:
     def note_point(self, event: Event | None, has_offered: bool) -> None:
         now = self.schedule.now
         if has_offered:
-            first = self.tried.pop()[0] if self.is_trying else now
-            self.tried.append((first, now))
+            is_unbroken = self.tried and self.first_skipped in (None, now)
+            self.tried.append((self.tried.pop()[0] if is_unbroken else now, now))
+            self.first_skipped = None
         elif event is not None and event.rank is not Rank.TIME:
             self.skipped.append((now, event.rank))
-        self.is_trying = has_offered
+            if self.first_skipped is None and self.tried and now > self.tried[-1][1]:
+                self.first_skipped = now
 
     def note_step(self) -> None:
         for timer in filter(is_slow, self.schedule.timers.ended):

@@ -89,7 +89,7 @@ class Agenda:
         return [self.move_to(group, subjects, routine) for group in groups]
 
     def is_untried(self, change: Change) -> bool:
-        if change.last >= self.schedule.now and any(self.schedule.timers):
+        if change.last > self.schedule.now and any(self.schedule.timers):
             return True
         return any(change.first <= time <= change.last for time, _ in self.skipped)
 

@@ -46,7 +46,7 @@ PROBES = {"_queue": "qsize", "_thread": "locked"} | dict.fromkeys(
 )
 INTERPRETER_CACHES = frozenset(
     {"__slotnames__", "__annotations__", "__warningregistry__", "__builtins__", "_abc_impl"}
-    | {"_value2member_map_", "_inverted_", "__annotations_cache__"}
+    | {"_value2member_map_", "_inverted_", "__annotations_cache__", "__annotate_func__"}
     | {"__networkx_cache__"}
 )
 # networkx compiles each decorated function on first use, and marks it with `__argmap__`.

@@ -32,7 +32,7 @@ from .caches import has_known_layout, read_entries
 IMMUTABLE_TYPE = 1 << 8  # CPython's Py_TPFLAGS_IMMUTABLETYPE
 # The module's name depends on how the model was loaded. The others describe the rest of the class.
 METADATA = INTERPRETER_CACHES | {
-    *("__module__", "__doc__", "__annotate_func__", "__orig_bases__", "__parameters__"),
+    *("__module__", "__doc__", "__orig_bases__", "__parameters__"),
     "__dataclass_params__",
 }
 OWN_CLASS = ".__class__"  # the slot by which an instance refers to such a class

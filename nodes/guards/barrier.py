@@ -17,6 +17,7 @@ import os
 import signal
 import sys
 import threading
+from _thread import get_ident  # a step replaces that of `threading`
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import ExitStack, contextmanager
 from functools import cache, partial
@@ -122,7 +123,7 @@ class Block:
     """One use of `contained`. `failure` is the first refusal, which the code may have caught."""
 
     def __init__(self, harmless: Iterable[object]) -> None:
-        self.thread = threading.get_ident()
+        self.thread = get_ident()
         self.harmless = {str(name) for name in harmless}
         self.streams = (sys.stdout, sys.stderr)  # a command may redirect them, and still print here
         self.failure: str | None = None
@@ -269,7 +270,7 @@ def may_be_logged(_: logging.LogRecord) -> bool:
 
 def current_block() -> Block | None:
     """Return this thread's innermost block. A worker thread has none, and gets the latest."""
-    thread = threading.get_ident()
+    thread = get_ident()
     blocks = [block for block in BLOCKS if block.thread == thread] or BLOCKS[:]
     return blocks[-1] if blocks and not THIS_THREAD.is_live else None
 

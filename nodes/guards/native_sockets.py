@@ -19,7 +19,7 @@ import ctypes
 import errno
 import os
 import sys
-import threading
+from _thread import get_native_id  # a step replaces that of `threading`
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from ctypes import CFUNCTYPE, c_int, c_long
@@ -190,7 +190,7 @@ class NativeSockets:
         original = SIGNATURE(target)
 
         def replacement(*arguments: int) -> int:
-            thread = threading.get_native_id()
+            thread = get_native_id()
             if thread in self.passing:  # a wrapper hands the call on
                 return int(original(*arguments))
             if self.allows(name, library, sys._getframe().f_back, c_int(arguments[0]).value):
@@ -225,7 +225,7 @@ class NativeSockets:
         return self.allows_thread(name, library)
 
     def allows_thread(self, name: str, library: str) -> bool:
-        thread = str(threading.get_native_id())
+        thread = str(get_native_id())
         is_new = thread not in self.older_threads
         is_started = is_new and self.mark in (None, own_mark())
         stopped = self.stopped.get(library, set())
